@@ -29,7 +29,9 @@
 //! of them that is compared opens it. Apart from this, no existing tunnel is removed because of a loop.
 //!
 //! **Assumption.** The ledger must be correct: a port counts as gone only when the host shows none, behind a
-//! fence that excludes all writes in progress, and when its switch reports that it has applied this.
+//! fence that excludes all writes in progress, and when its switch reports that it has applied this. A
+//! switch that is behind its database when the host is claimed may use ports that this leader never saw. To
+//! other hosts it counts as having anything until it has caught up ([`Certainty`]).
 
 mod layout;
 mod ways;
@@ -55,6 +57,17 @@ pub struct Ledger {
     networks: BTreeMap<NetworkId, Holdings>,
     /// The known hosts, and the networks in which they have ports.
     known: BTreeMap<HostId, BTreeSet<NetworkId>>,
+    /// Those of them with [`Certainty::Rows`].
+    lagging: BTreeSet<HostId>,
+}
+
+/// What the layouts of a claimed host cover.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Certainty {
+    /// Only its database. The switch has not caught up since the claim, and may use any earlier ports.
+    Rows,
+    /// Also all ports that its switch may use.
+    Switch,
 }
 
 /// What the hosts of one network may have: one of these layouts each.
@@ -78,7 +91,12 @@ pub enum Want {
 impl Ledger {
     /// Replaces what is known about a host: in each network it has one of these layouts. Returns the networks
     /// for which this makes a difference.
-    pub fn learn<'a>(&mut self, host: HostId, held: impl IntoIterator<Item = &'a Layouts>) -> Scope {
+    pub fn learn<'a>(
+        &mut self,
+        host: HostId,
+        certainty: Certainty,
+        held: impl IntoIterator<Item = &'a Layouts>,
+    ) -> Scope {
         let held: Vec<&Layouts> = held.into_iter().collect();
         let mut networks: BTreeSet<NetworkId> =
             held.iter().flat_map(|layouts| layouts.keys()).copied().collect();
@@ -108,8 +126,12 @@ impl Ledger {
         }
         changed.extend(gone);
         let before = self.known.insert(host, networks);
-        // If nothing was known before, everything may be different.
-        if before.is_some() { Scope::Networks(changed) } else { Scope::All }
+        let has_other_certainty = match certainty {
+            Certainty::Rows => self.lagging.insert(host),
+            Certainty::Switch => self.lagging.remove(&host),
+        };
+        // If the host might have had anything, everything may be different.
+        if before.is_some() && !has_other_certainty { Scope::Networks(changed) } else { Scope::All }
     }
 
     /// Adds layouts that a known host may have.
@@ -127,6 +149,7 @@ impl Ledger {
     /// Records that the host may have anything. Returns the networks for which this makes a difference.
     pub fn forget(&mut self, host: HostId) -> Scope {
         let Some(networks) = self.known.remove(&host) else { return Scope::none() };
+        self.lagging.remove(&host);
         for network in networks {
             self.remove(network, host);
         }
@@ -142,8 +165,14 @@ impl Ledger {
         }
     }
 
+    /// Whether the ledger has all ports that the host's switch may use.
     pub fn is_known(&self, host: HostId) -> bool {
-        self.known.contains_key(&host)
+        self.known.contains_key(&host) && !self.is_lagging(host)
+    }
+
+    /// Whether the host is claimed, and its switch has not caught up since.
+    pub fn is_lagging(&self, host: HostId) -> bool {
+        self.lagging.contains(&host)
     }
 
     /// The hosts that have, or may have, a tunnel of the network.
@@ -151,8 +180,9 @@ impl Ledger {
         self.networks.get(&network).into_iter().flatten().map(|(host, _)| *host)
     }
 
-    pub fn may_have(&self, network: NetworkId, host: HostId, peer: HostId) -> bool {
-        self.within(network).may_have(host, peer)
+    /// Whether one of the recorded layouts of a claimed host has the tunnel.
+    pub fn has(&self, network: NetworkId, host: HostId, peer: HostId) -> bool {
+        self.within(network).has(host, peer)
     }
 
     fn within(&self, network: NetworkId) -> Within<'_> {
@@ -253,12 +283,11 @@ impl<'a> Within<'a> {
     }
 
     fn may_have(self, host: HostId, peer: HostId) -> bool {
-        let layouts = self.layouts(host);
-        if layouts.is_empty() {
-            !self.ledger.is_known(host)
-        } else {
-            layouts.iter().any(|layout| layout.contains(peer))
-        }
+        self.has(host, peer) || !self.ledger.is_known(host)
+    }
+
+    fn has(self, host: HostId, peer: HostId) -> bool {
+        self.layouts(host).iter().any(|layout| layout.contains(peer))
     }
 
     /// The known hosts that may have any tunnel, with their possible layouts.

@@ -26,7 +26,7 @@ fn layout(ports: &[&[u32]]) -> Layout {
 fn ledger(hosts: &[(u32, &[u32])]) -> Ledger {
     let mut ledger = Ledger::default();
     for (host, peers) in hosts {
-        ledger.learn(h(*host), [&ports(peers)]);
+        ledger.learn(h(*host), Certainty::Switch, [&ports(peers)]);
     }
     ledger
 }
@@ -61,7 +61,7 @@ fn a_leaf_whose_answer_is_awaited_has_one_uplink_or_the_other() {
     ledger.add(h(3), &ports(&[1, 2]));
     check(&ledger, 2, &[(1, Want::Keep), (3, Want::Link)], &[3]);
     // It answered, and has the new one.
-    ledger.learn(h(3), [&ports(&[2])]);
+    ledger.learn(h(3), Certainty::Switch, [&ports(&[2])]);
     check(&ledger, 2, &[(1, Want::Keep), (3, Want::Link)], &[]);
 }
 
@@ -128,14 +128,14 @@ fn other_networks_are_no_concern() {
     let mut ledger = ledger(&[(1, &[2]), (3, &[1])]);
     let mut held = ports(&[1]);
     held.insert(NetworkId(2), layout(&[&[3]]));
-    ledger.learn(h(2), [&held]);
+    ledger.learn(h(2), Certainty::Switch, [&held]);
     check(&ledger, 3, &[(1, Want::Link), (2, Want::Link)], &[]);
 }
 
 #[test]
 fn learning_tells_where_it_makes_a_difference() {
     let mut ledger = Ledger::default();
-    let mut learn = |peers| ledger.learn(h(1), [&ports(peers)]);
+    let mut learn = |peers| ledger.learn(h(1), Certainty::Switch, [&ports(peers)]);
     assert_eq!(learn(&[2]), Scope::All, "anything was possible before");
     assert_eq!(learn(&[2]), Scope::none());
     assert_eq!(learn(&[3]), Scope::Networks([N].into()));
@@ -143,7 +143,7 @@ fn learning_tells_where_it_makes_a_difference() {
     assert_eq!(ledger.holders(N).count(), 0);
     assert_eq!(ledger.forget(h(1)), Scope::All);
     assert_eq!(ledger.forget(h(1)), Scope::none());
-    assert!(ledger.may_have(N, h(1), h(2)));
+    assert!(ledger.within(N).may_have(h(1), h(2)));
 }
 
 /// Found by the simulation: 3 has an earlier database again, in which it was center, and 1 does not answer
@@ -169,7 +169,7 @@ fn dual(change: impl FnOnce(&mut Ledger)) -> Ledger {
         (5, &[&[3, 4]]),
     ];
     for (host, ports) in hosts {
-        ledger.learn(h(host), [&layouts(ports)]);
+        ledger.learn(h(host), Certainty::Switch, [&layouts(ports)]);
     }
     change(&mut ledger);
     ledger
@@ -187,7 +187,7 @@ fn a_network_at_rest_may_be_given_again_as_it_is() {
     for host in 1..=5 {
         // As if it were new: it was emptied.
         let ledger = dual(|ledger| {
-            ledger.learn(h(host), [&Layouts::new()]);
+            ledger.learn(h(host), Certainty::Switch, [&Layouts::new()]);
         });
         let whole = dual(|_| {});
         let [wanted] = whole.within(N).layouts(h(host)) else { panic!() };
@@ -205,7 +205,7 @@ fn the_standby_waits_for_the_old_center_to_turn_its_port() {
     // The old center is not in anyone's way: two of its ports become one.
     check_ports(&dual(|_| {}), 3, &[&[4, 1, 2], &[5]], &keep(&[1, 2, 4, 5]), &[]);
     let turned = dual(|ledger| {
-        ledger.learn(h(3), [&layouts(&[&[4, 1, 2], &[5]])]);
+        ledger.learn(h(3), Certainty::Switch, [&layouts(&[&[4, 1, 2], &[5]])]);
     });
     check_ports(&turned, 4, &swapped, &keep(&[1, 2, 3, 5]), &[]);
     // What was sent may not have arrived.
@@ -229,7 +229,7 @@ fn a_host_with_one_port_never_waits() {
 fn a_bond_that_is_parted_keeps_what_it_prefers_if_both_may_be_joined() {
     // 5, a leaf, becomes the center below 3 and above 4, which both still hold each other in plain ports.
     let both = dual(|ledger| {
-        ledger.learn(h(4), [&layouts(&[&[3], &[5]])]);
+        ledger.learn(h(4), Certainty::Switch, [&layouts(&[&[3], &[5]])]);
     });
     check_ports(&both, 5, &[&[3], &[4]], &keep(&[3, 4]), &[4]);
 }
@@ -237,7 +237,7 @@ fn a_bond_that_is_parted_keeps_what_it_prefers_if_both_may_be_joined() {
 #[test]
 fn a_bond_is_not_parted_toward_hosts_of_which_nothing_is_known() {
     let mut ledger = Ledger::default();
-    ledger.learn(h(4), [&layouts(&[&[5, 6]])]);
+    ledger.learn(h(4), Certainty::Switch, [&layouts(&[&[5, 6]])]);
     for want in [Want::Keep, Want::Spare] {
         check_ports(&ledger, 4, &[&[5], &[6]], &[(5, want), (6, want)], &[6]);
     }

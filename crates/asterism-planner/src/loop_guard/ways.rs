@@ -43,8 +43,9 @@ impl Map {
             let entries = layout.entries();
             entries.filter_map(|(peer, port)| Some((hosts.binary_search(&peer).ok()?, port))).collect()
         };
-        let of = |host: &HostId| {
-            its.ledger.is_known(*host).then(|| its.layouts(*host).iter().map(ports).collect())
+        let of = |other: &HostId| {
+            let is_known = *other == host || its.ledger.is_known(*other);
+            is_known.then(|| its.layouts(*other).iter().map(ports).collect())
         };
         let holdings = hosts.iter().map(of).collect();
         let middle = hosts.binary_search(&host).expect("it was put there");

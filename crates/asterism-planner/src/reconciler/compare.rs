@@ -120,9 +120,9 @@ impl Reconciler {
 
     fn want(&self, network: NetworkId, host: HostId, role: PortRole, peer: HostId) -> Want {
         let lane = self.lanes.get(&host);
-        let answers = self.answers(peer);
+        let answers = self.responds(peer);
         let works = || answers || lane.is_some_and(|lane| lane.is_up(peer));
-        match self.ledger.may_have(network, host, peer) {
+        match self.ledger.has(network, host, peer) {
             true if works() => match role {
                 PortRole::Uplink => Want::Lead,
                 PortRole::Downlink | PortRole::Carrier => Want::Keep,
@@ -137,6 +137,12 @@ impl Reconciler {
         self.lanes.get(&host).is_some_and(|lane| lane.evidence.answers())
     }
 
+    /// Whether other hosts may wait for this one. It answers, and its switch has applied its rows at least
+    /// once since the claim; a switch that has not may be stopped.
+    pub(super) fn responds(&self, host: HostId) -> bool {
+        self.answers(host) && !self.ledger.is_lagging(host)
+    }
+
     /// Records networks in which a link between hosts that answer is withheld although no change in progress
     /// could permit it. In these networks, hosts give up ports without traffic to hosts that do not answer,
     /// because only these still prevent the link.
@@ -146,7 +152,7 @@ impl Reconciler {
             .withheld
             .iter()
             .filter(|(network, _)| scope.contains(**network) && !is_carrier_network(**network))
-            .filter(|(_, peers)| peers.iter().any(|peer| self.answers(*peer) && self.ledger.is_known(*peer)))
+            .filter(|(_, peers)| peers.iter().any(|peer| self.responds(*peer) && self.ledger.is_known(*peer)))
             .map(|(network, _)| *network)
             .collect();
         let over: Vec<NetworkId> = self
@@ -173,7 +179,7 @@ impl Reconciler {
 
     fn is_withheld_anywhere(&self, network: NetworkId) -> bool {
         let lanes = self.lanes.values().filter(|lane| lane.evidence.answers());
-        lanes.filter_map(|lane| lane.withheld.get(&network)).flatten().any(|peer| self.answers(*peer))
+        lanes.filter_map(|lane| lane.withheld.get(&network)).flatten().any(|peer| self.responds(*peer))
     }
 
     /// Schedules a comparison of a host.
@@ -219,15 +225,18 @@ impl Reconciler {
             self.address_history.follow(host, picture, is_all, &self.state);
         }
         scope.extend(match lane.holding.layouts() {
-            Some(layouts) => {
+            Some((certainty, layouts)) => {
                 let layouts: Vec<_> = layouts
                     .flat_map(|layouts| self.address_history.readings(host, layouts, &self.state))
                     .collect();
-                self.ledger.learn(host, layouts.iter().map(AsRef::as_ref))
+                self.ledger.learn(host, certainty, layouts.iter().map(AsRef::as_ref))
             }
             None => self.ledger.forget(host),
         });
-        self.touch_waiting(&scope);
+        match scope {
+            Scope::All => self.touch_contested(),
+            Scope::Networks(_) => self.touch_waiting(&scope),
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use asterism_model::{HostTarget, TargetBridge};
 
 use crate::{
-    loop_guard::{Layout, Layouts},
+    loop_guard::{Certainty, Layout, Layouts},
     scope::Scope,
 };
 
@@ -17,16 +17,17 @@ pub(super) struct Holding {
     past: Vec<Layouts>,
     /// Ports that were sent, and neither appeared nor were refused yet.
     sent: Layouts,
-    /// Whether the picture was taken behind our fence, so that no other leader can have written since.
-    is_fenced: bool,
+    /// Whether the switch has yet to apply the rows of the picture.
+    lags: bool,
+    /// `None` unless the picture was taken behind our fence, so that no other leader can have written since.
+    certainty: Option<Certainty>,
     /// The networks in which an expected outcome arrived since the last call of `take_news`; `None` if
     /// nothing changed.
     news: Option<Scope>,
 }
 
 impl Holding {
-    /// A new picture. `lags`: the switch may still use the previous ports. If a leader's first picture lags,
-    /// the previous ports are unknown; this is the case only within milliseconds of another leader's write.
+    /// A new picture. `lags`: the switch may still use the previous ports.
     pub fn show(&mut self, layouts: Layouts, lags: bool) {
         let mut before = std::mem::replace(&mut self.shown, layouts);
         if lags {
@@ -36,7 +37,9 @@ impl Holding {
             }
         } else {
             self.past.clear();
+            self.certainty = self.certainty.and(Some(Certainty::Switch));
         }
+        self.lags = lags;
         self.news.get_or_insert_with(Scope::none);
     }
 
@@ -47,16 +50,15 @@ impl Holding {
 
     /// The host was emptied or restored, or belongs to another leader: other writes are possible.
     pub fn doubt(&mut self) {
-        if self.is_fenced {
-            self.is_fenced = false;
+        if self.certainty.take().is_some() {
             self.news.get_or_insert_with(Scope::none);
         }
     }
 
     /// The picture is complete: nothing is in progress.
     pub fn believe(&mut self) {
-        if !self.is_fenced || !self.sent.is_empty() {
-            self.is_fenced = true;
+        if self.certainty.is_none() || !self.sent.is_empty() {
+            self.certainty.get_or_insert(if self.lags { Certainty::Rows } else { Certainty::Switch });
             self.take_back();
         }
     }
@@ -85,8 +87,8 @@ impl Holding {
 
     /// The ports in the picture, those that may still be in use, and those that were sent. `None`: anything
     /// is possible.
-    pub fn layouts(&self) -> Option<impl Iterator<Item = &Layouts>> {
-        self.is_fenced.then(|| [&self.shown, &self.sent].into_iter().chain(&self.past))
+    pub fn layouts(&self) -> Option<(Certainty, impl Iterator<Item = &Layouts>)> {
+        Some((self.certainty?, [&self.shown, &self.sent].into_iter().chain(&self.past)))
     }
 }
 

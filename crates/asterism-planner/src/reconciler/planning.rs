@@ -76,7 +76,7 @@ impl Reconciler {
         };
         scope.extend(Scope::Networks(lane.leaving.keys().copied().collect()));
         let waits = lane.withheld.iter().chain(&lane.readdressing);
-        let waits = waits.filter(|(_, peers)| peers.iter().any(|peer| self.answers(*peer)));
+        let waits = waits.filter(|(_, peers)| peers.iter().any(|peer| self.responds(*peer)));
         scope.extend(Scope::Networks(waits.map(|(network, _)| *network).collect()));
         scope
     }

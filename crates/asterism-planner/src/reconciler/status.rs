@@ -110,6 +110,6 @@ impl Reconciler {
     /// Whether the lane is settled, except for what waits for hosts that do not answer.
     fn has_all_it_can(&self, lane: &Lane) -> bool {
         let waits = lane.withheld.values().chain(lane.readdressing.values());
-        lane.is_settled() && !waits.flatten().any(|peer| self.answers(*peer))
+        lane.is_settled() && !waits.flatten().any(|peer| self.responds(*peer))
     }
 }

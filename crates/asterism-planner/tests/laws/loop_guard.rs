@@ -31,6 +31,8 @@ enum Step {
     CutLink(usize, usize),
     MendLink(usize),
     Empty(usize),
+    /// A switch stops applying its rows, or continues.
+    Stall(usize),
     Operate(Verb, usize, usize),
     Elect,
     Depose,
@@ -96,6 +98,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (place(), place()).prop_map(|(one, other)| Step::CutLink(one, other)),
         2 => place().prop_map(Step::MendLink),
         2 => place().prop_map(Step::Empty),
+        3 => place().prop_map(Step::Stall),
         8 => (verb, place(), place()).prop_map(|(verb, one, other)| Step::Operate(verb, one, other)),
         2 => Just(Step::Elect),
         1 => Just(Step::Depose),
@@ -177,6 +180,7 @@ impl Step {
                 }
             }
             Self::Empty(place) => world.empty(host(*place)),
+            Self::Stall(place) => world.hosts.get_mut(&host(*place)).unwrap().is_stalled ^= true,
             Self::Operate(verb, one, other) => {
                 if let Some(line) = verb.line(world, *one, *other) {
                     world.operate(&line);
@@ -322,6 +326,44 @@ proptest! {
     }
 }
 
+/// A star of four whose center is told to become a leaf while its switch hangs. Then the leader changes, and
+/// the new one never sees the ports that this switch still uses.
+fn world_with_a_stalled_center() -> World {
+    let mut world = world(&[4], Resilience::Single);
+    world.operate("update n0 host=p0:h0");
+    world.settle();
+    world.hosts.get_mut(&HostId(1)).unwrap().is_stalled = true;
+    world.set_cut(HostId(1), true);
+    world.settle();
+    world.operate("disable p0/h0");
+    world.set_cut(HostId(1), false);
+    world.settle();
+    assert!(world.hosts[&HostId(1)].lags(), "{}", world.describe());
+    world.elect();
+    world.settle();
+    world
+}
+
+#[test]
+fn ports_that_a_stalled_switch_kept_from_an_earlier_leader_close_no_ring() {
+    let mut world = world_with_a_stalled_center();
+    world.operate("update n0 resilience=dual");
+    world.settle();
+    heal(&mut world);
+}
+
+#[test]
+fn a_switch_that_stalled_under_an_earlier_leader_keeps_no_other_hosts_apart() {
+    let mut world = world_with_a_stalled_center();
+    world.operate("network second p0 resilience=dual");
+    world.settle();
+    world.set_alive(HostId(2), false);
+    world.settle();
+    for network in world.state().networks().keys() {
+        assert!(world.carries(*network, HostId(3), HostId(4)), "{}", world.describe());
+    }
+}
+
 /// Everything is mended, and has to be as it shall be.
 fn heal(world: &mut World) {
     // Old leaders are told; what they sent may still arrive. Who does not answer is dead for a while.
@@ -334,6 +376,7 @@ fn heal(world: &mut World) {
     }
     for host in &hosts {
         world.set_cut(*host, false);
+        world.hosts.get_mut(host).unwrap().is_stalled = false;
         if !world.hosts[host].answers() {
             world.set_alive(*host, false);
         }

@@ -24,6 +24,8 @@ pub struct FakeHost {
     pub is_reachable: bool,
     /// Whether its switch takes over what the rows say when it is told to, not at once.
     pub is_slow: bool,
+    /// Whether its switch hangs: it keeps its ports, and applies no rows.
+    pub is_stalled: bool,
     /// What the switch still does, where that is not what the rows say.
     switch: Option<ObservedHost>,
     /// What it showed before, oldest first: a session may lag.
@@ -46,6 +48,7 @@ impl FakeHost {
             is_alive: true,
             is_reachable: true,
             is_slow: false,
+            is_stalled: false,
             switch: None,
             earlier: Vec::new(),
             lag: 3,
@@ -112,7 +115,7 @@ impl FakeHost {
                 self.remember();
                 self.last_row = last_row;
                 let before = std::mem::replace(&mut self.rows, rows);
-                if self.is_slow {
+                if self.is_slow || self.is_stalled {
                     self.switch.get_or_insert(before);
                     self.rows.lags = true;
                 }

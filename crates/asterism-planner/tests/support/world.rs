@@ -192,7 +192,7 @@ impl World {
                 }
             }
         }
-        let lagging = self.hosts.iter().filter(|(_, it)| it.is_alive && it.lags());
+        let lagging = self.hosts.iter().filter(|(_, it)| it.is_alive && !it.is_stalled && it.lags());
         all.extend(lagging.map(|(host, _)| Delivery::CatchUp(*host)));
         for (place, leader) in self.leaders.iter().enumerate().filter(|(_, leader)| !leader.is_silent) {
             if leader.seen < self.log.len() {

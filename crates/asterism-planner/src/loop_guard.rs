@@ -167,12 +167,7 @@ impl Ledger {
 
     /// Whether the ledger has all ports that the host's switch may use.
     pub fn is_known(&self, host: HostId) -> bool {
-        self.known.contains_key(&host) && !self.is_lagging(host)
-    }
-
-    /// Whether the host is claimed, and its switch has not caught up since.
-    pub fn is_lagging(&self, host: HostId) -> bool {
-        self.lagging.contains(&host)
+        self.known.contains_key(&host) && !self.lagging.contains(&host)
     }
 
     /// The hosts that have, or may have, a tunnel of the network.

@@ -16,6 +16,10 @@ impl Scope {
         Self::Networks(BTreeSet::new())
     }
 
+    pub fn of(network: NetworkId) -> Self {
+        Self::Networks([network].into())
+    }
+
     pub fn is_empty(&self) -> bool {
         match self {
             Self::All => false,

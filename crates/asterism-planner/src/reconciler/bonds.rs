@@ -5,35 +5,31 @@
 //! transaction removes them. The kept members are reported to [`crate::loop_guard`] like all others, and go
 //! at once if they might close a loop.
 
-use asterism_model::{HostDiff, HostId, HostTarget, PortChange, target::tunnel_peer};
+use asterism_model::{HostDiff, HostId, HostTarget, NetworkState, PortChange, target::tunnel_peer};
 
-use super::Reconciler;
+use super::withholding::Withholding;
 use crate::{Picture, loop_guard::Layouts};
 
-impl Reconciler {
-    /// Removes from the changes the members that can stay for now, and adds them to the resulting `layouts`.
-    pub(super) fn keep_members(
-        &self,
-        picture: &Picture,
-        target: &HostTarget,
-        diff: &mut HostDiff,
-        layouts: &mut Layouts,
-    ) {
-        for change in &mut diff.change_ports {
-            let (network, host) = (change.network, target.host);
-            let (Some((member, old)), Some(layout)) =
-                (exchanged(picture, target, change), layouts.get(&network))
-            else {
-                continue;
-            };
-            let mut kept = layout.clone();
-            old.into_iter().for_each(|peer| kept.join(member, peer));
-            let renamed =
-                self.address_history.rename(&Layouts::from([(network, kept)]), &self.state).into_owned();
-            if !renamed.iter().any(|(_, kept)| self.ledger.may_close_ring(network, host, kept)) {
-                layouts.extend(renamed);
-                change.remove_interfaces.clear();
-            }
+/// Removes from the changes the members that can stay for now, and adds them to the resulting `layouts`.
+pub(super) fn keep_members(
+    withholding: &Withholding,
+    state: &NetworkState,
+    picture: &Picture,
+    target: &HostTarget,
+    diff: &mut HostDiff,
+    layouts: &mut Layouts,
+) {
+    for change in &mut diff.change_ports {
+        let (network, host) = (change.network, target.host);
+        let (Some((member, old)), Some(layout)) = (exchanged(picture, target, change), layouts.get(&network))
+        else {
+            continue;
+        };
+        let mut kept = layout.clone();
+        old.into_iter().for_each(|peer| kept.join(member, peer));
+        if let Some(kept) = withholding.permit(network, host, kept, state) {
+            layouts.insert(network, kept);
+            change.remove_interfaces.clear();
         }
     }
 }

@@ -63,6 +63,11 @@ impl Holding {
         }
     }
 
+    /// Whether the host is claimed, and its switch has not caught up since.
+    pub fn lags_since_claim(&self) -> bool {
+        self.certainty == Some(Certainty::Rows)
+    }
+
     /// A transaction that creates these ports was sent.
     pub fn send(&mut self, layouts: Layouts) {
         self.sent.extend(layouts);

@@ -16,9 +16,9 @@ use asterism_model::{
 
 use super::{
     ClaimOutcome, Phase, Settings,
-    forgetting::Forgetting,
+    context::{Leadership, Superseded},
     holding::Holding,
-    leadership::{Leadership, Superseded},
+    mac_flush::MacFlushes,
     recall::Recall,
     rows,
 };
@@ -77,7 +77,7 @@ pub(super) struct Lane {
     pub leaving: Peers,
     /// Tunnels that keep their addresses until their other ends can change too.
     pub readdressing: Peers,
-    pub forgetting: Forgetting,
+    pub flushes: MacFlushes,
     /// Conflicts with foreign rows.
     pub conflicts: BTreeSet<Conflict>,
     /// Networks whose bridge the pool still has to create on this host, and since when.
@@ -106,7 +106,7 @@ impl Lane {
             withheld: Peers::new(),
             leaving: Peers::new(),
             readdressing: Peers::new(),
-            forgetting: Forgetting::default(),
+            flushes: MacFlushes::default(),
             conflicts: BTreeSet::new(),
             awaits_pool: BTreeMap::new(),
             refusals: 0,
@@ -114,10 +114,14 @@ impl Lane {
         }
     }
 
+    pub fn is_ready(&self) -> bool {
+        matches!(self.phase, Phase::Ready { .. })
+    }
+
     /// Whether the lane is ready and the last comparison found nothing to do, except waiting for ports of
     /// other hosts.
     pub fn is_settled(&self) -> bool {
-        matches!(self.phase, Phase::Ready { .. }) && self.agenda.is_empty() && self.leaving.is_empty()
+        self.is_ready() && self.agenda.is_empty() && self.leaving.is_empty()
     }
 
     /// Whether there was neither a picture nor a failure yet.
@@ -152,7 +156,7 @@ impl Lane {
         let is_news = evidence != self.evidence;
         self.coming = rows::coming(&picture, &self.coming, now);
         self.lags_since = picture.lags.then(|| self.lags_since.unwrap_or(now));
-        self.forgetting.note(&picture, now);
+        self.flushes.note(&picture, now);
         self.evidence = evidence;
         let changed = match &self.picture {
             Some(before) => rows::changed(before, &picture),
@@ -237,7 +241,7 @@ impl Lane {
     pub fn unclaim(&mut self, not_before: Tick) {
         self.phase = Phase::Unclaimed { not_before };
         self.agenda = Scope::All;
-        self.forgetting.take_back();
+        self.flushes.take_back();
     }
 
     /// The session is lost. Returns whether this is new.
@@ -371,7 +375,7 @@ impl Lane {
             Outcome::Applied => {
                 self.refusals = 0;
                 self.last_error = None;
-                self.forgetting.end();
+                self.flushes.end();
                 self.look(answered, now + settings.look);
             }
             Outcome::Fenced => self.unclaim(now),
@@ -381,7 +385,7 @@ impl Lane {
                 self.refusals = self.refusals.saturating_add(1);
                 // Nothing was changed.
                 self.holding.take_back();
-                self.forgetting.take_back();
+                self.flushes.take_back();
                 match leadership.wrote(&self.stored_fence()) {
                     Some(stored) => self.phase = Phase::BackingOff { fence: stored, until },
                     None => self.unclaim(until),

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::{HostId, NetworkState, StateVersion, StoredFence};
+use asterism_model::{HostId, NetworkState, ObservedHost, StateVersion, StoredFence};
 
-use super::{Reconciler, leadership::Leadership};
+use super::context::Leadership;
 
 /// What hosts show about changes that the state lacks.
 #[derive(Debug, Default)]
@@ -56,28 +56,31 @@ impl Losses {
         self.whole.retain(|host, _| state.hosts().contains_key(host));
         self.is_certain &= !self.hosts.is_empty();
     }
-}
 
-impl Reconciler {
-    /// Hosts that were written from changes which the state lacks, with the version of each. While there are
-    /// any, nothing is claimed, written, called or proposed.
-    pub fn lost_changes(&self) -> BTreeMap<HostId, StateVersion> {
-        if self.losses.is_certain { self.losses.hosts.clone() } else { BTreeMap::new() }
+    /// The hosts that are certain to have lost changes.
+    pub fn certain(&self) -> BTreeMap<HostId, StateVersion> {
+        if self.is_certain { self.hosts.clone() } else { BTreeMap::new() }
     }
 
-    pub(super) fn compare_histories(&mut self, host: HostId) {
-        let Some(picture) = self.lanes.get(&host).and_then(|lane| lane.picture.as_ref()) else { return };
+    /// Compares the version that a host was written from with the state.
+    pub fn observe(
+        &mut self,
+        state: &NetworkState,
+        leadership: Leadership,
+        host: HostId,
+        picture: &ObservedHost,
+    ) {
         let is_ours =
-            matches!(&picture.fence, StoredFence::Present(fence) if fence.cluster == self.leadership.cluster);
+            matches!(&picture.fence, StoredFence::Present(fence) if fence.cluster == leadership.cluster);
         let version = picture.state.filter(|_| is_ours);
-        if version.is_some() && self.losses.whole.get(&host) == version.as_ref() {
+        if version.is_some() && self.whole.get(&host) == version.as_ref() {
             return;
         }
-        let lacked = version.filter(|version| self.state.lacks(version));
-        self.losses.note(host, lacked, self.leadership);
+        let lacked = version.filter(|version| state.lacks(version));
+        self.note(host, lacked, leadership);
         match version.filter(|_| lacked.is_none()) {
-            Some(version) => drop(self.losses.whole.insert(host, version)),
-            None => drop(self.losses.whole.remove(&host)),
+            Some(version) => drop(self.whole.insert(host, version)),
+            None => drop(self.whole.remove(&host)),
         }
     }
 }

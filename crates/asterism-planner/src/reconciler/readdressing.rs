@@ -9,81 +9,73 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use asterism_model::{
-    BfdState, HostDiff, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedInterface, RowUuid,
-    target::is_carrier_network,
+    BfdState, HostDiff, HostId, NetworkId, NetworkState, ObservedBridge, ObservedHost, ObservedInterface,
+    RowUuid, target::is_carrier_network,
 };
 
-use super::{Phase, Reconciler, mending};
+use super::ipsec::is_connection_in_use;
 use crate::{diff::same_tunnel, loop_guard::Peers};
 
-impl Reconciler {
-    /// Removes address changes that must wait from a host's changes. Returns their peers. A tunnel that is
-    /// about to be removed keeps its addresses.
-    pub(super) fn keep_addresses(
-        &self,
-        picture: &ObservedHost,
-        leaving: &Peers,
-        diff: &mut HostDiff,
-    ) -> Peers {
-        let mut waiting = Peers::new();
-        if diff.change_interfaces.is_empty() {
-            return waiting;
+/// Removes address changes that must wait from a host's changes. Returns their peers. A tunnel that is
+/// about to be removed keeps its addresses.
+pub(super) fn keep_addresses(
+    state: &NetworkState,
+    accepts_changes: impl Fn(HostId) -> bool,
+    picture: &ObservedHost,
+    leaving: &Peers,
+    diff: &mut HostDiff,
+) -> Peers {
+    let mut waiting = Peers::new();
+    if diff.change_interfaces.is_empty() {
+        return waiting;
+    }
+    let (host, known) = (diff.host, interfaces(picture));
+    diff.change_interfaces.retain_mut(|change| {
+        let Some((network, bridge, interface)) = known.get(&change.interface) else { return true };
+        let address = |key: &str| interface.options.get(key).and_then(|text| text.parse().ok());
+        let wanted = &mut change.tunnel;
+        // Adopted tunnels may not specify their own end.
+        let local_ip = address("local_ip").unwrap_or(wanted.local_ip);
+        let remote_ip = address("remote_ip").unwrap_or(wanted.remote_ip);
+        let is_moved = (local_ip, remote_ip) != (wanted.local_ip, wanted.remote_ip);
+        let is_left = leaving.get(network).is_some_and(|peers| peers.contains(&wanted.peer));
+        let can_follow = !is_left && accepts_changes(wanted.peer);
+        if !is_moved || can_follow || leads_elsewhere(state, host, wanted.peer, interface) {
+            return true;
         }
-        let (host, known) = (diff.host, interfaces(picture));
-        diff.change_interfaces.retain_mut(|change| {
-            let Some((network, bridge, interface)) = known.get(&change.interface) else { return true };
-            let address = |key: &str| interface.options.get(key).and_then(|text| text.parse().ok());
-            let wanted = &mut change.tunnel;
-            // Adopted tunnels may not specify their own end.
-            let local_ip = address("local_ip").unwrap_or(wanted.local_ip);
-            let remote_ip = address("remote_ip").unwrap_or(wanted.remote_ip);
-            let is_moved = (local_ip, remote_ip) != (wanted.local_ip, wanted.remote_ip);
-            let is_left = leaving.get(network).is_some_and(|peers| peers.contains(&wanted.peer));
-            let can_follow = !is_left && self.can_follow(wanted.peer);
-            if !is_moved || can_follow || self.leads_elsewhere(host, wanted.peer, interface) {
-                return true;
-            }
-            let is_live = match is_carrier_network(*network) {
-                true => mending::is_way_in_use(host, wanted.peer, interface, picture),
-                false => matches!(interface.bfd_state, BfdState::Up | BfdState::Drained),
-            };
-            if !is_live {
-                return true;
-            }
-            (wanted.local_ip, wanted.remote_ip) = (local_ip, remote_ip);
-            if !is_left {
-                waiting.entry(*network).or_default().insert(wanted.peer);
-            }
-            // Other differences do not depend on the other end.
-            !same_tunnel(interface, wanted, bridge.owner)
-        });
-        waiting
-    }
+        let is_live = match is_carrier_network(*network) {
+            true => is_connection_in_use(host, wanted.peer, interface, picture),
+            false => matches!(interface.bfd_state, BfdState::Up | BfdState::Drained),
+        };
+        if !is_live {
+            return true;
+        }
+        (wanted.local_ip, wanted.remote_ip) = (local_ip, remote_ip);
+        if !is_left {
+            waiting.entry(*network).or_default().insert(wanted.peer);
+        }
+        // Other differences do not depend on the other end.
+        !same_tunnel(interface, wanted, bridge.owner)
+    });
+    waiting
+}
 
-    /// Whether an address of the tunnel now belongs to another host.
-    pub(super) fn leads_elsewhere(&self, host: HostId, peer: HostId, tunnel: &ObservedInterface) -> bool {
-        let address = |key: &str| tunnel.options.get(key).and_then(|text| text.parse().ok());
-        address("local_ip").is_some_and(|address| self.is_given_away(host, address))
-            || address("remote_ip").is_some_and(|address| self.is_given_away(peer, address))
-    }
+/// Whether an address of the tunnel now belongs to another host.
+pub(super) fn leads_elsewhere(
+    state: &NetworkState,
+    host: HostId,
+    peer: HostId,
+    tunnel: &ObservedInterface,
+) -> bool {
+    let address = |key: &str| tunnel.options.get(key).and_then(|text| text.parse().ok());
+    address("local_ip").is_some_and(|address| is_given_away(state, host, address))
+        || address("remote_ip").is_some_and(|address| is_given_away(state, peer, address))
+}
 
-    /// Whether another host now has an address that may have been this host's.
-    fn is_given_away(&self, host: HostId, address: IpAddr) -> bool {
-        let mut others = self.state.hosts().values().filter(|other| other.id != host);
-        others.any(|other| other.transports.values().any(|transport| transport.address == address))
-    }
-
-    /// Whether a host accepts changes now, or has already applied them.
-    fn can_follow(&self, host: HostId) -> bool {
-        self.lanes.get(&host).is_some_and(|lane| match lane.phase {
-            Phase::Ready { .. } | Phase::InFlight { .. } | Phase::Looking { .. } => true,
-            Phase::Disconnected
-            | Phase::Unclaimed { .. }
-            | Phase::Claiming { .. }
-            | Phase::Barred { .. }
-            | Phase::BackingOff { .. } => false,
-        })
-    }
+/// Whether another host now has an address that may have been this host's.
+fn is_given_away(state: &NetworkState, host: HostId, address: IpAddr) -> bool {
+    let mut others = state.hosts().values().filter(|other| other.id != host);
+    others.any(|other| other.transports.values().any(|transport| transport.address == address))
 }
 
 /// Our interfaces with their networks and bridges.
@@ -122,11 +114,10 @@ mod tests {
         let network = *world.state().networks().keys().next().unwrap();
         let (center, standby, leaf) = (HostId(1), HostId(2), HostId(3));
         world.operate("change-host p1/c 10.0.0.9");
-        let reconciler = &world.leader().reconciler;
-        let picture = reconciler.lanes[&leaf].picture.clone().unwrap();
+        let picture = world.leader().reconciler.evidence().pictures[&leaf].shown().clone();
         let changed = |leaving: &Peers| -> BTreeSet<HostId> {
             let mut diff = diff(&target(world.state(), leaf), &picture).diff;
-            assert_eq!(reconciler.keep_addresses(&picture, leaving, &mut diff), Peers::new());
+            assert_eq!(keep_addresses(world.state(), |_| true, &picture, leaving, &mut diff), Peers::new());
             diff.change_interfaces.iter().map(|change| change.tunnel.peer).collect()
         };
         assert_eq!(changed(&Peers::new()), [center, standby].into());
@@ -164,7 +155,7 @@ mod tests {
             let ours = |name: &str| tunnel_peer(NetworkId(1), name) == Some(moved);
             let mut tunnels = interfaces(&rows).into_values().map(|(_, _, interface)| interface);
             let tunnel = tunnels.find(|tunnel| ours(&tunnel.name)).unwrap();
-            world.leader().reconciler.leads_elsewhere(center, moved, tunnel)
+            leads_elsewhere(world.state(), center, moved, tunnel)
         };
         assert!(!leads_elsewhere(&world));
         world.operate("change-host p1/other 10.0.0.2");

@@ -12,7 +12,6 @@ use asterism_model::{
     target::{is_carrier_network, tunnel_peer},
 };
 
-use super::Reconciler;
 use crate::Tick;
 
 /// Longer than a switch needs to reconnect: it tries after 1, 2 and 4 s, then every 8 s.
@@ -59,23 +58,12 @@ impl Recall {
     }
 
     /// The original picture, if the switch had enough time to report.
-    fn overdue(&self, now: Tick) -> Option<Arc<ObservedHost>> {
+    pub fn overdue(&self, now: Tick) -> Option<Arc<ObservedHost>> {
         self.silence.as_ref().filter(|silence| silence.until <= now).map(|silence| silence.picture.clone())
     }
-}
 
-impl Reconciler {
-    pub(super) fn recall_deadlines(&self) -> impl Iterator<Item = (Tick, &'static str)> {
-        let silences = self.lanes.values().filter_map(|lane| lane.recall.silence.as_ref());
-        silences.map(|silence| (silence.until, "report of a switch whose database server has restarted"))
-    }
-
-    /// Accepts pictures without tunnel states after too long a time.
-    pub(super) fn expire_recalls(&mut self, now: Tick) {
-        let overdue = self.lanes.iter().filter_map(|(host, lane)| Some((*host, lane.recall.overdue(now)?)));
-        for (host, picture) in overdue.collect::<Vec<_>>() {
-            self.take_picture(host, picture, now);
-        }
+    pub fn deadline(&self) -> Option<(Tick, &'static str)> {
+        Some((self.silence.as_ref()?.until, "report of a switch whose database server has restarted"))
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use asterism_model::{HostId, NetworkId, ObservedHost};
+use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
 
-use super::{Phase, Reconciler, lane::Lane};
-use crate::{Drift, Finding, HostEvidence, Targets, Tick, drift::drift, loop_guard::Peers};
+use super::{Phase, Reconciler, lane::Lane, mac_flush::switchover};
+use crate::{
+    Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, loop_guard::Peers, pools::PoolLane,
+};
 
 /// The lane of one host, for `host list`, progress and `doctor`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,12 +49,12 @@ impl LaneStatus {
 impl Reconciler {
     /// The epoch of this leadership.
     pub fn epoch(&self) -> u64 {
-        self.leadership.epoch
+        self.context.leadership.epoch
     }
 
     /// The revision of the current state.
     pub fn revision(&self) -> u64 {
-        self.state.revision()
+        self.context.state.revision()
     }
 
     /// All lanes, ordered by host id.
@@ -66,7 +68,7 @@ impl Reconciler {
                 picture: lane.picture.as_ref().map(|picture| Arc::clone(picture.shown())),
                 coming: lane.coming.clone(),
                 lags_since: lane.lags_since,
-                settled_at: self.has_all_it_can(lane).then_some(self.state.revision()),
+                settled_at: self.has_all_it_can(lane).then_some(self.context.state.revision()),
                 withheld: lane.withheld.clone(),
                 leaving: lane.leaving.clone(),
                 readdressing: lane.readdressing.clone(),
@@ -77,22 +79,38 @@ impl Reconciler {
             .collect()
     }
 
+    /// The lanes of all XCP-ng pools.
+    pub fn pools(&self) -> impl Iterator<Item = (PoolId, &PoolLane)> {
+        self.pools.iter()
+    }
+
+    /// The evidence of this leadership.
+    pub fn evidence(&self) -> Evidence {
+        self.planning.evidence(&self.lanes)
+    }
+
+    /// Hosts that were written from changes which the state lacks, with the version of each. While there are
+    /// any, nothing is claimed, written, called or proposed.
+    pub fn lost_changes(&self) -> BTreeMap<HostId, StateVersion> {
+        self.context.losses.certain()
+    }
+
     /// The findings of the last plan.
     pub fn findings(&self) -> &[Finding] {
-        self.plan.as_ref().map_or(&[], |plan| &plan.findings)
+        self.planning.findings()
     }
 
     /// Whether a bond has changed its uplink, and it is not decided yet which addresses switches have to
     /// clear.
     pub fn follows_turns(&self) -> bool {
-        self.turns_deadline().is_some()
+        switchover::deadline(&self.lanes).is_some()
     }
 
     /// Whether there is nothing to plan and no lane has anything to do, except lanes without a session. In
     /// read-only mode no lane has.
     pub fn is_at_rest(&self) -> bool {
         let at_rest = |lane: &Lane| match lane.phase {
-            _ if self.is_held() => true,
+            _ if self.context.is_held() => true,
             Phase::Disconnected | Phase::Barred { .. } => true,
             Phase::Ready { .. } => self.has_all_it_can(lane),
             Phase::Unclaimed { .. }
@@ -101,15 +119,13 @@ impl Reconciler {
             | Phase::Looking { .. }
             | Phase::BackingOff { .. } => false,
         };
-        !self.proposals.awaits_topology()
-            && !self.has_unplanned_news
-            && self.plan.as_ref().is_some_and(|plan| plan.based_on == self.state.revision())
+        !self.outbox.proposals.awaits_topology()
+            && self.planning.is_current(&self.context.state)
             && self.lanes.values().all(at_rest)
     }
 
     /// Whether the lane is settled, except for what waits for hosts that do not answer.
     fn has_all_it_can(&self, lane: &Lane) -> bool {
-        let waits = lane.withheld.values().chain(lane.readdressing.values());
-        lane.is_settled() && !waits.flatten().any(|peer| self.responds(*peer))
+        lane.is_settled() && self.lanes.waits(lane).next().is_none()
     }
 }

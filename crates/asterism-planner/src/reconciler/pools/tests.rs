@@ -4,8 +4,9 @@ use asterism_model::{Command, NetworkState, Reply, XapiUuid};
 
 use super::*;
 use crate::{
-    Event, Settings,
+    Event, Reconciler, Settings,
     pools::{Hindered, PoolSession},
+    reconciler::removal::UNLISTED,
     testing::{
         state,
         support::{model::script, pool::FakePool},
@@ -307,6 +308,20 @@ fn hosts_are_not_taken_for_disabled_while_their_xapi_starts() {
     assert_eq!(is_enabled(&story), [true, true]);
     story.wait(STARTING);
     assert_eq!(is_enabled(&story), [false, true]);
+}
+
+/// A deadline that nothing ends would wake the leader without a pause.
+#[test]
+fn an_unlisted_host_sets_no_deadline_in_read_only_mode() {
+    let mut story = Story::of(CARRYING);
+    let fewer = story.listing("a#1@10.0.0.1,xenbr1=10.1.0.1");
+    story.show(Some(fewer));
+    story.ask("settings mode=read-only");
+    story.wait(UNLISTED * 2);
+    assert_eq!(story.state.hosts().len(), 2);
+    assert_eq!(story.reconciler.poll_deadline().filter(|(at, _)| *at <= story.now), None);
+    story.ask("settings mode=normal");
+    assert_eq!(story.state.hosts().len(), 1);
 }
 
 #[test]

@@ -7,12 +7,14 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{
-    BfdState, Encapsulation, HostId, NetworkId, ObservedHost, ObservedInterface, Tunnel,
-    target::{MARK_OPTION, carrier_network, is_carrier_network, tunnel_peer},
+    BfdState, HostId, NetworkId, NetworkState, ObservedHost, ObservedInterface, Tunnel,
+    target::{MARK_OPTION, is_carrier_network, tunnel_peer},
 };
 
-use super::Reconciler;
-use crate::{Tick, scope::Scope};
+use crate::{
+    Tick,
+    reconciler::lanes::{Lanes, Stale},
+};
 
 /// Longer than daemons need to connect. In the worst case, two libreswan daemons that ask at the same moment
 /// need 70 s: one request is refused and repeated until it times out.
@@ -30,12 +32,12 @@ const HEAD_START: Duration = Duration::from_secs(3);
 
 /// A tunnel type between two addresses of two hosts: what one carrier encrypts. Equal from both ends.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Way {
+pub(super) struct Connection {
     kind: String,
     ends: [(HostId, String); 2],
 }
 
-impl Way {
+impl Connection {
     fn new(kind: &str, near: (HostId, String), far: (HostId, String)) -> Self {
         let ends = if near < far { [near, far] } else { [far, near] };
         Self { kind: kind.to_owned(), ends }
@@ -59,16 +61,16 @@ impl Way {
 
 /// A pair of addresses between which no tunnel of an encrypted network is up.
 #[derive(Debug)]
-pub(super) struct Silence {
+struct Outage {
     /// How often its carriers were re-created.
     attempts: u32,
-    /// How many ends currently have no carrier. The first host of a [`Way`] gets it back first.
+    /// How many ends currently have no carrier. The first host of a [`Connection`] gets it back first.
     gone: usize,
     /// When the carriers are removed or return.
     next: Tick,
 }
 
-impl Silence {
+impl Outage {
     fn since(now: Tick) -> Self {
         Self { attempts: 0, gone: 0, next: now + PATIENCE }
     }
@@ -85,128 +87,138 @@ impl Silence {
     }
 }
 
-impl Reconciler {
+/// The encrypted connections that have failed.
+#[derive(Default)]
+pub struct Repairs {
+    outages: BTreeMap<Connection, Outage>,
+}
+
+impl Repairs {
     /// Records which encrypted connections of a host have failed, and which work.
-    pub(super) fn listen(&mut self, host: HostId, now: Tick) {
-        let picture = self.lanes.get(&host).and_then(|lane| lane.picture.clone());
-        let is_any_encrypted = self.state.networks().values().any(|network| network.is_encrypted);
-        let is_concerned = is_any_encrypted || !self.silences.is_empty();
+    pub fn observe(&mut self, lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick) {
+        let picture = lanes.get(host).and_then(|lane| lane.picture.clone());
+        let is_any_encrypted = state.networks().values().any(|network| network.is_encrypted);
+        let is_concerned = is_any_encrypted || !self.outages.is_empty();
         let Some(picture) = picture.filter(|_| is_concerned) else { return };
-        let ways = encrypted_ways(host, &picture);
-        let is_silent = |way: &Way| ways.get(way).copied().unwrap_or_default();
-        let concerned = self.silences.keys().filter(|way| way.ends.iter().any(|(end, _)| *end == host));
+        let connections = connections_of(host, &picture);
+        let is_down = |connection: &Connection| connections.get(connection).copied().unwrap_or_default();
+        let concerned =
+            self.outages.keys().filter(|connection| connection.ends.iter().any(|(end, _)| *end == host));
         // A connection without tunnels needs nothing. If it gets a tunnel later, this is new to both daemons.
-        let over: Vec<Way> = concerned.filter(|way| !is_silent(way)).cloned().collect();
-        for way in over {
-            if self.silences.remove(&way).is_some_and(|silence| silence.gone > 0) {
-                self.touch_ends(&way);
+        let over: Vec<Connection> = concerned.filter(|connection| !is_down(connection)).cloned().collect();
+        for connection in over {
+            if self.outages.remove(&connection).is_some_and(|outage| outage.gone > 0) {
+                invalidate_ends(lanes, &connection);
             }
         }
-        for (way, _) in ways.into_iter().filter(|(_, is_silent)| *is_silent) {
-            self.silences.entry(way).or_insert_with(|| Silence::since(now));
+        for (connection, _) in connections.into_iter().filter(|(_, is_down)| *is_down) {
+            self.outages.entry(connection).or_insert_with(|| Outage::since(now));
         }
     }
 
     /// Removes the carriers of failed connections, and restores those that were removed long enough ago.
-    pub(super) fn mend_ways(&mut self, now: Tick) {
-        let due = self.silences.iter().filter(|(_, silence)| silence.next <= now);
-        let due: Vec<Way> = due.map(|(way, _)| way.clone()).collect();
-        for way in due {
-            let can_be_made_anew = way.ends.iter().all(|(host, _)| self.carrier_of(*host, &way).is_some());
-            let Some(silence) = self.silences.get_mut(&way) else { continue };
-            if silence.gone > 0 {
-                silence.bring_back(now);
-            } else if can_be_made_anew {
-                silence.gone = way.ends.len();
-                silence.next = now + PAUSE.saturating_mul(1 << silence.attempts.min(16)).min(LONGEST_PAUSE);
+    pub fn step(&mut self, lanes: &mut Lanes, now: Tick) {
+        let due = self.outages.iter().filter(|(_, outage)| outage.next <= now);
+        let due: Vec<Connection> = due.map(|(connection, _)| connection.clone()).collect();
+        for connection in due {
+            let can_be_recreated =
+                connection.ends.iter().all(|(host, _)| carrier_of(lanes, *host, &connection).is_some());
+            let Some(outage) = self.outages.get_mut(&connection) else { continue };
+            if outage.gone > 0 {
+                outage.bring_back(now);
+            } else if can_be_recreated {
+                outage.gone = connection.ends.len();
+                outage.next = now + PAUSE.saturating_mul(1 << outage.attempts.min(16)).min(LONGEST_PAUSE);
             } else {
                 // The next picture from an end that returns, or gets its carrier, reports it again.
-                self.silences.remove(&way);
+                self.outages.remove(&connection);
                 continue;
             }
-            self.touch_ends(&way);
+            invalidate_ends(lanes, &connection);
         }
     }
 
-    pub(super) fn mending_deadline(&self) -> Option<(Tick, &'static str)> {
-        let next = self.silences.values().map(|silence| silence.next).min();
-        next.filter(|_| !self.is_held()).map(|at| (at, "recreating an encrypted path"))
+    pub fn deadline(&self) -> Option<(Tick, &'static str)> {
+        let next = self.outages.values().map(|outage| outage.next).min();
+        next.map(|at| (at, "recreating an encrypted path"))
     }
 
     /// Whether the carrier is removed for now.
-    pub(super) fn is_apart(&self, host: HostId, carrier: &Tunnel) -> bool {
-        if self.silences.is_empty() {
+    pub(super) fn is_removed(&self, host: HostId, carrier: &Tunnel) -> bool {
+        if self.outages.is_empty() {
             return false;
         }
-        let way = Way::of_tunnel(host, carrier);
-        let gone = self.silences.get(&way).map_or(0, |silence| silence.gone);
-        way.ends.iter().rev().take(gone).any(|(end, _)| *end == host)
-    }
-
-    /// The carrier of a host that answers.
-    pub(super) fn carrier_of(&self, host: HostId, way: &Way) -> Option<&ObservedInterface> {
-        let lane = self.lanes.get(&host).filter(|lane| lane.evidence.answers())?;
-        let mut interfaces = interfaces(host, lane.picture.as_ref()?);
-        let carrier = interfaces.find(|(network, its, _)| is_carrier_network(*network) && its == way);
-        carrier.map(|(_, _, interface)| interface)
-    }
-
-    /// Whether two hosts have tunnels of encrypted networks between them.
-    pub(super) fn have_tunnels(&self, pair: &[HostId; 2]) -> bool {
-        let picture = self.lanes.get(&pair[0]).and_then(|lane| lane.picture.as_ref());
-        picture.is_some_and(|picture| encrypted_ways(pair[0], picture).keys().any(|way| way.joins(pair)))
+        let connection = Connection::of_tunnel(host, carrier);
+        let gone = self.outages.get(&connection).map_or(0, |outage| outage.gone);
+        connection.ends.iter().rev().take(gone).any(|(end, _)| *end == host)
     }
 
     /// Whether an encrypted connection between two hosts has failed.
-    pub(super) fn are_apart(&self, pair: &[HostId; 2]) -> bool {
-        self.silences.keys().any(|way| way.joins(pair))
+    pub(super) fn has_failed(&self, pair: &[HostId; 2]) -> bool {
+        self.outages.keys().any(|connection| connection.joins(pair))
     }
 
     /// Whether carriers between two hosts are removed for now.
-    pub(super) fn is_begun_anew(&self, pair: &[HostId; 2]) -> bool {
-        self.silences.iter().any(|(way, silence)| silence.gone > 0 && way.joins(pair))
+    pub(super) fn is_in_progress(&self, pair: &[HostId; 2]) -> bool {
+        self.outages.iter().any(|(connection, outage)| outage.gone > 0 && connection.joins(pair))
     }
+}
 
-    fn touch_ends(&mut self, way: &Way) {
-        for (host, _) in &way.ends {
-            self.touch_carriers(*host);
-        }
+fn invalidate_ends(lanes: &mut Lanes, connection: &Connection) {
+    for (host, _) in &connection.ends {
+        lanes.invalidate(Stale::Carriers(*host));
     }
+}
 
-    /// Schedules a comparison of a host's carriers.
-    pub(super) fn touch_carriers(&mut self, host: HostId) {
-        self.touch(host, Scope::Networks([carrier_network(Encapsulation::default(), 0)].into()));
-    }
+/// The carrier of a host that answers.
+pub(super) fn carrier_of<'a>(
+    lanes: &'a Lanes,
+    host: HostId,
+    connection: &Connection,
+) -> Option<&'a ObservedInterface> {
+    let lane = lanes.get(host).filter(|lane| lane.evidence.answers())?;
+    let mut interfaces = interfaces(host, lane.picture.as_ref()?);
+    let carrier = interfaces.find(|(network, its, _)| is_carrier_network(*network) && its == connection);
+    carrier.map(|(_, _, interface)| interface)
+}
+
+/// Whether two hosts have tunnels of encrypted networks between them.
+pub(super) fn have_tunnels(lanes: &Lanes, pair: &[HostId; 2]) -> bool {
+    let picture = lanes.picture(pair[0]);
+    picture.is_some_and(|picture| {
+        connections_of(pair[0], picture).keys().any(|connection| connection.joins(pair))
+    })
 }
 
 /// The encrypted connections of a host, and whether none of their tunnels is up.
-fn encrypted_ways(host: HostId, picture: &ObservedHost) -> BTreeMap<Way, bool> {
-    let mut ways = BTreeMap::new();
-    for (_, way, interface) in interfaces(host, picture).filter(|(network, ..)| !is_carrier_network(*network))
+fn connections_of(host: HostId, picture: &ObservedHost) -> BTreeMap<Connection, bool> {
+    let mut connections = BTreeMap::new();
+    for (_, connection, interface) in
+        interfaces(host, picture).filter(|(network, ..)| !is_carrier_network(*network))
     {
-        let is_silent =
+        let is_down =
             matches!(interface.bfd_state, BfdState::Down | BfdState::Unknown | BfdState::Unreported);
-        ways.entry(way).and_modify(|all| *all &= is_silent).or_insert(is_silent);
+        connections.entry(connection).and_modify(|all| *all &= is_down).or_insert(is_down);
     }
-    ways
+    connections
 }
 
 /// Whether traffic arrives over the connection that a carrier encrypts.
-pub(super) fn is_way_in_use(
+pub fn is_connection_in_use(
     host: HostId,
     peer: HostId,
     carrier: &ObservedInterface,
     picture: &ObservedHost,
 ) -> bool {
-    let way = Way::of_interface(host, peer, carrier);
-    way.is_some_and(|way| encrypted_ways(host, picture).get(&way) == Some(&false))
+    let connection = Connection::of_interface(host, peer, carrier);
+    connection.is_some_and(|connection| connections_of(host, picture).get(&connection) == Some(&false))
 }
 
 /// A host's carriers, and the tunnels of its encrypted networks.
 fn interfaces(
     host: HostId,
     picture: &ObservedHost,
-) -> impl Iterator<Item = (NetworkId, Way, &ObservedInterface)> {
+) -> impl Iterator<Item = (NetworkId, Connection, &ObservedInterface)> {
     let ports = picture.bridges.values().flat_map(|bridge| bridge.ports.values());
     let ours = ports.filter_map(|port| Some((port.network?, port)));
     let interfaces =
@@ -216,6 +228,6 @@ fn interfaces(
     });
     concerned.filter_map(move |(network, interface)| {
         let peer = tunnel_peer(network, &interface.name)?;
-        Some((network, Way::of_interface(host, peer, interface)?, interface))
+        Some((network, Connection::of_interface(host, peer, interface)?, interface))
     })
 }

@@ -1,19 +1,32 @@
-//! Compares the carriers of a host whenever the host is compared, since they follow from its tunnels in all
-//! encrypted networks.
+//! Decides which carriers a host has now, and with which keys.
+//!
+//! The carriers follow from a host's tunnels in all encrypted networks, so each comparison includes them.
+
+mod repair;
+mod rotation;
 
 use asterism_model::{
     HostTarget, NetworkId, ObservedHost, Protection, SecretId, Tunnel,
     target::{SECRET_OPTION, is_carrier_network},
 };
 
-use super::Reconciler;
+pub(super) use repair::is_connection_in_use;
+
+use super::lanes::Lanes;
 use crate::{loop_guard::Peers, scope::Scope, target::Targets};
 
-impl Reconciler {
+#[derive(Default)]
+pub(super) struct Ipsec {
+    pub repairs: repair::Repairs,
+    pub rotation: rotation::Rotation,
+}
+
+impl Ipsec {
     /// Adds a host's carriers to the comparison. Returns the peers that must answer, or wait for their turn,
     /// before they get new keys, and those whose carriers are being re-created.
-    pub(super) fn add_carriers(
+    pub fn add_carriers(
         &self,
+        lanes: &Lanes,
         targets: &Targets<'_>,
         picture: &ObservedHost,
         scope: &mut Scope,
@@ -27,15 +40,15 @@ impl Reconciler {
         let mut waiting = Peers::new();
         for (network, bridge) in &mut carriers {
             bridge.ports.retain(|_, port| {
-                let apart = port.tunnels.iter().find(|tunnel| self.is_apart(target.host, tunnel));
-                if let Some(tunnel) = apart {
+                let removed = port.tunnels.iter().find(|tunnel| self.repairs.is_removed(target.host, tunnel));
+                if let Some(tunnel) = removed {
                     waiting.entry(*network).or_default().insert(tunnel.peer);
                 }
-                apart.is_none()
+                removed.is_none()
             });
             for tunnel in bridge.ports.values_mut().flat_map(|port| &mut port.tunnels) {
-                let known =
-                    earlier_secret(picture, *network, tunnel).filter(|_| !self.may_turn(target.host, tunnel));
+                let known = earlier_secret(picture, *network, tunnel)
+                    .filter(|_| !self.rotation.permits(lanes, target.host, tunnel));
                 if let Some(known) = known {
                     tunnel.protection = Protection::Carrier(known);
                     waiting.entry(*network).or_default().insert(tunnel.peer);

@@ -16,8 +16,11 @@ use asterism_model::{
     target::{SECRET_OPTION, is_carrier_network},
 };
 
-use super::{Reconciler, mending::Way};
-use crate::Tick;
+use super::repair::{Connection, Repairs, carrier_of, have_tunnels};
+use crate::{
+    Tick,
+    reconciler::lanes::{Lanes, Stale},
+};
 
 /// How long the turn of two hosts lasts if their tunnels are never seen down. Daemons on a slow machine start
 /// late.
@@ -27,75 +30,78 @@ const WITHOUT_TUNNELS: Duration = Duration::from_secs(5);
 /// How long their tunnels must be up again before the turn ends, since tunnels of another type may go down
 /// last.
 const QUIET: Duration = Duration::from_secs(3);
-/// After this time, [`super::mending`] takes care of hosts that have not connected.
+/// After this time, [`super::repair`] takes care of hosts that have not connected.
 const LONGEST: Duration = Duration::from_secs(60);
 
 /// The pairs of hosts that may get new keys.
-pub(super) type Turns = BTreeMap<[HostId; 2], Turn>;
+#[derive(Default)]
+pub struct Rotation {
+    turns: BTreeMap<[HostId; 2], Turn>,
+}
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Turn {
+struct Turn {
     since: Tick,
     /// When the turn ends, unless the two hosts are seen disconnected.
     unseen: Tick,
-    was_apart: bool,
-    met_at: Option<Tick>,
+    was_down: bool,
+    up_since: Option<Tick>,
 }
 
 impl Turn {
-    fn look(&mut self, is_apart: bool, now: Tick) {
-        if is_apart {
-            (self.was_apart, self.met_at) = (true, None);
-        } else if self.was_apart {
-            self.met_at.get_or_insert(now);
+    fn look(&mut self, is_down: bool, now: Tick) {
+        if is_down {
+            (self.was_down, self.up_since) = (true, None);
+        } else if self.was_down {
+            self.up_since.get_or_insert(now);
         }
     }
 
     fn ends(&self) -> Tick {
-        match self.met_at {
-            Some(met_at) => met_at + QUIET,
-            None if self.was_apart => self.since + LONGEST,
+        match self.up_since {
+            Some(up_since) => up_since + QUIET,
+            None if self.was_down => self.since + LONGEST,
             None => self.unseen,
         }
     }
 }
 
-impl Reconciler {
+impl Rotation {
     /// Whether a host's carrier may get a new key now.
-    pub(super) fn may_turn(&self, host: HostId, carrier: &Tunnel) -> bool {
+    pub(super) fn permits(&self, lanes: &Lanes, host: HostId, carrier: &Tunnel) -> bool {
         let peer = carrier.peer;
         let takes_turns = |host: HostId| {
-            let picture = self.lanes.get(&host).and_then(|lane| lane.picture.as_ref());
+            let picture = lanes.picture(host);
             let daemon = picture.and_then(|picture| picture.ipsec_daemon.as_ref());
             daemon.is_some_and(IpsecDaemon::is_libreswan)
         };
         // An earlier leader may have changed one end already.
-        let has_turned = || {
-            let its = self.carrier_of(peer, &Way::of_tunnel(host, carrier));
+        let has_new_key = || {
+            let its = carrier_of(lanes, peer, &Connection::of_tunnel(host, carrier));
             let secret = its.and_then(|its| its.options.get(SECRET_OPTION));
             secret.is_some_and(|secret| carrier.to_options().get(SECRET_OPTION) == Some(secret))
         };
-        self.answers(peer)
+        lanes.answers(peer)
             && (!takes_turns(host)
                 || !takes_turns(peer)
                 || self.turns.contains_key(&pair(host, peer))
-                || has_turned())
+                || has_new_key())
     }
 
     /// Ends turns and starts those of waiting pairs. Returns whether any started.
-    pub(super) fn take_turns(&mut self, now: Tick) -> bool {
+    pub fn step(&mut self, lanes: &mut Lanes, repairs: &Repairs, now: Tick) -> bool {
         let mut going = std::mem::take(&mut self.turns);
         going.retain(|pair, turn| {
-            turn.look(self.are_apart(pair), now);
+            turn.look(repairs.has_failed(pair), now);
             turn.ends() > now
         });
         let mut busy: BTreeSet<HostId> = going.keys().flatten().copied().collect();
         let mut next = Vec::new();
-        for (host, lane) in self.lanes.iter().filter(|(_, lane)| lane.evidence.answers()) {
+        for (host, lane) in lanes.iter().filter(|(_, lane)| lane.evidence.answers()) {
             let waiting = lane.withheld.iter().filter(|(network, _)| is_carrier_network(**network));
-            for peer in waiting.flat_map(|(_, peers)| peers).filter(|peer| self.answers(**peer)) {
+            for peer in waiting.flat_map(|(_, peers)| peers).filter(|peer| lanes.answers(**peer)) {
                 let pair = pair(*host, *peer);
-                if pair.iter().all(|host| !busy.contains(host)) && !self.is_begun_anew(&pair) {
+                if pair.iter().all(|host| !busy.contains(host)) && !repairs.is_in_progress(&pair) {
                     busy.extend(pair);
                     next.push(pair);
                 }
@@ -103,16 +109,16 @@ impl Reconciler {
         }
         self.turns = going;
         for pair in &next {
-            let unseen = now + if self.have_tunnels(pair) { UNSEEN } else { WITHOUT_TUNNELS };
-            self.turns.insert(*pair, Turn { since: now, unseen, was_apart: false, met_at: None });
+            let unseen = now + if have_tunnels(lanes, pair) { UNSEEN } else { WITHOUT_TUNNELS };
+            self.turns.insert(*pair, Turn { since: now, unseen, was_down: false, up_since: None });
         }
-        next.iter().flatten().for_each(|host| self.touch_carriers(*host));
+        next.iter().flatten().for_each(|host| lanes.invalidate(Stale::Carriers(*host)));
         !next.is_empty()
     }
 
-    pub(super) fn turning_deadline(&self) -> Option<(Tick, &'static str)> {
+    pub fn deadline(&self) -> Option<(Tick, &'static str)> {
         let ends = self.turns.values().map(Turn::ends);
-        ends.min().filter(|_| !self.is_held()).map(|at| (at, "turning keys"))
+        ends.min().map(|at| (at, "key rotation"))
     }
 }
 

@@ -3,33 +3,34 @@
 //!
 //! A host whose bond changes its uplink announces the new path of its VMs. A center that was cut off at that
 //! time does not receive this. After a restart of the host's switch nobody does, since the switch knows no VM
-//! yet. Other switches receive it, but learn the old path once more ([`turns`]). All of them would then send
+//! yet. Other switches receive it, but learn the old path once more ([`switchover`]). All of them would then send
 //! over the old path, where frames are dropped, until the VMs send something. VMs that only answer never do.
 
-mod turns;
+pub(super) mod switchover;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, ObservedHost, ObservedPort, PortChange, RowUuid, target::tunnel_peer,
+    BfdState, HostId, NetworkId, NetworkState, ObservedHost, ObservedPort, PortChange, RowUuid,
+    target::tunnel_peer,
 };
 
-use super::Reconciler;
+use super::lanes::{Lanes, Stale};
 use crate::{
     Picture, Tick, diff::Difference, evidence::View, loop_guard::Peers, scope::Scope, target::Targets,
 };
-use turns::{Turn, Way};
+use switchover::{ActiveUplink, Switchover, outdated_ports};
 
 /// How much later than the host below the upper end may notice that their tunnel is down.
 const NOTICE: Duration = Duration::from_secs(5);
 
 /// The information about one host, and the addresses that it has to clear.
 #[derive(Debug, Default)]
-pub(super) struct Forgetting {
+pub(super) struct MacFlushes {
     /// The tunnel that each of its bonds uses. The last known one, if the switch does not report it.
-    ways: BTreeMap<NetworkId, Way>,
+    uplinks: BTreeMap<NetworkId, ActiveUplink>,
     /// Bonds that changed their uplink, until the consequences are decided.
-    turns: BTreeMap<NetworkId, Turn>,
+    switchovers: BTreeMap<NetworkId, Switchover>,
     /// Tunnels that were down, and since when, until the consequences are decided.
     dead: BTreeMap<(NetworkId, HostId), Tick>,
     /// Addresses learned on the ports to these peers are to be cleared.
@@ -38,14 +39,14 @@ pub(super) struct Forgetting {
     sent: Peers,
 }
 
-impl Forgetting {
+impl MacFlushes {
     pub fn note(&mut self, picture: &Picture, now: Tick) {
         for (network, peer) in picture.active() {
-            let known = self.ways.get(&network).copied();
-            if known.is_none_or(|way| way.by != peer) {
-                let before = known.map(|way| way.by);
-                self.ways.insert(network, Way { by: peer, since: now, before });
-                self.turns.extend(before.map(|_| (network, Turn::new(now))));
+            let known = self.uplinks.get(&network).copied();
+            if known.is_none_or(|uplink| uplink.by != peer) {
+                let before = known.map(|uplink| uplink.by);
+                self.uplinks.insert(network, ActiveUplink { by: peer, since: now, before });
+                self.switchovers.extend(before.map(|_| (network, Switchover::new(now))));
             }
         }
         for (network, peer, _) in picture.tunnels().filter(|(_, _, state)| *state == BfdState::Down) {
@@ -63,7 +64,7 @@ impl Forgetting {
         {
             // Addresses learned on a removed port are already gone.
             let Some((uuid, port)) = port_to(picture, network, peer) else { continue };
-            forget(found, picture, uuid, port, network);
+            add_flush(found, picture, uuid, port, network);
             self.sent.entry(network).or_default().insert(peer);
         }
     }
@@ -81,65 +82,67 @@ impl Forgetting {
     }
 }
 
-impl Reconciler {
-    /// Examines the tunnels of a host that were down.
-    pub(super) fn forget_old_ways(&mut self, host: HostId) {
-        let mut decided = Vec::new();
-        for (above, lane) in &self.lanes {
-            let dead = lane.forgetting.dead.iter();
-            let concerned = dead.filter(|((_, below), _)| *above == host || *below == host);
-            decided.extend(concerned.filter_map(|((network, below), since)| {
-                Some((*above, *network, *below, self.old_ways(*network, *above, *below, *since)?))
-            }));
-        }
-        let state = Arc::clone(&self.state);
-        let mut targets = None;
-        for (above, network, below, old) in decided {
-            let Some(lane) = self.lanes.get_mut(&above) else { continue };
-            lane.forgetting.dead.remove(&(network, below));
-            if !old.is_empty() {
-                let targets = targets.get_or_insert_with(|| Targets::of(&state));
-                let between = self.ports_of_before(targets, network, below);
-                self.have_forgotten(network, old.into_iter().map(|peer| (above, peer)).chain(between));
-            }
+/// Examines the tunnels of a host that were down.
+pub(super) fn follow_outages(lanes: &mut Lanes, state: &NetworkState, host: HostId) {
+    let mut decided = Vec::new();
+    for (above, lane) in lanes.iter() {
+        let dead = lane.flushes.dead.iter();
+        let concerned = dead.filter(|((_, below), _)| *above == host || *below == host);
+        decided.extend(concerned.filter_map(|((network, below), since)| {
+            Some((*above, *network, *below, outdated_peers(lanes, *network, *above, *below, *since)?))
+        }));
+    }
+    let targets = LazyCell::new(|| Targets::of(state));
+    for (above, network, below, old) in decided {
+        let Some(lane) = lanes.get_mut(above) else { continue };
+        lane.flushes.dead.remove(&(network, below));
+        if !old.is_empty() {
+            let between = outdated_ports(lanes, &targets, network, below);
+            schedule(lanes, network, old.into_iter().map(|peer| (above, peer)).chain(between));
         }
     }
+}
 
-    /// Schedules clearing of the addresses that were learned on the ports to these peers.
-    fn have_forgotten(&mut self, network: NetworkId, ports: impl Iterator<Item = (HostId, HostId)>) {
-        for (holder, peer) in ports {
-            let Some(lane) = self.lanes.get_mut(&holder) else { continue };
-            lane.forgetting.due.entry(network).or_default().insert(peer);
-            self.touch(holder, Scope::Networks([network].into()));
-        }
+/// Schedules clearing of the addresses that were learned on the ports to these peers.
+fn schedule(lanes: &mut Lanes, network: NetworkId, ports: impl Iterator<Item = (HostId, HostId)>) {
+    for (holder, peer) in ports {
+        let Some(lane) = lanes.get_mut(holder) else { continue };
+        lane.flushes.due.entry(network).or_default().insert(peer);
+        lanes.invalidate(Stale::Networks(holder, Scope::of(network)));
     }
+}
 
-    /// The peers behind whose tunnels the upper of two hosts may still expect the VMs of the lower one. Their
-    /// tunnel was down `since` then. `None` until it is up again and the lower host shows which uplink it
-    /// uses.
-    fn old_ways(&self, network: NetworkId, above: HostId, below: HostId, since: Tick) -> Option<Vec<HostId>> {
-        let upper = self.view(network, above)?;
-        if !has_tunnel(upper, below) {
-            return Some(Vec::new());
-        }
-        let lower = self.view(network, below).filter(|_| upper.lives(below))?;
-        let port = port_to(lower.picture, network, above).map(|(_, port)| port);
-        // The only path, or a path down from the host that is called the lower one here.
-        let Some(port) = port.filter(|port| port.interfaces.len() > 1) else { return Some(Vec::new()) };
-        let Way { by: active, since: turned, .. } =
-            self.lanes.get(&below)?.forgetting.ways.get(&network).copied()?;
-        if !lower.lives(above) || !lower.lives(active) {
-            return None;
-        }
-        if turned + NOTICE < since {
-            return Some(Vec::new());
-        }
-        if active != above {
-            return Some(vec![below]);
-        }
-        let uplinks = port.interfaces.values().filter_map(|it| tunnel_peer(network, &it.name));
-        Some(uplinks.filter(|peer| *peer != above && has_tunnel(upper, *peer)).collect())
+/// The peers behind whose tunnels the upper of two hosts may still expect the VMs of the lower one. Their
+/// tunnel was down `since` then. `None` until it is up again and the lower host shows which uplink it
+/// uses.
+fn outdated_peers(
+    lanes: &Lanes,
+    network: NetworkId,
+    above: HostId,
+    below: HostId,
+    since: Tick,
+) -> Option<Vec<HostId>> {
+    let upper = lanes.view(network, above)?;
+    if !has_tunnel(upper, below) {
+        return Some(Vec::new());
     }
+    let lower = lanes.view(network, below).filter(|_| upper.lives(below))?;
+    let port = port_to(lower.picture, network, above).map(|(_, port)| port);
+    // The only path, or a path down from the host that is called the lower one here.
+    let Some(port) = port.filter(|port| port.interfaces.len() > 1) else { return Some(Vec::new()) };
+    let ActiveUplink { by: active, since: switched, .. } =
+        lanes.get(below)?.flushes.uplinks.get(&network).copied()?;
+    if !lower.lives(above) || !lower.lives(active) {
+        return None;
+    }
+    if switched + NOTICE < since {
+        return Some(Vec::new());
+    }
+    if active != above {
+        return Some(vec![below]);
+    }
+    let uplinks = port.interfaces.values().filter_map(|it| tunnel_peer(network, &it.name));
+    Some(uplinks.filter(|peer| *peer != above && has_tunnel(upper, *peer)).collect())
 }
 
 fn has_tunnel(view: View<'_>, peer: HostId) -> bool {
@@ -154,7 +157,7 @@ fn port_to(picture: &Picture, network: NetworkId, peer: HostId) -> Option<(RowUu
 
 /// Adds the clearing to the changes of a port, unless the port is removed or changes its direction, which
 /// clears the addresses anyway.
-fn forget(
+fn add_flush(
     found: &mut Difference,
     picture: &ObservedHost,
     uuid: RowUuid,
@@ -207,11 +210,11 @@ mod tests {
         let due = || Peers::from([(NetworkId(1), [HostId(2)].into())]);
 
         let mut found = diff(&wanted, &rows);
-        Forgetting { due: due(), ..Forgetting::default() }.send(&Scope::All, &picture, &mut found);
+        MacFlushes { due: due(), ..MacFlushes::default() }.send(&Scope::All, &picture, &mut found);
         assert_eq!(found.diff.change_ports.len(), 1);
 
         let mut found = diff(&HostTarget { bridges: BTreeMap::new(), ..wanted }, &rows);
-        Forgetting { due: due(), ..Forgetting::default() }.send(&Scope::All, &picture, &mut found);
+        MacFlushes { due: due(), ..MacFlushes::default() }.send(&Scope::All, &picture, &mut found);
         assert!(found.diff.change_ports.is_empty());
         assert!(apply_diff(&rows, &found.diff, &mut 1000).unwrap().bridges.is_empty());
     }

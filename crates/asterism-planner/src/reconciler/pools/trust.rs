@@ -1,41 +1,42 @@
-//! Tells the log whether pools trust the cluster: their hosts its CA, and their XAPI its account.
+//! Reports to the log whether pools trust the cluster: their hosts its CA, and their XAPI its account.
 
 use asterism_model::{
     FeatureLevel, NetworkState, ObservedAuthority, Operation, PoolId, PoolReport, XapiPool,
 };
 
-use super::{Action, ProposalOutcome, Reconciler};
+use super::{Action, Context, Outbox, Pools, ProposalOutcome};
 use crate::{
     Tick,
     pools::{PoolLane, PoolSession},
 };
 
-impl Reconciler {
-    /// The account that is stored was refused as often as it is tried.
-    pub(super) fn take_refusal(&mut self, pool: PoolId) {
+impl Pools {
+    /// The pool has refused the stored account in all attempts.
+    pub fn take_refusal(&mut self, pool: PoolId) {
         if let Some(lane) = self.pools.get_mut(&pool) {
             lane.is_refusal_due = true;
-            self.due_pools.insert(pool);
+            self.due.insert(pool);
         }
     }
 
-    pub(super) fn report_trust(&mut self, pool: PoolId, now: Tick) {
-        let known = xapi_of(&self.state, pool).filter(|xapi| !xapi.is_leaving);
+    pub fn report_trust(&mut self, context: &Context, outbox: &mut Outbox, pool: PoolId, now: Tick) {
+        let known = xapi_of(&context.state, pool).filter(|xapi| !xapi.is_leaving);
         let Some(known) = known else { return };
-        let is_told = self.state.level() >= FeatureLevel::POOL_REPORTS;
+        let is_told = context.state.level() >= FeatureLevel::POOL_REPORTS;
         let Some(lane) = self.pools.get_mut(&pool).filter(|_| is_told) else { return };
         if lane.trust_reported_until.is_some() {
             return;
         }
         let Some(report) = news(known, lane) else { return };
-        lane.trust_reported_until = Some(now + self.settings.answer);
-        let epoch = self.leadership.epoch;
-        self.actions.push_back(Action::Propose(Operation::RecordPoolReport { pool, epoch, report }));
+        lane.trust_reported_until = Some(now + context.settings.answer);
+        let epoch = context.leadership.epoch;
+        outbox.push(Action::Propose(Operation::RecordPoolReport { pool, epoch, report }));
     }
 
     /// The log has answered to a report.
-    pub(super) fn take_report_of_trust(
+    pub fn take_trust_outcome(
         &mut self,
+        context: &Context,
         pool: PoolId,
         report: PoolReport,
         outcome: &ProposalOutcome,
@@ -43,32 +44,32 @@ impl Reconciler {
     ) {
         let Some(lane) = self.pools.get_mut(&pool) else { return };
         let is_applied = *outcome == ProposalOutcome::Applied;
-        let pause = now + self.settings.longest_pause;
+        let pause = now + context.settings.longest_pause;
         lane.trust_reported_until = (!is_applied).then_some(pause);
         if is_applied && report == PoolReport::RefusesAccount {
             lane.is_refusal_due = false;
         }
     }
 
-    /// What is known of pools' trust decides what is done in them, and is no change of intent.
-    pub(super) fn follow_trust(&mut self, before: &NetworkState, now: Tick) {
-        // As after most entries: then it is the same map.
-        if std::ptr::eq(before.pools(), self.state.pools()) {
+    /// Follows recorded reports. They affect a pool's target, but do not raise the state's revision.
+    pub fn follow_trust(&mut self, context: &Context, outbox: &mut Outbox, before: &NetworkState, now: Tick) {
+        // Most entries leave the pools unchanged and shared.
+        if std::ptr::eq(before.pools(), context.state.pools()) {
             return;
         }
         for (pool, lane) in &mut self.pools {
-            let (Some(was), Some(is)) = (xapi_of(before, *pool), xapi_of(&self.state, *pool)) else {
+            let (Some(was), Some(is)) = (xapi_of(before, *pool), xapi_of(&context.state, *pool)) else {
                 continue;
             };
             if was.authority != is.authority {
-                self.due_pools.insert(*pool);
+                self.due.insert(*pool);
             }
-            // Somebody has logged in with the account that was given up: nothing speaks against trying it.
+            // An operator has logged in with the refused account, so it may be tried again.
             let is_accepted = was.refused_at.is_some() && is.refused_at.is_none() && was.access == is.access;
             if is_accepted && matches!(lane.session, PoolSession::Down { .. }) {
                 *lane = PoolLane::new(is.access.clone(), now);
-                self.actions.push_back(Action::DisconnectPool { pool: *pool });
-                self.actions.push_back(Action::ConnectPool { pool: *pool });
+                outbox.push(Action::DisconnectPool { pool: *pool });
+                outbox.push(Action::ConnectPool { pool: *pool });
             }
         }
     }

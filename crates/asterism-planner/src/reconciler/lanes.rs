@@ -1,0 +1,138 @@
+//! The lanes of all hosts, and the list of what is to be compared again.
+//!
+//! Each lane's `agenda` names the networks in which its last comparison may be outdated. A lane adds to it when
+//! its own rows change or become unknown. Every other cause is a [`Stale`] passed to [`Lanes::invalidate`].
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::{Encapsulation, HostId, NetworkId, target::carrier_network};
+
+use super::{Phase, lane::Lane};
+use crate::{Picture, evidence::View, scope::Scope};
+
+#[derive(Default)]
+pub(super) struct Lanes(BTreeMap<HostId, Lane>);
+
+/// Comparisons whose result may have changed.
+pub(super) enum Stale<'a> {
+    /// Those of a host in these networks.
+    Networks(HostId, Scope),
+    /// That of a host's carriers.
+    Carriers(HostId),
+    /// Those that withheld a tunnel in these networks.
+    Withheld(&'a Scope),
+    /// Those that kept an old tunnel or address at this host, or to it.
+    KeptFor(HostId),
+}
+
+impl Lanes {
+    /// Schedules comparisons.
+    pub fn invalidate(&mut self, stale: Stale<'_>) {
+        match stale {
+            Stale::Networks(host, scope) => {
+                if let Some(lane) = self.0.get_mut(&host) {
+                    lane.agenda.extend(scope);
+                }
+            }
+            Stale::Carriers(host) => {
+                // Any comparison includes all carriers.
+                let any = carrier_network(Encapsulation::default(), 0);
+                self.invalidate(Stale::Networks(host, Scope::of(any)));
+            }
+            Stale::Withheld(scope) => {
+                for lane in self.0.values_mut() {
+                    for network in lane.withheld.keys().filter(|network| scope.contains(**network)) {
+                        lane.agenda.add(*network);
+                    }
+                }
+            }
+            Stale::KeptFor(host) => {
+                for (keeper, lane) in &mut self.0 {
+                    for (network, peers) in lane.leaving.iter().chain(&lane.readdressing) {
+                        if *keeper == host || peers.contains(&host) {
+                            lane.agenda.add(*network);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// The first host that can be compared now and needs it, with its agenda.
+    pub fn take_due(&mut self) -> Option<(HostId, Scope)> {
+        let (host, lane) = self.0.iter_mut().find(|(_, lane)| lane.is_ready() && !lane.agenda.is_empty())?;
+        Some((*host, lane.agenda.take()))
+    }
+
+    pub fn insert(&mut self, host: HostId, lane: Lane) {
+        self.0.insert(host, lane);
+    }
+
+    pub fn remove(&mut self, host: HostId) {
+        self.0.remove(&host);
+    }
+
+    pub fn get(&self, host: HostId) -> Option<&Lane> {
+        self.0.get(&host)
+    }
+
+    pub fn get_mut(&mut self, host: HostId) -> Option<&mut Lane> {
+        self.0.get_mut(&host)
+    }
+
+    pub fn hosts(&self) -> Vec<HostId> {
+        self.0.keys().copied().collect()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&HostId, &Lane)> + Clone {
+        self.0.iter()
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&HostId, &mut Lane)> {
+        self.0.iter_mut()
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &Lane> {
+        self.0.values()
+    }
+
+    pub fn answers(&self, host: HostId) -> bool {
+        self.get(host).is_some_and(|lane| lane.evidence.answers())
+    }
+
+    /// Whether other hosts may wait for this one. It answers, and its switch has not lagged ever since the
+    /// claim; such a switch may be stopped.
+    pub fn responds(&self, host: HostId) -> bool {
+        self.get(host).is_some_and(|lane| lane.evidence.answers() && !lane.holding.lags_since_claim())
+    }
+
+    /// Whether a host accepts changes now, or has already applied them.
+    pub fn accepts_changes(&self, host: HostId) -> bool {
+        self.get(host).is_some_and(|lane| match lane.phase {
+            Phase::Ready { .. } | Phase::InFlight { .. } | Phase::Looking { .. } => true,
+            Phase::Disconnected
+            | Phase::Unclaimed { .. }
+            | Phase::Claiming { .. }
+            | Phase::Barred { .. }
+            | Phase::BackingOff { .. } => false,
+        })
+    }
+
+    /// The networks in which a lane waits for a host that responds.
+    pub fn waits<'a>(&'a self, lane: &'a Lane) -> impl Iterator<Item = NetworkId> {
+        let any_responds = |peers: &BTreeSet<HostId>| peers.iter().any(|peer| self.responds(*peer));
+        let waits = lane.withheld.iter().chain(&lane.readdressing);
+        waits.filter(move |(_, peers)| any_responds(peers)).map(|(network, _)| *network)
+    }
+
+    /// The latest picture, also of a host that no longer answers.
+    pub fn picture(&self, host: HostId) -> Option<&Picture> {
+        self.get(host)?.picture.as_deref()
+    }
+
+    /// What a host that answers shows of a network.
+    pub fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {
+        let lane = self.get(host).filter(|lane| lane.evidence.answers())?;
+        lane.picture.as_deref().map(|picture| View { picture, network })
+    }
+}

@@ -1,0 +1,198 @@
+//! Keeps the ledger of [`crate::loop_guard`] up to date, and withholds the tunnels that it does not permit.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::{
+    Host, HostId, HostTarget, NetworkId, NetworkState, PortRole, target::is_carrier_network,
+};
+
+use super::{
+    address_history::AddressHistory,
+    holding::layout,
+    lanes::{Lanes, Stale},
+};
+use crate::{
+    Picture,
+    loop_guard::{Layout, Layouts, Ledger, Peers, Want},
+    scope::Scope,
+};
+
+#[derive(Default)]
+pub(super) struct Withholding {
+    ledger: Ledger,
+    address_history: AddressHistory,
+    /// Networks in which a link between hosts that answer is withheld because of hosts that do not.
+    contested: BTreeSet<NetworkId>,
+}
+
+impl Withholding {
+    /// Removes from the target the tunnels that must wait for other hosts.
+    pub fn withhold(&self, lanes: &Lanes, host: HostId, target: &mut HostTarget) -> Peers {
+        let mut withheld = Peers::new();
+        for bridge in target.bridges.values_mut() {
+            let network = bridge.network;
+            let tunnels = bridge
+                .ports
+                .values()
+                .flat_map(|port| port.tunnels.iter().map(move |tunnel| (port.role, tunnel.peer)));
+            let wants: BTreeMap<HostId, Want> =
+                tunnels.map(|(role, peer)| (peer, self.want(lanes, network, host, role, peer))).collect();
+            let mut waiting = self.ledger.withheld(network, host, &layout(bridge), &wants);
+            if self.contested.contains(&network) {
+                let can_wait = wants.iter().filter(|(_, want)| **want >= Want::Spare);
+                waiting.extend(can_wait.map(|(peer, _)| *peer));
+            }
+            if !waiting.is_empty() {
+                for port in bridge.ports.values_mut() {
+                    port.tunnels.retain(|tunnel| !waiting.contains(&tunnel.peer));
+                }
+                bridge.ports.retain(|_, port| !port.tunnels.is_empty());
+                withheld.insert(network, waiting);
+            }
+        }
+        withheld
+    }
+
+    fn want(&self, lanes: &Lanes, network: NetworkId, host: HostId, role: PortRole, peer: HostId) -> Want {
+        let lane = lanes.get(host);
+        let answers = lanes.responds(peer);
+        let works = || answers || lane.is_some_and(|lane| lane.is_up(peer));
+        match self.ledger.has(network, host, peer) {
+            true if works() => match role {
+                PortRole::Uplink => Want::Lead,
+                PortRole::Downlink | PortRole::Carrier => Want::Keep,
+            },
+            true => Want::Spare,
+            false if answers => Want::Link,
+            false => Want::Prepare,
+        }
+    }
+
+    /// The layout with its peers as the ledger knows them, unless it might close a loop.
+    pub fn permit(
+        &self,
+        network: NetworkId,
+        host: HostId,
+        layout: Layout,
+        state: &NetworkState,
+    ) -> Option<Layout> {
+        let layouts = Layouts::from([(network, layout)]);
+        let renamed = self.address_history.rename(&layouts, state).into_owned().remove(&network)?;
+        (!self.ledger.may_close_ring(network, host, &renamed)).then_some(renamed)
+    }
+
+    /// Records networks in which a link between hosts that answer is withheld although no change in progress
+    /// could permit it. In these networks, hosts give up ports without traffic to hosts that do not answer,
+    /// because only these still prevent the link.
+    pub fn contest(&mut self, lanes: &mut Lanes, host: HostId, scope: &Scope) {
+        let Some(lane) = lanes.get(host) else { return };
+        let withheld: BTreeSet<NetworkId> = lane
+            .withheld
+            .iter()
+            .filter(|(network, _)| scope.contains(**network) && !is_carrier_network(**network))
+            .filter(|(_, peers)| peers.iter().any(|peer| lanes.answers(*peer) && self.ledger.is_known(*peer)))
+            .map(|(network, _)| *network)
+            .collect();
+        let is_over =
+            |network: &NetworkId| scope.contains(*network) && !is_withheld_anywhere(lanes, *network);
+        let over: BTreeSet<NetworkId> = self.contested.extract_if(.., is_over).collect();
+        if !over.is_empty() {
+            lanes.invalidate(Stale::Withheld(&Scope::Networks(over)));
+        }
+        for network in withheld {
+            let is_open = |holder| lanes.get(holder).is_some_and(|lane| lane.awaits_outcome(network));
+            if !self.ledger.holders(network).any(is_open) && self.contested.insert(network) {
+                self.invalidate_holders(lanes, network);
+            }
+        }
+    }
+
+    /// The priority of tunnels has changed. Schedules the hosts that wait for others, and those that may have a
+    /// port to give up for them.
+    pub fn reconsider(&self, lanes: &mut Lanes) {
+        lanes.invalidate(Stale::Withheld(&Scope::All));
+        for network in &self.contested {
+            self.invalidate_holders(lanes, *network);
+        }
+    }
+
+    fn invalidate_holders(&self, lanes: &mut Lanes, network: NetworkId) {
+        for holder in self.ledger.holders(network) {
+            lanes.invalidate(Stale::Networks(holder, Scope::of(network)));
+        }
+    }
+
+    /// Records the addresses that a picture's tunnels lead to.
+    pub fn observe(&mut self, picture: &Picture, state: &NetworkState) {
+        self.address_history.look(picture, state);
+    }
+
+    /// Records the ports that a transaction may create.
+    pub fn record_sent(&mut self, host: HostId, layouts: &Layouts) {
+        self.ledger.add(host, layouts);
+    }
+
+    /// Updates the ledger with what a host may have, and schedules the hosts that wait for this.
+    pub fn learn(&mut self, lanes: &mut Lanes, host: HostId, state: &NetworkState) {
+        let Some(lane) = lanes.get_mut(host) else { return };
+        let Some(mut scope) = lane.holding.take_news() else { return };
+        if let Some(picture) = &lane.picture {
+            self.address_history.follow(host, picture, lane.is_ready() && !picture.lags, state);
+        }
+        scope.extend(match lane.holding.layouts() {
+            Some((certainty, layouts)) => {
+                let layouts: Vec<_> =
+                    layouts.flat_map(|layouts| self.address_history.readings(host, layouts, state)).collect();
+                self.ledger.learn(host, certainty, layouts.iter().map(AsRef::as_ref))
+            }
+            None => self.ledger.forget(host),
+        });
+        match scope {
+            Scope::All => self.reconsider(lanes),
+            Scope::Networks(_) => lanes.invalidate(Stale::Withheld(&scope)),
+        }
+    }
+
+    /// The host was removed from the state.
+    pub fn forget(&mut self, lanes: &mut Lanes, host: HostId) {
+        self.address_history.forget(host);
+        lanes.invalidate(Stale::Withheld(&self.ledger.forget(host)));
+    }
+
+    /// Hosts that were added, removed or moved may be those to which others still have tunnels under another
+    /// id.
+    pub fn follow_addresses(&mut self, lanes: &mut Lanes, before: &NetworkState, state: &NetworkState) {
+        let gone: Vec<&Host> =
+            before.hosts().values().filter(|host| !state.hosts().contains_key(&host.id)).collect();
+        for host in &gone {
+            self.address_history.leaves(host);
+        }
+        let mut has_new = false;
+        let mut have_moved = false;
+        for host in state.hosts().values() {
+            let Some(known) = before.hosts().get(&host.id) else {
+                has_new = true;
+                continue;
+            };
+            if known.revision != host.revision && known.transports != host.transports {
+                have_moved = true;
+                lanes.iter().for_each(|(holder, _)| self.address_history.moves(known, host, *holder));
+            }
+        }
+        let may_have_place_of_others = !self.address_history.is_empty() && (!gone.is_empty() || has_new);
+        if !have_moved && !may_have_place_of_others {
+            return;
+        }
+        for holder in lanes.hosts() {
+            if let Some(lane) = lanes.get_mut(holder) {
+                lane.holding.renew();
+            }
+            self.learn(lanes, holder, state);
+        }
+    }
+}
+
+fn is_withheld_anywhere(lanes: &Lanes, network: NetworkId) -> bool {
+    let answering = lanes.values().filter(|lane| lane.evidence.answers());
+    answering.filter_map(|lane| lane.withheld.get(&network)).flatten().any(|peer| lanes.responds(*peer))
+}

@@ -10,12 +10,4 @@ pub mod batch;
 pub mod oracle;
 pub mod sim;
 
-/// Hosts that are only their OVSDB, shared with the planner's own tests.
-#[allow(dead_code, clippy::unwrap_used)]
-#[path = "../../../crates/asterism-planner/tests/support/host.rs"]
-mod fake_host;
-
-/// A pool's XAPI in a few maps, likewise.
-#[allow(dead_code, clippy::unwrap_used)]
-#[path = "../../../crates/asterism-planner/tests/support/pool.rs"]
-mod fake_pool;
+use asterism_testkit::{host as fake_host, pool as fake_pool};

@@ -2,24 +2,21 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "support/mod.rs"]
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     NetworkState, Operation, Reply, decode_command, decode_state, encode_command, encode_state,
     stored::digest,
 };
+use asterism_testkit::model::{
+    World,
+    generate::{Step, history},
+    run::essence,
+};
 use proptest::{
     prelude::*,
     strategy::ValueTree as _,
     test_runner::{Config, TestRunner},
-};
-use support::{
-    World,
-    generate::{Step, history},
-    run::essence,
 };
 
 proptest! {

@@ -34,8 +34,12 @@ const OURS: &[(&str, &[&str])] = &[
             "asterism-xapi-sim",
         ],
     ),
+    (TESTKIT, &["asterism-model", "asterism-pki", "asterism-planner"]),
     ("asterctl", &["asterism-api", "asterism-model", "asterism-pki"]),
 ];
+
+/// The tests of any crate may use it.
+const TESTKIT: &str = "asterism-testkit";
 
 /// What the pure crates may use of others' crates: values, their stored form, and errors.
 const PURE: &[&str] = &["serde", "serde_json", "sha2", "thiserror"];
@@ -107,9 +111,9 @@ fn no_edge_knows_another_and_none_knows_the_planner() {
             panic!("{name} is new: write an ADR on what it is for and what it knows, then name it in OURS");
         };
         for (kind, dependency) in Manifest::read(name).all() {
-            let is_own = dependency == *name;
+            let is_for_tests = dependency == *name || (dependency == TESTKIT && kind == "dev-dependencies");
             assert!(
-                !is_ours(&dependency) || is_own || allowed.contains(&dependency.as_str()),
+                !is_ours(&dependency) || is_for_tests || allowed.contains(&dependency.as_str()),
                 "{name} has {dependency} in its {kind}. It may know {allowed:?} only: what joins two crates belongs in \
                  asterismd or asterctl, what both need belongs in asterism-model."
             );

@@ -7,10 +7,6 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-// The helpers in tests/support refer to this crate by its name.
-#[cfg(test)]
-extern crate self as asterism_planner;
-
 pub mod adoption;
 pub mod budget;
 pub mod carriers;

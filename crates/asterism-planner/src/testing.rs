@@ -1,18 +1,11 @@
 //! Helpers for the unit tests: states from scripts, evidence from short texts, and readable output.
 
-#[path = "../tests/support/mod.rs"]
-pub mod support;
-
 use std::collections::BTreeMap;
 
 use asterism_model::{HostId, NetworkState};
+pub use asterism_testkit::model::state;
 
 use crate::{Evidence, HostEvidence, Path, SessionEvidence, Tick};
-
-/// The state after a script in the model's language, with a cluster and an epoch.
-pub fn state(script: &str) -> NetworkState {
-    support::model::World::of(&format!("init lab\nclaim c1\n{script}")).state
-}
 
 /// One host a line: `h1 up 0: h2 up 10, h3 down 4000`, `h2 lost 500`, `h3 awaited 0`, with `halted` behind it
 /// where its pool says so; times in milliseconds.

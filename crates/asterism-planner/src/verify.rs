@@ -365,6 +365,4 @@ impl Place {
 mod links;
 mod pending;
 mod stars;
-#[cfg(test)]
-mod tests;
 mod traffic;

@@ -1,9 +1,8 @@
 //! Who changed what: each change that somebody asked for is kept once, with what came of it.
 
 use asterism_model::{AccessRole, AuditResult, Caller, Command, Operation, Timestamp, audit::MAX_AUDIT};
+use asterism_testkit::model::{World, script};
 use expect_test::{Expect, expect};
-
-use crate::support::{World, script};
 
 /// The trail after a script whose commands may be refused.
 fn check(text: &str, expected: Expect) {

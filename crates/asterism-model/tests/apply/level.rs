@@ -6,10 +6,10 @@ use asterism_model::{
     FeatureLevel, NetworkState, Operation, Refusal, Reply,
     level::{FEATURES, opened_after},
 };
+use asterism_testkit::model::{World, script};
 use expect_test::expect;
 
 use super::check;
-use crate::support::{World, script};
 
 /// The operations that every version knows. Never a new one: a new one gets a gate in `FEATURES`.
 const OF_LEVEL_1: &[&str] = &[

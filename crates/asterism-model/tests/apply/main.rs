@@ -2,9 +2,6 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod adoption;
 mod audit;
 mod host;
@@ -21,9 +18,10 @@ mod settings;
 mod timeline;
 mod topology;
 
+use asterism_testkit::model;
 use expect_test::Expect;
 
 /// Runs a script on an empty state and compares the transcript.
 fn check(script: &str, expected: Expect) {
-    expected.assert_eq(&support::transcript(script));
+    expected.assert_eq(&model::transcript(script));
 }

@@ -1,8 +1,8 @@
 //! Standbys, and planned moves of a middle: what is under way stands in the topology.
 
+use asterism_testkit::model::{self, World};
 use expect_test::expect;
 
-use super::support::World;
 use crate::check;
 
 /// Two pools, a network over both, centers h1 and h4.
@@ -22,7 +22,7 @@ const LAB: &str = "
 
 /// As `check`, after [`LAB`], which stands in no transcript.
 fn check_moves(script: &str, expected: expect_test::Expect) {
-    expected.assert_eq(&crate::support::run::transcript_of(World::of(LAB), script));
+    expected.assert_eq(&model::run::transcript_of(World::of(LAB), script));
 }
 
 #[test]

@@ -1,12 +1,10 @@
 //! Pools come and go.
 
 use asterism_model::{NetworkState, PoolAuthority, Timestamp, pool_report::WINDOW_MS};
+use asterism_testkit::model::{World, script};
 use expect_test::expect;
 
-use crate::{
-    check,
-    support::{World, script},
-};
+use crate::check;
 
 #[test]
 fn a_pools_id_is_not_given_out_again() {

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{NetworkState, Operation, Refusal, Reply, encode_state};
+use asterism_testkit::model::{World, script};
 use expect_test::expect;
-
-use crate::support::{World, script};
 
 /// What each case begins with: two pools, three hosts, two networks.
 const LAB: &str = "

@@ -1,9 +1,10 @@
 //! Time, sessions and epochs.
 
 use asterism_model::{Command, Effect, Operation, Reply, RequestId, SessionId, Timestamp};
+use asterism_testkit::model::World;
 use expect_test::expect;
 
-use crate::{check, support::World};
+use crate::check;
 
 #[test]
 fn a_retry_is_applied_once_and_gets_the_same_reply() {

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use asterism_model::{
     NetworkState, NodeId, Operation, Reply, apply::timeline::EPOCHS_PER_TIMELINE, pool::Standing,
 };
-
-use crate::support::{World, script};
+use asterism_testkit::model::{World, script};
 
 const BEFORE: &str = "
     init lab

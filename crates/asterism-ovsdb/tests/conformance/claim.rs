@@ -4,12 +4,10 @@ use asterism_model::{
     ClusterId, Fence, Outcome, RowUuid, Stamp, StateVersion, StoredFence, Timestamp, state_version::Change,
 };
 use asterism_ovsdb::{ClaimError, FenceRefusal};
+use asterism_testkit::ovsdb_server::Server;
 use tokio::task::JoinSet;
 
-use crate::{
-    fixture::{HOST, add_bridge, bridge, claimed, config, fence, open, picture, shown},
-    server::Server,
-};
+use crate::fixture::{HOST, add_bridge, bridge, claimed, config, fence, open, picture, shown};
 
 const ROOT: [&str; 2] = ["open_vswitch", "."];
 

@@ -9,14 +9,13 @@ use asterism_ovsdb::{
     rpc::RpcSession,
     schema::Schema,
 };
+use asterism_testkit::ovsdb_server::Server;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 use tokio::{
     net::UnixStream,
     sync::{mpsc, watch},
 };
-
-use crate::server::Server;
 
 const PATIENCE: Duration = Duration::from_secs(20);
 

@@ -8,13 +8,10 @@ use asterism_model::{
     target::{MARK_OPTION, SECRET_OPTION, carrier_network},
 };
 use asterism_ovsdb::{TunnelSecret, TunnelSecrets};
+use asterism_testkit::ovsdb_server::Server;
 
-use crate::{
-    fixture::{
-        add_bridge, bridge, bridge_of, claimed, config, fence, no_diff, open, picture, rejected, shown,
-        tunnel,
-    },
-    server::Server,
+use crate::fixture::{
+    add_bridge, bridge, bridge_of, claimed, config, fence, no_diff, open, picture, rejected, shown, tunnel,
 };
 
 fn secrets(id: u64) -> TunnelSecrets {

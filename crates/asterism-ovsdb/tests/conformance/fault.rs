@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use asterism_model::{Outcome, OvsdbEndpoint, StoredFence};
 use asterism_ovsdb::{ClaimError, SessionConfig, SessionState, WaitingFor};
+use asterism_testkit::ovsdb_server::Server;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
@@ -15,7 +16,6 @@ use crate::{
         picture, shown, until,
     },
     proxy::Proxy,
-    server::Server,
 };
 
 /// With so short a deadline for calls that a frozen host costs a test little.

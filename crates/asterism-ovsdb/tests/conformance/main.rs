@@ -19,7 +19,6 @@ mod race;
 mod refusals;
 mod rpc;
 mod scripted;
-mod server;
 mod switch;
 mod tls;
 mod transact;

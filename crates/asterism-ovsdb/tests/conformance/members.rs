@@ -5,13 +5,11 @@ use asterism_model::{
     RowUuid, target::NETWORK_KEY,
 };
 use asterism_ovsdb::HostSession;
+use asterism_testkit::ovsdb_server::Server;
 
-use crate::{
-    fixture::{
-        add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, picture, port, shown,
-        tunnel, unchanged, uplink,
-    },
-    server::Server,
+use crate::fixture::{
+    add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, picture, port, shown, tunnel,
+    unchanged, uplink,
 };
 
 /// A server with network 7, an uplink port of each name with tunnels to these peers, and a session.

@@ -7,11 +7,11 @@ use asterism_model::{
     ObservedInterface, ObservedPort, RowUuid, StoredFence,
 };
 use asterism_ovsdb::{SessionState, WaitingFor};
+use asterism_testkit::ovsdb_server::Server;
 
 use crate::{
     fixture::{bridge_of, config, open, picture, until},
     proxy::Proxy,
-    server::Server,
 };
 
 /// A bridge of ours with a tunnel, and a foreign port in it; a foreign bridge with a port of ours.

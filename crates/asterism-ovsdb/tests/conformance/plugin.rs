@@ -4,11 +4,9 @@ use asterism_model::{
     BridgeClaim, BridgeOwner, BridgeRelease, HostDiff, NetworkId, ObservedHost, Outcome, PluginPort,
     PortClaim, PortRelease, PortRemoval, RowUuid, XapiUuid,
 };
+use asterism_testkit::ovsdb_server::Server;
 
-use crate::{
-    fixture::{bridge_of, claimed, config, fence, no_diff, picture, rejected, tunnel},
-    server::Server,
-};
+use crate::fixture::{bridge_of, claimed, config, fence, no_diff, picture, rejected, tunnel};
 
 const UUID: XapiUuid = XapiUuid(0x5d84_0e30_6c9f_4b3a_8f9c_0a1b_2c3d_4e5f);
 const PLUGIN: XapiUuid = XapiUuid(0x7f5c_3b1e_0000_4000_8000_0000_0000_0001);

@@ -2,11 +2,9 @@
 //! they are not.
 
 use asterism_model::{BridgeOwner, BridgeRemoval, HostDiff, NetworkId, Outcome, PortRemoval};
+use asterism_testkit::ovsdb_server::Server;
 
-use crate::{
-    fixture::{addition, bridge_of, claimed, config, fence, no_diff, picture, port, rejected},
-    server::Server,
-};
+use crate::fixture::{addition, bridge_of, claimed, config, fence, no_diff, picture, port, rejected};
 
 const PLUG: &[&str] = &[
     "add-br",

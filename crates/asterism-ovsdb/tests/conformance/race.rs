@@ -17,14 +17,12 @@ use asterism_ovsdb::{
     schema::Schema,
     transaction::{Transaction, Verdict},
 };
+use asterism_testkit::ovsdb_server::Server;
 use serde_json::json;
 use tokio::{net::UnixStream, sync::watch};
 
-use crate::{
-    fixture::{
-        add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, port, tunnel, unchanged,
-    },
-    server::Server,
+use crate::fixture::{
+    add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, port, tunnel, unchanged,
 };
 
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -1,6 +1,7 @@
 //! Changes of a port's members that must not be: each is refused by name, and nothing changes.
 
 use asterism_model::{HostDiff, NetworkId, PortChange, RowUuid};
+use asterism_testkit::ovsdb_server::Server;
 
 use crate::{
     fixture::{
@@ -8,7 +9,6 @@ use crate::{
         unchanged, uplink,
     },
     members::{applied, change, changes, layout, member, port_named, server_with},
-    server::Server,
 };
 
 #[tokio::test]

@@ -6,16 +6,14 @@ use asterism_model::{Fence, Outcome, OvsdbEndpoint, StoredFence};
 use asterism_ovsdb::{
     ClaimError, FenceRefusal, HostSession, Limits, SessionConfig, SessionState, codec::Codec,
 };
+use asterism_testkit::ovsdb_server::schema;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
 };
 
-use crate::{
-    fixture::{HOST, config, fence, last_error, no_diff, open, picture, shown, until},
-    server::schema,
-};
+use crate::fixture::{HOST, config, fence, last_error, no_diff, open, picture, shown, until};
 
 const ROOT: &str = "00000000-0000-0000-0000-000000000001";
 const OTHER: &str = "00000000-0000-0000-0000-000000000002";

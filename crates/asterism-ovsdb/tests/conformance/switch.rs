@@ -8,11 +8,11 @@ use std::{
 };
 
 use asterism_model::{BfdState, BondMode, HostDiff, NetworkId, ObservedHost, ObservedInterface, PortChange};
+use asterism_testkit::ovsdb_server::{Server, run};
 
 use crate::{
     fixture::{addition, config, open, picture, port, shown, unchanged},
     members::{applied, change, changes, port_named, removal, server_with},
-    server::{Server, run},
 };
 
 /// Dies with its handle.

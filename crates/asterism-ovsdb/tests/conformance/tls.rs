@@ -4,12 +4,12 @@ use std::fs;
 
 use asterism_model::{OvsdbEndpoint, chain};
 use asterism_ovsdb::{Fingerprint, HostSession, Identity, SessionConfig, TlsConfig, Trust};
+use asterism_testkit::ovsdb_server::Server;
 use tempfile::TempDir;
 
 use crate::{
     certificates::{Authority, Issued},
     fixture::{HOST, config, last_error, open, picture},
-    server::Server,
 };
 
 /// The list that XCP-ng 8.3 gives to ovsdb-server.

@@ -4,6 +4,7 @@ use asterism_model::{
     BridgeChange, BridgeRemoval, ClusterId, Fence, HostDiff, InterfaceChange, NetworkId, Outcome,
     OvsdbEndpoint, PortChange, PortRemoval, StoredFence,
 };
+use asterism_testkit::ovsdb_server::Server;
 
 use crate::{
     fixture::{
@@ -11,7 +12,6 @@ use crate::{
         rejected, shown, tunnel, unchanged,
     },
     proxy::Proxy,
-    server::Server,
 };
 
 #[tokio::test]

@@ -6,8 +6,9 @@ use asterism_model::{ClusterId, Fence, HostDiff, HostId, NetworkId, NetworkState
 use asterism_planner::{
     HealthTimeouts, Path, SessionEvidence, Targets, Tick, diff::diff_within, judge, plan, scope::Scope,
 };
+use asterism_testkit::host::FakeHost;
 
-use crate::{host::FakeHost, median, ms, setup};
+use crate::{median, ms, setup};
 
 const NETWORKS: usize = 1000;
 const HOSTS: usize = 512;

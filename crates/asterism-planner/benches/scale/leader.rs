@@ -14,8 +14,9 @@ use asterism_model::{
 use asterism_planner::{
     Action, Event, Reconciler, Settings, Targets, Tick, diff, reconciler::ProposalOutcome,
 };
+use asterism_testkit::host::FakeHost;
 
-use crate::{host::FakeHost, ms, setup};
+use crate::{ms, setup};
 
 /// Nothing that is due later than this is waited for.
 const HORIZON: Duration = Duration::from_secs(20);

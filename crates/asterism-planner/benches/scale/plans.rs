@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use asterism_model::{NetworkState, Resilience};
 use asterism_planner::{Budget, HealthTimeouts, Targets, diff, members::Members, plan};
+use asterism_testkit::host;
 
-use crate::{host, median, ms, runs, setup};
+use crate::{median, ms, runs, setup};
 
 pub fn report(hosts: usize, resilience: Resilience) {
     println!(

@@ -3,16 +3,13 @@
 use asterism_model::{
     ClusterId, NetworkId, ObjectRef, ObservedTunnel, PluginPort, PoolBridge, PoolNetworkKey, RowUuid,
 };
+use asterism_testkit::host::{apply_diff, empty};
 
 use super::*;
 use crate::{
     diff::diff,
     pools::{difference, pool_target},
-    target,
-    testing::{
-        self,
-        support::host::{apply_diff, empty},
-    },
+    target, testing,
 };
 
 const UUID: u128 = 0xa0;

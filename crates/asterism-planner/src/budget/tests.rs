@@ -1,12 +1,10 @@
 //! Tunnels are counted right, and intervals keep the budget.
 
+use asterism_testkit::model::generate::reachable_state;
 use proptest::prelude::*;
 
 use super::*;
-use crate::{
-    Targets,
-    testing::{state, support::model::generate::reachable_state},
-};
+use crate::{Targets, testing::state};
 
 proptest! {
     #[test]

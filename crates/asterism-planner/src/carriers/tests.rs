@@ -6,9 +6,10 @@ use asterism_model::{
     EncryptionObstacle, Guard, NetworkState, PoolId, SecretId,
     target::{CERTIFIED_OPTION, SECRET_OPTION},
 };
+use asterism_testkit::World;
 
 use super::*;
-use crate::testing::{state, support::World};
+use crate::testing::state;
 
 const HOSTS: &str = "
     level 2

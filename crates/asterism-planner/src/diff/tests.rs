@@ -3,16 +3,11 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{BfdState, HostId, target::bridge_name};
+use asterism_testkit::host::{apply_diff, empty};
 use expect_test::{Expect, expect};
 
 use super::*;
-use crate::{
-    target,
-    testing::{
-        state,
-        support::host::{apply_diff, empty},
-    },
-};
+use crate::{target, testing::state};
 
 /// h1 is the center of h2 and h3 in one network, h2 of h1 in another.
 const SCRIPT: &str = "

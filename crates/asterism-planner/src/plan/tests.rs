@@ -3,10 +3,11 @@
 mod dual;
 
 use asterism_model::{HostId, Operation, Reply};
+use asterism_testkit::model::render;
 use expect_test::{Expect, expect};
 
 use super::*;
-use crate::testing::{evidence_of, state, support::model::render};
+use crate::testing::{evidence_of, state};
 
 const GRACES: HealthTimeouts = HealthTimeouts {
     death: std::time::Duration::from_millis(500),

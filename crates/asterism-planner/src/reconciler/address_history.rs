@@ -151,9 +151,10 @@ fn addresses(host: &Host) -> impl Iterator<Item = IpAddr> {
 #[cfg(test)]
 mod tests {
     use asterism_model::NetworkId;
+    use asterism_testkit::World;
 
     use super::*;
-    use crate::testing::{state, support::World};
+    use crate::testing::state;
 
     /// Found by the simulation: a center that lost power keeps its tunnels, one of them to a host that is
     /// removed and added again meanwhile. When it is back, that tunnel must find no other end, or it closes a

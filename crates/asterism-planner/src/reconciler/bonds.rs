@@ -59,8 +59,7 @@ mod tests {
     use std::time::Duration;
 
     use asterism_model::HostId;
-
-    use crate::testing::support::world::{Mail, World};
+    use asterism_testkit::world::{Mail, World};
 
     /// Delivers and waits until something was sent to the host.
     fn wait_for_order_to(world: &mut World, host: HostId) {

@@ -183,16 +183,10 @@ fn add_flush(
 #[cfg(test)]
 mod tests {
     use asterism_model::HostTarget;
+    use asterism_testkit::host::{apply_diff, empty};
 
     use super::*;
-    use crate::{
-        diff::diff,
-        target,
-        testing::{
-            state,
-            support::host::{apply_diff, empty},
-        },
-    };
+    use crate::{diff::diff, target, testing::state};
 
     #[test]
     fn a_port_that_goes_with_its_bridge_is_not_changed_first() {

@@ -93,9 +93,10 @@ mod tests {
     use std::collections::BTreeSet;
 
     use asterism_model::target::tunnel_peer;
+    use asterism_testkit::World;
 
     use super::*;
-    use crate::{diff::diff, target::target, testing::support::World};
+    use crate::{diff::diff, target::target};
 
     /// Found by the simulation: a tunnel that both ends keep until its bond has turned was given an address
     /// that no target has for it.

@@ -7,8 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{Cause, HostId, NetworkId};
-
-use crate::support::{World, oracle::Groups};
+use asterism_testkit::{World, oracle::Groups};
 
 const NETWORK: NetworkId = NetworkId(1);
 

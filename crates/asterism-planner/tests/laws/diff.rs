@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 
 use asterism_model::{HostDiff, HostTarget, NetworkId, ObservedHost, PortChange};
 use asterism_planner::{diff, diff::diff_within, scope::Scope, target};
-use proptest::{prelude::*, sample::Index};
-
-use crate::support::{
+use asterism_testkit::{
     model::generate::reachable_state,
     observed::{carry_out, observed},
 };
+use proptest::{prelude::*, sample::Index};
 
 /// The target of a host, and what is found on it.
 fn target_and_rows() -> impl Strategy<Value = (HostTarget, ObservedHost)> {

@@ -8,9 +8,8 @@ use std::time::Duration;
 use asterism_model::{
     Cause, Drain, DrainExtent, HostId, NextCenter, NextPool, Operation, Resilience, StarPlan, TopologyPlan,
 };
+use asterism_testkit::World;
 use proptest::{collection, prelude::*};
-
-use crate::support::World;
 
 /// Something that happens; places are counted round over what is there.
 #[derive(Debug, Clone)]

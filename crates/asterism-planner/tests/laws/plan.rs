@@ -14,12 +14,11 @@ use asterism_planner::{
     Evidence, FlapDamping, HealthTimeouts, HostEvidence, Path, Plan, SessionEvidence, Tick, check, judge,
     plan, target,
 };
-use proptest::{collection, prelude::*};
-
-use crate::support::{
+use asterism_testkit::{
     FakeHost,
     model::{self, generate::reachable_state},
 };
+use proptest::{collection, prelude::*};
 
 /// When it is planned; long enough after the beginning for every grace to be over, or not.
 const NOW: Tick = Tick(60_000);

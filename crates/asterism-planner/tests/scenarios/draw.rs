@@ -20,11 +20,9 @@ use asterism_model::{
     target::{carrier_network, is_carrier_network, tunnel_peer},
 };
 use asterism_planner::{Phase, Targets, Tick, check, diff, target};
+use asterism_testkit::host::FakeHost;
 
-use crate::{
-    stage::{Deeds, Stage},
-    support::host::FakeHost,
-};
+use crate::stage::{Deeds, Stage};
 
 /// Host lines are filled up to this.
 const WIDTH: usize = 100;

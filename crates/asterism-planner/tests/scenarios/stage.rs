@@ -30,11 +30,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{Guard, HostId, NetworkId, Outcome, Reply};
 use asterism_planner::{Event, Tick};
+use asterism_testkit::{Delivery, World, leader::Order, model::render, world::Mail};
 
-use crate::{
-    draw,
-    support::{Delivery, World, leader::Order, model::render, world::Mail},
-};
+use crate::draw;
 
 /// How long a session outlives its host where nothing closes it: the client's probe and the probe's deadline.
 const PROBE: Duration = Duration::from_secs(10);

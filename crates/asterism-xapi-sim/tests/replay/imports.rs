@@ -5,10 +5,9 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
+use asterism_testkit::xapi_recording;
 use asterism_xapi_sim::{ExportedVm, ImportOptions, Simulator, Value};
 use serde_json::Value as Json;
-
-use super::recording;
 
 /// What the recording calls it, and what it is here.
 type Names = BTreeMap<String, String>;
@@ -16,7 +15,7 @@ type Names = BTreeMap<String, String>;
 #[test]
 fn imports_find_their_networks_as_recorded() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/wire/26.1.4/14-import.jsonl");
-    let lines = recording::read(&fs::read_to_string(path).unwrap());
+    let lines = xapi_recording::read(&fs::read_to_string(path).unwrap());
     let simulator = super::start("14-import.jsonl");
     let (mut names, mut exported, mut places) = (Names::new(), None, 0);
     for (index, line) in lines.iter().enumerate() {

@@ -15,8 +15,6 @@ mod controls;
 mod exceptions;
 mod imports;
 mod names;
-#[path = "../wire/recording.rs"]
-mod recording;
 mod version_26;
 mod xml;
 

@@ -14,6 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use asterism_testkit::xapi_recording;
 use asterism_xapi_sim::{
     Database, ExportedVm, HostSpec, ImportOptions, InterfaceSpec, Listen, PoolSpec, RecordingAgent,
     Simulator, Value, Version,
@@ -27,7 +28,6 @@ use super::{
     compare::Comparison,
     controls, exceptions,
     names::{Kind, Names, kind},
-    recording,
 };
 
 /// After that a host of the recordings was held for silent.
@@ -99,7 +99,7 @@ fn replay(name: &str) {
     let (names, written) = (Names::of_the_start(&pool.database()), pool.database());
     let mut replay = Replay { pool, other, names, written, starting: None, exported: None, imported: None };
     let (mut listed, mut compared, mut differing) = (String::new(), 0, 0);
-    for line in recording::read(&text) {
+    for line in xapi_recording::read(&text) {
         let is_excepted = exceptions::whole(name, line["seq"].as_u64().unwrap()).is_some();
         let differences = if is_excepted { Vec::new() } else { replay.line(&line) };
         compared += 1;

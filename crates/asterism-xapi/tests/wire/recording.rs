@@ -1,11 +1,9 @@
 //! Exchanges that were recorded with real XAPIs (23.4, and 26.1.4). They stand with the simulator, which
 //! replays them whole.
 
-#[path = "../../../asterism-xapi-sim/tests/wire/recording.rs"]
-mod lines;
-
 use std::fs;
 
+use asterism_testkit::xapi_recording;
 use serde_json::Value;
 
 /// One exchange over JSON-RPC.
@@ -25,7 +23,7 @@ impl Exchange {
 pub fn exchanges(name: &str) -> Vec<Exchange> {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../asterism-xapi-sim/tests/wire");
     let text = fs::read_to_string(format!("{directory}/{name}.jsonl")).unwrap();
-    let calls = lines::read(&text).into_iter().filter(|line| {
+    let calls = xapi_recording::read(&text).into_iter().filter(|line| {
         let protocol = line["protocol"].as_str().unwrap_or_default();
         protocol.starts_with("jsonrpc") && line["response"].is_object() && line["request"].is_object()
     });

@@ -15,12 +15,12 @@ use asterism_api::{
 };
 use asterism_model::NodeId;
 use asterism_pki::{InitialPki, Subject};
+use asterism_testkit::ports;
 use asterismd::clock::Clock;
 use tonic::transport::Channel;
 
 use crate::{
     contender::{self, Contender},
-    ports,
     servers::Servers,
 };
 

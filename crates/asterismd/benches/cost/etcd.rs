@@ -9,6 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use asterism_api::Security;
+use asterism_testkit::ports;
 use prost::Message;
 use tonic::{Request, client::Grpc, codegen::http::uri::PathAndQuery, transport::Channel};
 use tonic_prost::ProstCodec;
@@ -16,7 +17,6 @@ use tonic_prost::ProstCodec;
 use crate::{
     asterism,
     contender::{self, Contender},
-    ports,
     servers::Servers,
 };
 

@@ -14,8 +14,6 @@ mod contender;
 mod etcd;
 mod failover;
 mod load;
-#[path = "../../tests/support/ports.rs"]
-mod ports;
 mod report;
 mod servers;
 

@@ -1,12 +1,12 @@
 //! Replicas on loopback in this process, with certificates of an authority of the test's own, and clients of
 //! all kinds.
 
-use crate::{outset, ports};
 use std::{fs, net::SocketAddr, time::Duration};
 
 use asterism_api::{Client, ClientConfig, Failure, Security, v1};
 use asterism_model::AccessRole;
 use asterism_pki::{Authority, Issued, Subject, files};
+use asterism_testkit::{certificates, ports};
 use asterismd::{Config, clock::Clock};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
@@ -39,7 +39,7 @@ impl Cluster {
     /// Replicas that are a cluster and have a leader; `more` is added to each configuration.
     pub async fn start(replicas: u64, more: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        outset::make(dir.path(), 1..=replicas);
+        certificates::make(dir.path(), 1..=replicas);
         let addresses: Vec<SocketAddr> = ports::free(usize::try_from(replicas).unwrap());
         for (id, address) in (1..).zip(&addresses) {
             let path = dir.path().join(format!("node{id}.toml"));

@@ -1,6 +1,5 @@
 //! Replicas as processes on loopback, and a client that asks them as asterctl does.
 
-use crate::{outset, ports};
 use std::{
     collections::BTreeMap,
     fs::{self, File},
@@ -14,6 +13,7 @@ use asterism_api::{
     Client, ClientConfig, Security,
     v1::{self, replica::Status, write_request},
 };
+use asterism_testkit::{certificates, ports};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -42,7 +42,7 @@ impl Cluster {
     /// Certificates and configurations; nothing runs yet.
     pub fn new(size: u64) -> Self {
         let files = tempfile::tempdir().unwrap();
-        outset::make(files.path(), 1..=size);
+        certificates::make(files.path(), 1..=size);
         let mut ports = ports::free(usize::try_from(2 * size).unwrap()).into_iter();
         let mut free = || ports.next().unwrap();
         let nodes: BTreeMap<u64, Node> =

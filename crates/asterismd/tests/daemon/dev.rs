@@ -11,12 +11,11 @@ use std::{
 };
 
 use asterism_api::{Client, ClientConfig, Security, client::ATTEMPT_TIMEOUT, v1};
+use asterism_testkit::ports;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
-
-use crate::ports;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_asterismd");
 

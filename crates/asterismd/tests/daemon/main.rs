@@ -5,13 +5,6 @@
 
 mod cluster;
 mod dev;
-#[path = "../support/outset.rs"]
-mod outset;
-#[allow(dead_code)]
-#[path = "../../../asterism-ovsdb/tests/conformance/server.rs"]
-mod ovsdb_server;
-#[path = "../support/ports.rs"]
-mod ports;
 mod traces;
 
 use std::{

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use asterism_api::v1::{self, write_request::Operation};
+use asterism_testkit::ovsdb_server::Server as Ovsdb;
 use opentelemetry_proto::tonic::{
     collector::trace::v1::{
         ExportTraceServiceRequest, ExportTraceServiceResponse,
@@ -17,7 +18,6 @@ use tonic::{Request, Response, Status, transport::Server};
 use crate::{
     cluster::{Cluster, eventually},
     get,
-    ovsdb_server::Server as Ovsdb,
 };
 
 #[derive(Clone, Default)]

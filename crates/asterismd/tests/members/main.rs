@@ -5,10 +5,6 @@
 
 mod addresses;
 mod nodes;
-#[path = "../support/outset.rs"]
-mod outset;
-#[path = "../support/ports.rs"]
-mod ports;
 mod renewal;
 mod succession;
 mod upgrade;

@@ -1,6 +1,5 @@
 //! Replicas as processes with an authority of their own, and a client that asks them as asterctl does.
 
-use crate::{outset, ports};
 use std::{
     collections::BTreeMap,
     fs::{self, File},
@@ -15,6 +14,7 @@ use asterism_api::{
     client::Unary,
     v1::{self, change_members_request::Change},
 };
+use asterism_testkit::{certificates, ports};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
@@ -58,7 +58,7 @@ impl Nodes {
 
     fn prepare(ids: &[u64]) -> Self {
         let files = tempfile::tempdir().unwrap();
-        outset::make(files.path(), ids.iter().copied());
+        certificates::make(files.path(), ids.iter().copied());
         let addresses: BTreeMap<u64, SocketAddr> = ids.iter().copied().zip(ports::free(ids.len())).collect();
         let client = client(files.path(), addresses.values());
         let nodes = Self { processes: BTreeMap::new(), addresses, files, client };

@@ -4,10 +4,6 @@
 // Clippy takes only functions with #[test] for tests; all of this is one.
 #![allow(clippy::unwrap_used)]
 
-#[path = "../support/outset.rs"]
-mod outset;
-#[path = "../support/ports.rs"]
-mod ports;
 mod replica;
 mod trust;
 mod vms;

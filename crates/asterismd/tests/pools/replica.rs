@@ -1,6 +1,5 @@
 //! One replica as a process, with a cluster of its own, and a client that asks it as asterctl does.
 
-use crate::{outset, ports};
 use std::{
     fs::{self, File},
     net::SocketAddr,
@@ -10,6 +9,7 @@ use std::{
 };
 
 use asterism_api::{Client, ClientConfig, Failure, Security, client::Unary, v1};
+use asterism_testkit::{certificates, ports};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
@@ -30,7 +30,7 @@ impl Replica {
     /// A cluster that is initialised, and logs all that it can.
     pub async fn start() -> Self {
         let files = tempfile::tempdir().unwrap();
-        outset::make(files.path(), [1]);
+        certificates::make(files.path(), [1]);
         let [address] = ports::free(1)[..] else { unreachable!("one was asked for") };
         fs::write(files.path().join("node.toml"), configuration(address)).unwrap();
         let process = Command::new(env!("CARGO_BIN_EXE_asterismd"))

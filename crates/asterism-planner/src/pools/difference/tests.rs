@@ -1,13 +1,11 @@
 //! Each kind of difference of a pool, and that calling what is asked for ends with nothing to ask for.
 
 use asterism_model::{HostId, ObservedAuthority, ObservedVm, PluginNetwork, PoolId, TunnelStatus, VmKind};
+use asterism_testkit::pool::FakePool;
 use expect_test::{Expect, expect};
 
 use super::*;
-use crate::{
-    pools::pool_target,
-    testing::{state, support::pool::FakePool},
-};
+use crate::{pools::pool_target, testing::state};
 
 mod trust;
 

@@ -1,9 +1,10 @@
 //! Whose target may differ between two states.
 
+use asterism_testkit::model::generate;
 use proptest::{collection, prelude::*};
 
 use super::*;
-use crate::{Targets, testing::support::model::generate};
+use crate::Targets;
 
 proptest! {
     /// A host that is not named has the same target in both states, and in a network that is not named the

@@ -1,9 +1,9 @@
 //! One lane by itself: what it asks of its host, and what each answer leads to.
 
 use asterism_model::{ClusterId, HostDiff, HostTarget};
+use asterism_testkit::FakeHost;
 
 use super::{super::holding::layouts, *};
-use crate::testing::support::FakeHost;
 use crate::{FlapDamping, loop_guard::Layout};
 
 fn access() -> HostAccess {
@@ -30,7 +30,7 @@ fn connected() -> (Lane, FakeHost) {
 fn ready() -> (Lane, FakeHost) {
     let (mut lane, mut host) = connected();
     let sent = lane.claim(US, 10, NOW);
-    take_claim(&mut lane, sent, host.claim(sent)).unwrap();
+    take_claim(&mut lane, sent, claim(&mut host, sent)).unwrap();
     observe(&mut lane, &host);
     assert_eq!(lane.phase, Phase::Ready { fence: fence(5, 10) });
     (lane, host)
@@ -42,6 +42,12 @@ fn in_flight() -> (Lane, FakeHost, Fence) {
     let target = HostTarget { host: HostId(1), revision: 10, bridges: Default::default() };
     let sent = lane.send(US, target.revision, layouts(&target), NOW);
     (lane, host, sent)
+}
+
+fn claim(host: &mut FakeHost, fence: Fence) -> ClaimOutcome {
+    host.claim(fence);
+    let stored = host.rows.fence.clone();
+    if stored == StoredFence::Present(fence) { ClaimOutcome::Claimed } else { ClaimOutcome::Refused(stored) }
 }
 
 fn observe(lane: &mut Lane, host: &FakeHost) -> bool {
@@ -75,7 +81,7 @@ fn a_host_is_claimed_before_it_is_believed() {
 fn an_answer_may_come_before_its_picture_and_after_it() {
     let (mut lane, mut host) = connected();
     let sent = lane.claim(US, 10, NOW);
-    let outcome = host.claim(sent);
+    let outcome = claim(&mut host, sent);
     observe(&mut lane, &host);
     assert!(matches!(lane.phase, Phase::Claiming { .. }));
     take_claim(&mut lane, sent, outcome).unwrap();
@@ -130,7 +136,7 @@ fn what_was_not_answered_may_be_there_until_the_host_is_claimed_again() {
     observe(&mut lane, &host);
     assert_eq!(may_hold(&lane), expected, "the transaction may still arrive");
     let sent = lane.claim(US, 10, NOW);
-    take_claim(&mut lane, sent, host.claim(sent)).unwrap();
+    take_claim(&mut lane, sent, claim(&mut host, sent)).unwrap();
     observe(&mut lane, &host);
     assert_eq!(may_hold(&lane), Some(Vec::new()));
 }
@@ -170,7 +176,7 @@ fn a_later_leaders_fence_is_never_written_upon() {
     take_outcome(&mut lane, sent, Outcome::Rejected("constraint violation".into()));
     assert!(matches!(lane.phase, Phase::Unclaimed { .. }), "{:?}", lane.phase);
     let sent = lane.claim(US, 10, NOW);
-    assert_eq!(take_claim(&mut lane, sent, host.claim(sent)), Err(Superseded { epoch: 6 }));
+    assert_eq!(take_claim(&mut lane, sent, claim(&mut host, sent)), Err(Superseded { epoch: 6 }));
 }
 
 #[test]
@@ -179,7 +185,7 @@ fn a_late_write_of_our_own_is_outbid() {
     lane.unclaim(NOW);
     let sent = lane.claim(US, 10, NOW);
     host.claim(fence(5, 30));
-    take_claim(&mut lane, sent, host.claim(sent)).unwrap();
+    take_claim(&mut lane, sent, claim(&mut host, sent)).unwrap();
     assert!(matches!(lane.phase, Phase::Unclaimed { .. }));
     assert_eq!(lane.claim(US, 10, NOW), fence(5, 31));
 }

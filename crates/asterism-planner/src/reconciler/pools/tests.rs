@@ -1,16 +1,14 @@
 //! A reconciler between the log, which says what it is told, and a pool of a few maps. No host answers here.
 
 use asterism_model::{Command, NetworkState, Reply, XapiUuid};
+use asterism_testkit::{model::script, pool::FakePool};
 
 use super::*;
 use crate::{
     Event, Reconciler, Settings,
     pools::{Hindered, PoolSession},
     reconciler::removal::UNLISTED,
-    testing::{
-        state,
-        support::{model::script, pool::FakePool},
-    },
+    testing::state,
 };
 
 mod failures;
@@ -320,7 +318,7 @@ fn an_unlisted_host_sets_no_deadline_in_read_only_mode() {
     story.wait(UNLISTED * 2);
     assert_eq!(story.state.hosts().len(), 2);
     assert_eq!(story.reconciler.poll_deadline().filter(|(at, _)| *at <= story.now), None);
-    story.ask("settings mode=normal");
+    story.ask("settings mode=active");
     assert_eq!(story.state.hosts().len(), 1);
 }
 

@@ -1,9 +1,9 @@
 //! Of a host whose database server has started anew.
 
 use asterism_model::{HostId, NetworkId};
+use asterism_testkit::World;
 
 use super::*;
-use crate::{Path, testing::support::World};
 
 /// A star around the first of three hosts, each of which has two uplinks at most.
 fn world() -> World {
@@ -25,7 +25,7 @@ const STANDBY: HostId = HostId(2);
 const LEAF: HostId = HostId(3);
 
 fn is_up(world: &World, host: HostId, peer: HostId) -> bool {
-    matches!(world.leader().reconciler.evidence().hosts[&host].paths.get(&peer), Some(Path::Up { .. }))
+    world.leader().reconciler.evidence().link(NETWORK, host, peer) == Some(BfdState::Up)
 }
 
 #[test]

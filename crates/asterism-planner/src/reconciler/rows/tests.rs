@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use asterism_model::{HostTarget, RowUuid};
+use asterism_testkit::{host::empty, observed::observed};
 use proptest::prelude::*;
 
 use super::*;
@@ -10,10 +11,7 @@ use crate::{
     diff::{diff, diff_within},
     scope::Scope,
     target,
-    testing::{
-        state,
-        support::{host::empty, observed::observed},
-    },
+    testing::state,
 };
 
 const SCRIPT: &str = "
@@ -87,7 +85,7 @@ fn way(state: BfdState, before: Option<Option<Path>>) -> Path {
     let mut rows = ObservedHost { root: RowUuid(1), ..empty() };
     let target = wanted();
     let found = diff(&target, &rows).diff;
-    rows = crate::testing::support::observed::carry_out(&rows, &found);
+    rows = asterism_testkit::observed::carry_out(&rows, &found);
     for port in rows.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut()) {
         port.interfaces.values_mut().for_each(|interface| interface.bfd_state = state);
     }

@@ -2,6 +2,9 @@
 
 use asterism_model::{ForeignTunnel, ObservedGuest, Vni};
 
+use asterism_planner::{Evidence, Tick};
+use asterism_testkit::model::state;
+
 use super::*;
 
 #[test]
@@ -118,7 +121,7 @@ fn a_protected_port_of_a_vm_is_told_where_the_uplink_is_protected() {
 
 #[test]
 fn a_host_without_an_address_on_the_transport_is_left_out() {
-    let state = crate::testing::state(
+    let state = state(
         "
         xapi-pool x1
         inventory x1 a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2

@@ -3,10 +3,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "stored/stories.rs"]
 mod stories;
-#[path = "support/mod.rs"]
-mod support;
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
@@ -14,12 +11,12 @@ use asterism_model::{
     Command, NetworkState, Refusal, StoredError, decode_command, decode_state, encode_command, encode_state,
     stored::digest,
 };
+use asterism_testkit::model::{self, script};
 use serde_json::Value;
 use stories::{
     ADOPTED, AUDITED, CERTIFIED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, HISTORY, MEMBERS, MOVES, RAISED,
     REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES, REFUSED_UPDATES, REFUSED_XAPI, UPDATED, XAPI,
 };
-use support::script;
 
 /// A line of script for each kind of operation, each with all of its parts somewhere.
 const COMMANDS: &[(&str, &str)] = &[
@@ -117,7 +114,7 @@ fn commands_of_version_1_are_read_and_written_byte_for_byte() {
 
 #[test]
 fn every_kind_of_operation_is_kept() {
-    let declared = include_str!("../src/command.rs");
+    let declared = include_str!("../../src/command.rs");
     let (_, body) = declared.split_once("pub enum Operation {").unwrap();
     let (body, _) = body.split_once("\n}\n").unwrap();
     let is_variant = |line: &&str| line.starts_with(|first: char| first.is_ascii_uppercase());
@@ -248,7 +245,7 @@ fn refusals_of_version_1_are_told_in_the_same_words() {
 
 #[test]
 fn the_kept_states_have_every_kind_of_event() {
-    let declared = include_str!("../src/event.rs");
+    let declared = include_str!("../../src/event.rs");
     let (_, body) = declared.split_once("pub enum EventKind {").unwrap();
     let (body, _) = body.split_once("\n}\n").unwrap();
     let is_variant = |line: &&str| line.starts_with(|first: char| first.is_ascii_uppercase());
@@ -345,74 +342,74 @@ fn damage_is_refused_by_name() {
 }
 
 fn rich_state() -> NetworkState {
-    let mut world = support::World::of(HISTORY);
+    let mut world = model::World::of(HISTORY);
     // The last session of the history is the first of these.
     refuse_each(&mut world, 6, REFUSED);
     world.state
 }
 
 fn moved_state() -> NetworkState {
-    let mut world = support::World::of(MOVES);
+    let mut world = model::World::of(MOVES);
     refuse_each(&mut world, 3, REFUSED_MOVES);
     world.state
 }
 
 fn xapi_state() -> NetworkState {
-    let mut world = support::World::of(XAPI);
+    let mut world = model::World::of(XAPI);
     refuse_each(&mut world, 2, REFUSED_XAPI);
     world.state
 }
 
 fn audited_state() -> NetworkState {
-    let mut world = support::World::of(AUDITED);
+    let mut world = model::World::of(AUDITED);
     refuse_each(&mut world, 2, &["by=bob:operator@fd00::9 pool p1"]);
     world.state
 }
 
 fn adopted_state() -> NetworkState {
-    let mut world = support::World::of(ADOPTED);
+    let mut world = model::World::of(ADOPTED);
     refuse_each(&mut world, 1, REFUSED_ADOPTED);
     world.state
 }
 
 fn encrypted_state() -> NetworkState {
-    support::World::of(ENCRYPTED).state
+    model::World::of(ENCRYPTED).state
 }
 
 fn certified_state() -> NetworkState {
-    support::World::of(CERTIFIED).state
+    model::World::of(CERTIFIED).state
 }
 
 fn diverged_state() -> NetworkState {
-    support::World::of(DIVERGED).state
+    model::World::of(DIVERGED).state
 }
 
 fn distrusted_state() -> NetworkState {
-    support::World::of(DISTRUSTED).state
+    model::World::of(DISTRUSTED).state
 }
 
 fn corrected_state() -> NetworkState {
-    support::World::of(CORRECTED).state
+    model::World::of(CORRECTED).state
 }
 
 fn updated_state() -> NetworkState {
-    let mut world = support::World::of(UPDATED);
+    let mut world = model::World::of(UPDATED);
     refuse_each(&mut world, 1, REFUSED_UPDATES);
     world.state
 }
 
 fn raised_state() -> NetworkState {
-    support::World::of(RAISED).state
+    model::World::of(RAISED).state
 }
 
 fn membered_state() -> NetworkState {
-    let mut world = support::World::of(MEMBERS);
+    let mut world = model::World::of(MEMBERS);
     refuse_each(&mut world, (2 << 32) + 1, REFUSED_MEMBERS);
     world.state
 }
 
 /// Each in a session of its own, the first of which gets that number.
-fn refuse_each(world: &mut support::World, first: u64, refused: &[&str]) {
+fn refuse_each(world: &mut model::World, first: u64, refused: &[&str]) {
     for (session, line) in (first..).zip(refused) {
         world.apply(&script::parse("session", &world.state));
         world.apply(&script::parse(&format!("s{session}#1 {line}"), &world.state));

@@ -37,7 +37,7 @@ use asterism_model::{
     Uplinks, Vni,
 };
 
-use super::{adoption, xapi};
+use super::{adopted_network, xapi};
 
 /// The transport that scripts mean when they name none.
 pub const LAN: &str = "lan";
@@ -146,9 +146,9 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
         "move" => Operation::MoveCenter { network: parse_as(first()), host: parse_as(words[1]) },
         "move-pool" => Operation::MovePoolCenter { network: parse_as(first()), pool: parse_as(words[1]) },
         "delete" => Operation::DeleteNetwork { network: parse_as(first()) },
-        "take" => adoption::adopt(first(), &words[1..]),
+        "take" => adopted_network::adopt(first(), &words[1..]),
         "release" => Operation::ReleaseNetwork { network: parse_as(first()) },
-        "forget-network" => adoption::forget(first(), &words[1..], state),
+        "forget-network" => adopted_network::forget(first(), &words[1..], state),
         "adopt" => Operation::AdoptTopology {
             epoch: option(words, "epoch").map_or(state.epoch(), parse_as),
             based_on: option(words, "based").map_or(state.revision(), parse_as),

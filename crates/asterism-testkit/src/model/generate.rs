@@ -4,7 +4,7 @@
 //! A [`Step`] is a draft. It becomes a command when the state is known that it meets, so that epochs,
 //! revisions and ids are often right, and wrong by little.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::xapi;
 use asterism_model::{
@@ -19,7 +19,6 @@ use asterism_model::{
 use networks::{network_change, network_spec, vni};
 use proptest::{collection, option, prelude::*, sample};
 
-#[path = "networks.rs"]
 mod networks;
 
 /// The last has no host at first.

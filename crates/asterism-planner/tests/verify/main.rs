@@ -1,15 +1,13 @@
 //! Every kind of problem, from worlds that have it.
 
+#![allow(clippy::unwrap_used)]
+
 use std::{collections::BTreeMap, sync::Arc};
 
-use asterism_model::ObservedHost;
+use asterism_model::{HostId, NetworkId, ObservedHost};
+use asterism_planner::{Event, HealthTimeouts, verify::*};
+use asterism_testkit::{Delivery, World, world::Mail};
 use expect_test::{Expect, expect};
-
-use super::*;
-use crate::{
-    Event,
-    testing::support::{Delivery, World, world::Mail},
-};
 
 /// A dual network over two pools of three, at rest.
 fn world() -> World {

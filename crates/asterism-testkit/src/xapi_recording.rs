@@ -1,4 +1,4 @@
-//! Reads a recording, one exchange a line.
+//! Reads a recording of a real XAPI, one exchange a line.
 //!
 //! Those of 26.1.4 are compact: an object that was shown before, known by its uuid, has only what has
 //! `changed` since; so have the counts of `event.from`.
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 /// The lines of a recording, with all objects whole.
-pub(crate) fn read(text: &str) -> Vec<Value> {
+pub fn read(text: &str) -> Vec<Value> {
     let mut known = BTreeMap::new();
     text.lines()
         .map(|line| {

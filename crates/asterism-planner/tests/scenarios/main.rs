@@ -6,12 +6,8 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "scenarios/draw.rs"]
 mod draw;
-#[path = "scenarios/stage.rs"]
 mod stage;
-#[path = "support/mod.rs"]
-mod support;
 
 use std::{fmt::Write as _, fs, path::Path};
 

@@ -9,20 +9,18 @@ mod data_plane;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
     sync::Arc,
     time::Duration,
 };
 
 use asterism_model::{
-    BfdState, ClusterId, Command, HostId, HostTarget, NetworkId, NetworkState, NodeId, ObservedHost,
-    Operation, Outcome, Reply, Resilience, RowUuid, Stamp,
+    BfdState, ClusterId, Command, HostId, NetworkId, NetworkState, NodeId, ObservedHost, Operation, Outcome,
+    Reply, RowUuid, Stamp,
     target::{tunnel_name, tunnel_peer},
 };
 use asterism_planner::{
-    Event, Reconciler, Settings, Tick, check, diff,
+    Event, Reconciler, Settings, Tick,
     reconciler::{ClaimOutcome, ProposalOutcome},
-    target,
 };
 
 use super::{

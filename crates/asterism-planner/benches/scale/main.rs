@@ -8,18 +8,10 @@
 // What a benchmark finds is its output.
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
-#[path = "scale/death.rs"]
 mod death;
-#[allow(dead_code)]
-#[path = "../tests/support/host.rs"]
-mod host;
-#[path = "scale/leader.rs"]
 mod leader;
-#[path = "scale/memory.rs"]
 mod memory;
-#[path = "scale/plans.rs"]
 mod plans;
-#[path = "scale/setup.rs"]
 mod setup;
 
 use std::time::{Duration, Instant};

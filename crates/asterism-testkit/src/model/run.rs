@@ -91,3 +91,8 @@ fn essence_of(bytes: &[u8]) -> serde_json::Value {
     fields.remove("last_audit");
     stored
 }
+
+/// The state after a script in the model's language, with a cluster and an epoch.
+pub fn state(script: &str) -> NetworkState {
+    World::of(&format!("init lab\nclaim c1\n{script}")).state
+}

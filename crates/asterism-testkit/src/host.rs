@@ -10,8 +10,7 @@ use asterism_model::{
 };
 use asterism_planner::{loop_guard::Layout, reconciler::ClaimOutcome};
 
-#[path = "adoption.rs"]
-mod adoption;
+mod plugin_rows;
 
 /// One host.
 #[derive(Debug, Clone)]
@@ -263,7 +262,7 @@ pub fn empty() -> ObservedHost {
 /// name is taken when all is done.
 pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> Result<ObservedHost, String> {
     let mut rows = rows.clone();
-    adoption::apply_claims(&mut rows, diff)?;
+    plugin_rows::apply_claims(&mut rows, diff)?;
     for removal in &diff.remove_ports {
         let bridge = rows.bridges.get_mut(&removal.bridge).ok_or("a bridge to take a port from is gone")?;
         let port = bridge.ports.remove(&removal.port).ok_or("a port to remove is gone")?;
@@ -354,7 +353,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
         same_name(&interface.name, &change.tunnel.name)?;
         *interface = ObservedInterface { error: interface.error.clone(), ..new_interface(&change.tunnel) };
     }
-    adoption::apply_releases(&mut rows, diff)?;
+    plugin_rows::apply_releases(&mut rows, diff)?;
     check_names(&rows)?;
     Ok(rows)
 }

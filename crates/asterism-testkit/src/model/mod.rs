@@ -1,0 +1,11 @@
+//! A script language for commands, readable output of states, and generators for property tests.
+
+pub mod adopted_network;
+#[cfg(feature = "generators")]
+pub mod generate;
+pub mod render;
+pub mod run;
+pub mod script;
+pub mod xapi;
+
+pub use run::{World, state, transcript};

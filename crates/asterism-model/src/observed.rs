@@ -52,12 +52,19 @@ pub struct ObservedHost {
 }
 
 impl ObservedHost {
-    /// Reuses equal bridges of an earlier picture. Both pictures then share them in memory, and comparing
-    /// them is cheap.
+    /// Reuses equal bridges and interfaces of an earlier picture. Both pictures then share them in memory,
+    /// and comparing them is cheap.
     pub fn share(&mut self, earlier: &Self) {
         for (uuid, bridge) in &mut self.bridges {
-            if let Some(same) = earlier.bridges.get(uuid).filter(|earlier| *earlier == bridge) {
-                bridge.clone_from(same);
+            let Some(earlier) = earlier.bridges.get(uuid) else { continue };
+            if earlier == bridge {
+                bridge.clone_from(earlier);
+                continue;
+            }
+            for (uuid, port) in &mut bridge.ports {
+                if let Some(same) = earlier.ports.get(uuid).filter(|it| it.interfaces == port.interfaces) {
+                    port.interfaces.clone_from(&same.interfaces);
+                }
             }
         }
     }
@@ -171,7 +178,7 @@ pub struct ObservedPort {
     /// The interface that a bond forwards over, by name: that whose `Interface.mac_in_use` is
     /// `Port.bond_active_slave`. `None` for a plain port, and where the switch does not say.
     pub active: Option<String>,
-    pub interfaces: BTreeMap<RowUuid, ObservedInterface>,
+    pub interfaces: Shared<BTreeMap<RowUuid, ObservedInterface>>,
 }
 
 /// Schema: `Interface`, of a port of ours.

@@ -40,6 +40,12 @@ impl<T> From<T> for Shared<T> {
     }
 }
 
+impl<Item, T: FromIterator<Item>> FromIterator<Item> for Shared<T> {
+    fn from_iter<I: IntoIterator<Item = Item>>(items: I) -> Self {
+        T::from_iter(items).into()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -185,8 +185,8 @@ impl Bfd {
 
     /// Whether the column has just this content.
     pub fn is_shown_by(&self, column: &BTreeMap<String, String>) -> bool {
-        let is_drained = column.get(CPATH_DOWN).is_some_and(|value| value == "true");
-        let has_address = column.get(ADDRESS).is_some_and(|value| value == BFD_ADDRESS);
+        let is_drained = lookup(column, CPATH_DOWN).is_some_and(|value| value == "true");
+        let has_address = lookup(column, ADDRESS).is_some_and(|value| value == BFD_ADDRESS);
         let length = self.pairs().len() + usize::from(self.is_drained) + usize::from(self.has_address);
         is_drained == self.is_drained
             && has_address == self.has_address
@@ -278,12 +278,17 @@ fn is_shown<const N: usize>(
     column.len() == N && shows_all(column, pairs)
 }
 
+/// Faster than `get` for a few keys: most differ in length, so their text is not read.
+fn lookup<'a>(column: &'a BTreeMap<String, String>, key: &str) -> Option<&'a str> {
+    column.iter().find(|(other, _)| *other == key).map(|(_, value)| value.as_str())
+}
+
 fn shows_all<const N: usize>(
     column: &BTreeMap<String, String>,
     pairs: [(&'static str, &dyn Display); N],
 ) -> bool {
     pairs.into_iter().all(|(key, value)| {
-        let mut left = column.get(key).map(|text| Left(text));
+        let mut left = lookup(column, key).map(Left);
         left.as_mut().is_some_and(|left| write!(left, "{value}").is_ok() && left.0.is_empty())
     })
 }
@@ -302,7 +307,7 @@ impl fmt::Write for Left<'_> {
 /// The name of a network's bridge: `ast` and the network's id in base 36. At most 10 of the 15 bytes that
 /// Linux allows.
 pub fn bridge_name(network: NetworkId) -> String {
-    format!("ast{}", Base36(network.0))
+    "ast".chars().chain(base36(network.0)).collect()
 }
 
 /// The network whose bridge bears that name: the inverse of [`bridge_name`].
@@ -314,13 +319,18 @@ pub fn bridge_network(name: &str) -> Option<NetworkId> {
 /// allocates no id above [`MAX_ID`]; 14 for carriers. It depends only on network and peer, so that creating a
 /// tunnel twice fails because of its name.
 pub fn tunnel_name(network: NetworkId, peer: HostId) -> String {
-    format!("at{}-{}", Base36(network.0), Base36(peer.0))
+    let mut name = String::with_capacity(15);
+    name.push_str("at");
+    name.extend(base36(network.0));
+    name.push('-');
+    name.extend(base36(peer.0));
+    name
 }
 
 /// What the port of a host's uplinks is called where it is made: `au` and the network's id in base 36. A port
 /// that turns its direction in place keeps the name that it has.
 pub fn uplink_name(network: NetworkId) -> String {
-    format!("au{}", Base36(network.0))
+    "au".chars().chain(base36(network.0)).collect()
 }
 
 /// The peer whose tunnel of `network` bears that name: the inverse of [`tunnel_name`].
@@ -353,21 +363,16 @@ pub fn is_carrier_network(network: NetworkId) -> bool {
 }
 
 /// Written in base 36 without allocating memory: a leader formats the names of all tunnels very often.
-struct Base36(u32);
-
-impl Display for Base36 {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self(mut left) = *self;
-        // As many as the greatest number has.
-        let mut digits = ['0'; 7];
-        let mut first = digits.len();
-        while left > 0 || first == digits.len() {
-            first -= 1;
-            digits[first] = char::from_digit(left % 36, 36).expect("a remainder by 36 is a digit in base 36");
-            left /= 36;
-        }
-        digits[first..].iter().try_for_each(|digit| f.write_char(*digit))
+fn base36(mut left: u32) -> impl Iterator<Item = char> {
+    // As many as the greatest number has.
+    let mut digits = ['0'; 7];
+    let mut first = digits.len();
+    while left > 0 || first == digits.len() {
+        first -= 1;
+        digits[first] = char::from_digit(left % 36, 36).expect("a remainder by 36 is a digit in base 36");
+        left /= 36;
     }
+    digits.into_iter().skip(first)
 }
 
 /// One spelling each: no sign, no leading zeros, no capitals.

@@ -4,7 +4,7 @@
 //! changed in place; no row is removed to be added again unchanged. A port is identified by its tunnels, not
 //! by its name. Where a foreign row prevents a change, the diff omits the change and reports a [`Conflict`].
 
-use std::collections::BTreeSet;
+use std::{borrow::Cow, collections::BTreeSet};
 
 use asterism_model::{
     BondMode, BridgeChange, BridgeOwner, BridgeRemoval, Datapath, HostDiff, HostTarget, InterfaceChange,
@@ -152,11 +152,11 @@ impl Differ<'_> {
     fn compare_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let matches = Matches::of(bridge, target, &self.observed.foreign_names);
         // Existing ports keep their names; new ports get other names if necessary.
-        let mut names: BTreeSet<String> = BTreeSet::new();
+        let mut names = Vec::with_capacity(bridge.ports.len());
         for (port_uuid, port) in &bridge.ports {
             match matches.target_of(*port_uuid) {
                 Some(wanted) => {
-                    names.insert(port.name.clone());
+                    names.push(Cow::from(&port.name));
                     self.compare_port(*port_uuid, port, target, wanted);
                 }
                 None => {
@@ -165,6 +165,10 @@ impl Differ<'_> {
                 }
             }
         }
+        if matches.missing.is_empty() {
+            return;
+        }
+        let mut names = BTreeSet::from_iter(names);
         for port in matches.missing {
             if let Some(port) = self.free_port(target.network, port, &mut names) {
                 let addition = PortAddition {
@@ -194,7 +198,7 @@ impl Differ<'_> {
             missing.filter(|tunnel| self.is_free(network, &tunnel.name)).cloned().collect();
         let change = PortChange {
             port: uuid,
-            name: port.name.clone(),
+            name: String::new(),
             network,
             is_protected: port.is_protected.filter(|it| *it != is_protected).map(|_| is_protected),
             forgets: false,
@@ -208,9 +212,9 @@ impl Differ<'_> {
             || !change.remove_interfaces.is_empty()
         {
             self.result.scope.add(network);
-            self.result.diff.change_ports.push(change);
+            self.result.diff.change_ports.push(PortChange { name: port.name.clone(), ..change });
         }
-        for (uuid, interface) in &port.interfaces {
+        for (uuid, interface) in port.interfaces.iter() {
             let tunnel = target.tunnels.iter().find(|tunnel| tunnel.name == interface.name);
             if let Some(tunnel) = tunnel.filter(|tunnel| !same_tunnel(interface, tunnel, bridge.owner)) {
                 let change = InterfaceChange { interface: *uuid, tunnel: tunnel.clone() };
@@ -307,15 +311,16 @@ impl Differ<'_> {
         &mut self,
         network: NetworkId,
         port: &TargetPort,
-        names: &mut BTreeSet<String>,
+        names: &mut BTreeSet<Cow<'_, str>>,
     ) -> Option<TargetPort> {
         let tunnels: Vec<Tunnel> =
             port.tunnels.iter().filter(|tunnel| self.is_free(network, &tunnel.name)).cloned().collect();
-        let is_taken = |name: &String| names.contains(name) || self.observed.foreign_names.contains(name);
+        let is_taken =
+            |name: &String| names.contains(name.as_str()) || self.observed.foreign_names.contains(name);
         let others = (1..).map(|number: u32| format!("{}.{number}", port.name));
         let name = [port.name.clone()].into_iter().chain(others).find(|name| !is_taken(name))?;
         (!tunnels.is_empty()).then(|| {
-            names.insert(name.clone());
+            names.insert(name.clone().into());
             TargetPort { name, tunnels, ..port.clone() }
         })
     }

@@ -1,6 +1,13 @@
 //! The tunnels that follow from a network's choices: the uplinks of every host, always to a lower rank.
 
-use std::{array, collections::BTreeMap, fmt, iter::Take, ops::Deref};
+use std::{
+    array,
+    cell::{LazyCell, OnceCell},
+    collections::BTreeMap,
+    fmt,
+    iter::Take,
+    ops::Deref,
+};
 
 use asterism_model::{
     Drain, DrainExtent, Host, HostId, PoolId, PrivateNetwork, Rank, Shape, Star, Topology, Uplinks,
@@ -13,6 +20,8 @@ pub struct Fabric<'a> {
     members: &'a Members<'a>,
     network: &'a PrivateNetwork,
     topology: &'a Topology,
+    /// Of the pool-center and of the next one. Computed on first use.
+    roots: OnceCell<[Heads<'a>; 2]>,
 }
 
 impl<'a> Fabric<'a> {
@@ -24,7 +33,7 @@ impl<'a> Fabric<'a> {
 
     /// The network with the given choices, which need not be the current ones.
     pub fn with(members: &'a Members<'a>, network: &'a PrivateNetwork, topology: &'a Topology) -> Self {
-        Self { members, network, topology }
+        Self { members, network, topology, roots: OnceCell::new() }
     }
 
     pub fn topology(&self) -> &'a Topology {
@@ -35,9 +44,11 @@ impl<'a> Fabric<'a> {
     /// hosts whose pool has no star.
     pub fn uplinks(&self, host: &Host) -> Above {
         let Some(rank) = self.rank(host) else { return Above::default() };
-        let own = Heads::of(self.star(host.pool));
-        let root = Heads::of(self.root_star());
-        let next = Heads::of(self.topology.next_pool.and_then(|next| self.star(next.pool)));
+        let own = LazyCell::new(|| self.heads(self.star(host.pool)));
+        let [root, next] = self.roots.get_or_init(|| {
+            let next = self.topology.next_pool.and_then(|next| self.star(next.pool));
+            [self.heads(self.root_star()), self.heads(next)]
+        });
         if self.network.shape == Shape::OneStar {
             let peers = match rank {
                 Rank::Root => [None; 2],
@@ -61,7 +72,7 @@ impl<'a> Fabric<'a> {
     }
 
     /// The hosts above to which the host has a tunnel, by preference.
-    fn possible<const N: usize>(&self, host: &Host, peers: [Option<HostId>; N]) -> Above {
+    fn possible<const N: usize>(&self, host: &Host, peers: [Option<(&Host, &Star)>; N]) -> Above {
         let limit = match host.uplinks {
             Uplinks::Several => peers.len(),
             Uplinks::One => 1,
@@ -69,16 +80,14 @@ impl<'a> Fabric<'a> {
         let possible = peers
             .into_iter()
             .flatten()
-            .filter(|peer| *peer != host.id)
-            .filter(|peer| self.takes_part(*peer).is_some_and(|above| !self.is_cut(above, host.id)));
+            .filter(|(peer, star)| peer.id != host.id && !self.is_cut(peer, star, host.id));
         let mut above = Above::default();
-        possible.take(limit).for_each(|peer| above.push(peer));
+        possible.take(limit).for_each(|(peer, _)| above.push(peer.id));
         above
     }
 
     /// Whether a drained host no longer has a tunnel to this host below it.
-    fn is_cut(&self, host: &Host, below: HostId) -> bool {
-        let Some(star) = self.star(host.pool) else { return false };
+    fn is_cut(&self, host: &Host, star: &Star, below: HostId) -> bool {
         let is_drained = |drain: &Drain| drain.host == host.id;
         let Some(drain) = star.drained.filter(is_drained) else { return false };
         let is_root = self.topology.root() == Some(host.id);
@@ -93,8 +102,9 @@ impl<'a> Fabric<'a> {
     /// in use each time, to connect the old center with the new one: for a drained root the tunnel to its own
     /// standby, for a pool that ceases to be pool-center the tunnel between the two roots.
     pub fn is_drained(&self, host: &Host, below: HostId) -> bool {
-        let Some(below) = self.takes_part(below) else { return false };
-        let (Some(own), Some(rank)) = (self.star(host.pool), self.rank(host)) else { return false };
+        let is_moving = |star: &&Star| star.drained.is_some() || self.topology.next_pool.is_some();
+        let Some(own) = self.star(host.pool).filter(is_moving) else { return false };
+        let (Some(below), Some(rank)) = (self.takes_part(below), self.rank(host)) else { return false };
         let is_standby = own.standby == Some(below.id);
         if let Some(drain) = own.drained.filter(|drain| drain.host == host.id) {
             let is_meant = match drain.extent {
@@ -170,6 +180,14 @@ impl<'a> Fabric<'a> {
         self.takes_part(host.id).and_then(|host| self.topology.rank(host.id, host.pool))
     }
 
+    fn heads(&self, star: Option<&'a Star>) -> Heads<'a> {
+        let head = |host: Option<HostId>| self.takes_part(host?).zip(star);
+        Heads {
+            center: head(star.map(|star| star.center.holder)),
+            standby: head(star.and_then(|star| star.standby)),
+        }
+    }
+
     fn root_star(&self) -> Option<&'a Star> {
         self.topology.pool_center.as_ref().and_then(|choice| self.star(choice.holder))
     }
@@ -243,20 +261,10 @@ impl IntoIterator for Above {
     }
 }
 
-/// The center and the standby of a star.
-#[derive(Default)]
-struct Heads {
-    center: Option<HostId>,
-    standby: Option<HostId>,
-}
-
-impl Heads {
-    fn of(star: Option<&Star>) -> Self {
-        star.map_or_else(Self::default, |star| Self {
-            center: Some(star.center.holder),
-            standby: star.standby,
-        })
-    }
+/// The center and the standby of a star, if they take part in the network.
+struct Heads<'a> {
+    center: Option<(&'a Host, &'a Star)>,
+    standby: Option<(&'a Host, &'a Star)>,
 }
 
 #[cfg(test)]

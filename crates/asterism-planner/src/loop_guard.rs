@@ -34,7 +34,7 @@
 //! other hosts it counts as having anything until it has caught up ([`Certainty`]).
 
 mod layout;
-mod ways;
+mod paths;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ use asterism_model::{HostId, NetworkId};
 pub use layout::Layout;
 
 use crate::scope::Scope;
-use ways::{Map, Ways};
+use paths::Paths;
 
 /// Peers by network.
 pub type Peers = BTreeMap<NetworkId, BTreeSet<HostId>>;
@@ -70,8 +70,43 @@ pub enum Certainty {
     Switch,
 }
 
-/// What the hosts of one network may have: one of these layouts each.
-type Holdings = BTreeMap<HostId, Vec<Layout>>;
+/// What the hosts of one network may have.
+type Holdings = BTreeMap<HostId, Holder>;
+
+/// A host has one of these layouts. Most have a single one, which is stored inline.
+#[derive(Debug)]
+enum Holder {
+    /// With one port.
+    Leaf(Layout),
+    /// With several ports.
+    Center(Layout),
+    Changing(Vec<Layout>),
+}
+
+impl Holder {
+    fn of(layouts: &[&Layout]) -> Self {
+        match layouts {
+            [only] if only.passes_on() => Self::Center(Layout::clone(only)),
+            [only] => Self::Leaf(Layout::clone(only)),
+            _ => Self::Changing(layouts.iter().copied().cloned().collect()),
+        }
+    }
+
+    fn passes_on(&self) -> bool {
+        match self {
+            Self::Leaf(_) => false,
+            Self::Center(_) => true,
+            Self::Changing(layouts) => layouts.iter().any(Layout::passes_on),
+        }
+    }
+
+    fn layouts(&self) -> &[Layout] {
+        match self {
+            Self::Leaf(layout) | Self::Center(layout) => std::slice::from_ref(layout),
+            Self::Changing(layouts) => layouts,
+        }
+    }
+}
 
 /// The priority of a tunnel that a host should have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -112,8 +147,7 @@ impl Ledger {
                 return false;
             }
             if !self.within(*network).layouts(host).iter().eq(layouts.iter().copied()) {
-                let layouts = layouts.into_iter().cloned().collect();
-                self.networks.entry(*network).or_default().insert(host, layouts);
+                self.networks.entry(*network).or_default().insert(host, Holder::of(&layouts));
                 changed.insert(*network);
             }
             true
@@ -139,9 +173,12 @@ impl Ledger {
         let networks = self.known.entry(host).or_default();
         for (network, layout) in sent.iter().filter(|(_, layout)| !layout.is_empty()) {
             networks.insert(*network);
-            let layouts = self.networks.entry(*network).or_default().entry(host).or_default();
-            if !layouts.contains(layout) {
-                layouts.push(layout.clone());
+            let holdings = self.networks.entry(*network).or_default();
+            let mut layouts: Vec<&Layout> =
+                holdings.get(&host).into_iter().flat_map(Holder::layouts).collect();
+            if !layouts.contains(&layout) {
+                layouts.push(layout);
+                holdings.insert(host, Holder::of(&layouts));
             }
         }
     }
@@ -172,15 +209,10 @@ impl Ledger {
 
     /// The hosts that have, or may have, a tunnel of the network.
     pub fn holders(&self, network: NetworkId) -> impl Iterator<Item = HostId> {
-        self.networks.get(&network).into_iter().flatten().map(|(host, _)| *host)
+        self.within(network).holders()
     }
 
-    /// Whether one of the recorded layouts of a claimed host has the tunnel.
-    pub fn has(&self, network: NetworkId, host: HostId, peer: HostId) -> bool {
-        self.within(network).has(host, peer)
-    }
-
-    fn within(&self, network: NetworkId) -> Within<'_> {
+    pub fn within(&self, network: NetworkId) -> Within<'_> {
         Within { ledger: self, holdings: self.networks.get(&network) }
     }
 
@@ -200,6 +232,9 @@ impl Ledger {
         wanted: &Layout,
         wants: &BTreeMap<HostId, Want>,
     ) -> BTreeSet<HostId> {
+        if !wanted.passes_on() {
+            return BTreeSet::new();
+        }
         let its = self.within(network);
         // A port without its other end is no link. The other end is decided later, when this port is known.
         let mut live: Vec<(Want, HostId)> = wants
@@ -207,23 +242,23 @@ impl Ledger {
             .filter(|(peer, _)| its.may_have(**peer, host))
             .map(|(peer, want)| (*want, *peer))
             .collect();
-        live.sort_unstable();
         let peers: BTreeSet<HostId> = live.iter().map(|(_, peer)| *peer).collect();
         let decision = Decision { shown: its.layouts(host), wanted };
         if !decision.passes_on(&peers) {
             return BTreeSet::new();
         }
         // No loop goes through a host with one port, which excludes most peers at once.
-        let passes_on = |peer: &HostId| its.layouts(*peer).iter().any(Layout::passes_on);
+        let passes_on = |peer: &HostId| its.holder(*peer).is_some_and(Holder::passes_on);
         let there: BTreeSet<HostId> =
             peers.iter().copied().filter(|peer| decision.shows(*peer) && passes_on(peer)).collect();
         let (may_be_in_ring, sets_apart) = (decision.passes_on(&there), decision.sets_any_apart(&peers));
         if !may_be_in_ring && !sets_apart {
             return BTreeSet::new();
         }
-        let map = Map::around(its, host, &peers);
-        let ring = Ways { map: &map, live: &there, passes_unknown: false };
-        let ring = (may_be_in_ring && ring.come_back_elsewhere(wanted)).then_some(ring);
+        let paths = Paths { network: its, host, wanted, live: &peers, passes_unknown: true };
+        let may_close_any = paths.come_back_elsewhere();
+        let ring = Paths { live: &there, passes_unknown: false, ..paths };
+        let ring = (may_close_any && may_be_in_ring && ring.come_back_elsewhere()).then_some(ring);
         if ring.is_none() && !sets_apart {
             return BTreeSet::new();
         }
@@ -233,19 +268,18 @@ impl Ledger {
         });
         // An existing tunnel is removed only if this makes room for a working link.
         let makes_room = live.iter().any(|(want, _)| *want == Want::Link);
-        let ways = Ways { map: &map, live: &peers, passes_unknown: true };
-        let may_close_any = ways.come_back_elsewhere(wanted);
+        let (mut may_connect, mut connects) = (paths.connects(), ring.as_ref().map(Paths::connects));
         let mut granted: Vec<HostId> = Vec::new();
         let mut withheld = BTreeSet::new();
+        live.sort_unstable();
         for (want, peer) in live {
-            let back = if may_close_any { ways.back_from(peer) } else { BTreeSet::new() };
-            let closes = |is_asked: &dyn Fn(HostId, HostId) -> bool| {
-                granted.iter().any(|other| is_asked(peer, *other) && back.contains(other))
+            let mut closes = |is_asked: &dyn Fn(HostId, HostId) -> bool| {
+                may_close_any
+                    && granted.iter().any(|other| is_asked(peer, *other) && may_connect(peer, *other))
             };
             let may_close_ring = closes(&|one, other| decision.sets_apart(one, other));
-            let closes_ring = ring.as_ref().filter(|_| there.contains(&peer)).is_some_and(|ring| {
-                let back = ring.back_from(peer);
-                granted.iter().any(|other| wanted.separates(peer, *other) && back.contains(other))
+            let closes_ring = connects.as_mut().filter(|_| there.contains(&peer)).is_some_and(|connects| {
+                granted.iter().any(|other| wanted.separates(peer, *other) && connects(peer, *other))
             });
             let is_granted = !may_close_ring
                 && !closes_ring
@@ -266,28 +300,41 @@ impl Ledger {
 
 /// What the hosts of one network may have.
 #[derive(Clone, Copy)]
-struct Within<'a> {
+pub struct Within<'a> {
     ledger: &'a Ledger,
     holdings: Option<&'a Holdings>,
 }
 
 impl<'a> Within<'a> {
+    fn holder(self, host: HostId) -> Option<&'a Holder> {
+        self.holdings?.get(&host)
+    }
+
     /// What a known host may have.
     fn layouts(self, host: HostId) -> &'a [Layout] {
-        self.holdings.and_then(|holdings| holdings.get(&host)).map_or(&[], Vec::as_slice)
+        self.holder(host).map_or(&[], Holder::layouts)
     }
 
     fn may_have(self, host: HostId, peer: HostId) -> bool {
         self.has(host, peer) || !self.ledger.is_known(host)
     }
 
-    fn has(self, host: HostId, peer: HostId) -> bool {
+    /// Whether one of the recorded layouts of a claimed host has the tunnel.
+    pub fn has(self, host: HostId, peer: HostId) -> bool {
         self.layouts(host).iter().any(|layout| layout.contains(peer))
     }
 
-    /// The known hosts that may have any tunnel, with their possible layouts.
-    fn holders(self) -> impl Iterator<Item = (HostId, &'a [Layout])> {
-        self.holdings.into_iter().flatten().map(|(host, layouts)| (*host, layouts.as_slice()))
+    /// The layouts with which a host may forward frames. `None`: the host is unknown.
+    fn forwarding(self, host: HostId) -> Option<&'a [Layout]> {
+        match self.holder(host) {
+            None => self.ledger.is_known(host).then_some(&[]),
+            Some(_) if self.ledger.lagging.contains(&host) => None,
+            Some(holder) => Some(if holder.passes_on() { holder.layouts() } else { &[] }),
+        }
+    }
+
+    fn holders(self) -> impl Iterator<Item = HostId> {
+        self.holdings.into_iter().flatten().map(|(host, _)| *host)
     }
 }
 
@@ -319,6 +366,9 @@ impl Decision<'_> {
     /// Whether there are two such tunnels: one is new beside another port, or a port is split.
     fn sets_any_apart(&self, peers: &BTreeSet<HostId>) -> bool {
         let [shown] = self.shown else { return true };
+        if shown == self.wanted {
+            return false;
+        }
         let mut parts: BTreeMap<HostId, HostId> = BTreeMap::new();
         peers.iter().any(|peer| match (shown.port_of(*peer), self.wanted.port_of(*peer)) {
             (None, _) | (_, None) => true,

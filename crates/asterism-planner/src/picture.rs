@@ -1,9 +1,9 @@
 //! A host's picture with an index for the planner: the ports and tunnels of each network.
 //!
-//! The index is built when the picture arrives. Bridges that did not change since the previous picture, which
-//! are most of them, are not read again.
+//! The index is built when the picture arrives. Bridges and ports that did not change since the previous
+//! picture, which are most of them, are not read again.
 
-use std::{net::IpAddr, ops::Deref, sync::Arc};
+use std::{collections::BTreeSet, net::IpAddr, ops::Deref, sync::Arc};
 
 use asterism_model::{
     BfdState, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort, RowUuid,
@@ -18,8 +18,8 @@ pub struct Picture {
     shown: Arc<ObservedHost>,
     /// In the order of the bridges.
     contents: Vec<Arc<Contents>>,
-    /// Which bridges have ports of which network, sorted.
-    places: Vec<(NetworkId, RowUuid)>,
+    /// Which bridges have ports of which network, with their index in `contents`; sorted.
+    places: Vec<(NetworkId, usize, RowUuid)>,
     /// The peers of all tunnels with their addresses, sorted and unique.
     ends: Vec<(HostId, IpAddr)>,
 }
@@ -28,12 +28,19 @@ pub struct Picture {
 #[derive(Debug, Default)]
 struct Contents {
     layouts: Vec<(NetworkId, Layout)>,
-    /// The tunnels of networks; carriers have no BFD.
-    tunnels: Vec<(NetworkId, HostId, BfdState)>,
+    /// Including carriers; sorted by port.
+    tunnels: Vec<TunnelEnd>,
     /// The tunnels that bonds send over, if the switch reports them.
     active: Vec<(NetworkId, HostId)>,
-    /// The remote addresses of its tunnels, including carriers.
-    ends: Vec<(HostId, IpAddr)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct TunnelEnd {
+    port: RowUuid,
+    network: NetworkId,
+    peer: HostId,
+    state: BfdState,
+    remote: Option<IpAddr>,
 }
 
 impl Picture {
@@ -44,18 +51,36 @@ impl Picture {
         let contents = shown.bridges.iter().map(|(uuid, bridge)| {
             // Both are sorted.
             while known.next_if(|((earlier, _), _)| *earlier < uuid).is_some() {}
-            let same = known.next_if(|((earlier, its), _)| *earlier == uuid && its.is_one_with(bridge));
-            same.map_or_else(|| Arc::new(Contents::of(bridge)), |(_, contents)| Arc::clone(contents))
+            match known.next_if(|((earlier, _), _)| *earlier == uuid) {
+                Some(((_, earlier), contents)) if earlier.is_one_with(bridge) => Arc::clone(contents),
+                Some(((_, earlier), contents)) => Arc::new(Contents::of(bridge, Some((earlier, contents)))),
+                None => Arc::new(Contents::of(bridge, None)),
+            }
         });
         let contents: Vec<Arc<Contents>> = contents.collect();
-        let bridges = shown.bridges.keys().zip(&contents);
-        let places = bridges.flat_map(|(uuid, contents)| contents.layouts.iter().map(|(id, _)| (*id, *uuid)));
-        let mut places: Vec<(NetworkId, RowUuid)> = places.collect();
+        let mut places = Vec::with_capacity(contents.len());
+        let mut ends = Vec::new();
+        for (index, (uuid, contents)) in shown.bridges.keys().zip(&contents).enumerate() {
+            places.extend(contents.layouts.iter().map(|(network, _)| (*network, index, *uuid)));
+            for end in contents.tunnels.iter().filter_map(|tunnel| Some((tunnel.peer, tunnel.remote?))) {
+                if let Err(place) = ends.binary_search(&end) {
+                    ends.insert(place, end);
+                }
+            }
+        }
         places.sort_unstable();
-        let mut ends: Vec<(HostId, IpAddr)> = contents.iter().flat_map(|its| &its.ends).copied().collect();
-        ends.sort_unstable();
-        ends.dedup();
         Self { shown, contents, places, ends }
+    }
+
+    fn places_of(&self, network: NetworkId) -> impl Iterator<Item = &(NetworkId, usize, RowUuid)> {
+        let from = self.places.partition_point(|(other, ..)| *other < network);
+        self.places[from..].iter().take_while(move |(other, ..)| *other == network)
+    }
+
+    /// The tunnels of one network, by peer.
+    pub fn tunnels_of(&self, network: NetworkId) -> impl Iterator<Item = (HostId, BfdState)> {
+        let tunnels = self.places_of(network).flat_map(|(_, index, _)| &self.contents[*index].tunnels);
+        tunnels.filter(move |tunnel| tunnel.network == network).map(|tunnel| (tunnel.peer, tunnel.state))
     }
 
     /// The original picture.
@@ -65,17 +90,15 @@ impl Picture {
 
     /// Our ports of one network.
     pub fn ports_of(&self, network: NetworkId) -> impl Iterator<Item = (RowUuid, &ObservedPort)> {
-        let from = self.places.partition_point(|(other, _)| *other < network);
-        let places = self.places[from..].iter().take_while(move |(other, _)| *other == network);
-        let bridges = places.filter_map(|(_, uuid)| self.shown.bridges.get(uuid));
+        let bridges = self.places_of(network).filter_map(|(.., uuid)| self.shown.bridges.get(uuid));
         let ports = bridges.flat_map(|bridge| &bridge.ports);
         ports.filter(move |(_, port)| port.network == Some(network)).map(|(uuid, port)| (*uuid, port))
     }
 
     /// The ports of carriers.
     pub fn carriers(&self) -> impl Iterator<Item = &ObservedPort> {
-        let from = self.places.partition_point(|(network, _)| !is_carrier_network(*network));
-        let mut networks: Vec<NetworkId> = self.places[from..].iter().map(|(network, _)| *network).collect();
+        let from = self.places.partition_point(|(network, ..)| !is_carrier_network(*network));
+        let mut networks: Vec<NetworkId> = self.places[from..].iter().map(|(network, ..)| *network).collect();
         networks.dedup();
         networks.into_iter().flat_map(|network| self.ports_of(network)).map(|(_, port)| port)
     }
@@ -100,7 +123,8 @@ impl Picture {
 
     /// The tunnels of networks, by network and peer; carriers have no BFD.
     pub fn tunnels(&self) -> impl Iterator<Item = (NetworkId, HostId, BfdState)> {
-        self.contents.iter().flat_map(|contents| &contents.tunnels).copied()
+        let tunnels = self.contents.iter().flat_map(|contents| &contents.tunnels);
+        tunnels.filter(|it| !is_carrier_network(it.network)).map(|it| (it.network, it.peer, it.state))
     }
 
     /// The peers of all tunnels and their remote addresses. A peer has several addresses while a change is
@@ -116,29 +140,35 @@ impl Picture {
 }
 
 impl Contents {
-    fn of(bridge: &ObservedBridge) -> Self {
-        let mut contents = Self::default();
-        for port in bridge.ports.values() {
+    fn of(bridge: &ObservedBridge, before: Option<(&ObservedBridge, &Self)>) -> Self {
+        let mut tunnels = Vec::with_capacity(bridge.ports.len());
+        let mut active = Vec::new();
+        let mut networks = BTreeSet::new();
+        for (uuid, port) in &bridge.ports {
             let Some(network) = port.network else { continue };
-            let before = contents.tunnels.len();
+            networks.insert(network);
+            let peer = port.active.as_ref().and_then(|name| tunnel_peer(network, name));
+            active.extend(peer.map(|peer| (network, peer)));
+            let is_same =
+                |it: &ObservedPort| it.network == port.network && it.interfaces.is_one_with(&port.interfaces);
+            if let Some((_, known)) = before.filter(|(bridge, _)| bridge.ports.get(uuid).is_some_and(is_same))
+            {
+                let from = known.tunnels.partition_point(|tunnel| tunnel.port < *uuid);
+                tunnels.extend(known.tunnels[from..].iter().take_while(|tunnel| tunnel.port == *uuid));
+                continue;
+            }
             for interface in port.interfaces.values() {
                 let Some(peer) = tunnel_peer(network, &interface.name) else { continue };
-                contents.tunnels.push((network, peer, interface.bfd_state));
-                let address = interface.options.get("remote_ip").and_then(|text| text.parse().ok());
-                contents.ends.extend(address.map(|address| (peer, address)));
+                let remote = interface.options.get("remote_ip").and_then(|text| text.parse().ok());
+                tunnels.push(TunnelEnd { port: *uuid, network, peer, state: interface.bfd_state, remote });
             }
-            let peers = contents.tunnels[before..].iter().map(|(_, peer, _)| *peer);
-            match contents.layouts.iter_mut().find(|(known, _)| *known == network) {
-                Some((_, layout)) => layout.add_port(peers),
-                None => contents.layouts.push((network, [peers].into_iter().collect())),
-            }
-            if is_carrier_network(network) {
-                contents.tunnels.truncate(before);
-            }
-            let active = port.active.as_ref().and_then(|name| tunnel_peer(network, name));
-            contents.active.extend(active.map(|peer| (network, peer)));
         }
-        contents
+        let layout = |network: NetworkId| {
+            let ports = tunnels.chunk_by(|one, other| one.port == other.port);
+            let ports = ports.filter(|port| port[0].network == network);
+            (network, ports.map(|port| port.iter().map(|tunnel| tunnel.peer)).collect())
+        };
+        Self { layouts: networks.into_iter().map(layout).collect(), tunnels, active }
     }
 }
 

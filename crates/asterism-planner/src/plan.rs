@@ -1,6 +1,9 @@
 //! Plans changes of the choices from the replicated state and the leader's evidence.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use asterism_model::{
     HostId, NetworkId, NetworkState, PrivateNetwork, StarPlan, Topology, TopologyPlan, Vni,
@@ -98,13 +101,16 @@ impl<'a> Planner<'a> {
         self.plan
     }
 
+    /// `None` if the choices stay as they are.
     fn plan_network(&mut self, network: &PrivateNetwork, before: Option<&Topology>) -> Option<TopologyPlan> {
         let Some(vni) = self.choose_vni(network, before) else {
             self.plan.findings.push(Finding::NoVni { network: network.id });
             return None;
         };
-        let mut topology = before.cloned().unwrap_or_else(|| empty(vni));
-        topology.stars.retain(|pool, _| network.pools.contains_key(pool));
+        let mut topology = before.map_or_else(|| Cow::Owned(empty(vni)), Cow::Borrowed);
+        if !topology.stars.keys().eq(network.pools.keys()) {
+            topology.to_mut().stars.retain(|pool, _| network.pools.contains_key(pool));
+        }
         for _ in 0..MAX_ROUNDS {
             let round = self.round(network, &mut topology);
             if !round.has_changed {
@@ -114,11 +120,14 @@ impl<'a> Planner<'a> {
                 break;
             }
         }
-        Some(to_plan(topology))
+        match topology {
+            Cow::Owned(topology) => Some(to_plan(topology)),
+            Cow::Borrowed(_) => None,
+        }
     }
 
     /// One step of each star, and then of the pool-center.
-    fn round(&mut self, network: &PrivateNetwork, topology: &mut Topology) -> Round {
+    fn round(&mut self, network: &PrivateNetwork, topology: &mut Cow<'_, Topology>) -> Round {
         let mut round = Round::default();
         for pool in network.pools.keys() {
             let step = self.succession(network, topology).step_star(*pool);
@@ -127,8 +136,8 @@ impl<'a> Planner<'a> {
                 round.has_changed = true;
                 self.load.move_star(topology.stars.get(pool), star.as_ref());
                 match star {
-                    Some(star) => topology.stars.insert(*pool, star),
-                    None => topology.stars.remove(pool),
+                    Some(star) => topology.to_mut().stars.insert(*pool, star),
+                    None => topology.to_mut().stars.remove(pool),
                 };
             }
         }
@@ -139,8 +148,8 @@ impl<'a> Planner<'a> {
             let holder = |choice: &asterism_model::Choice<_>| choice.holder;
             let from = topology.pool_center.as_ref().map(holder);
             self.load.move_pool(from, middle.center.as_ref().map(holder));
-            topology.pool_center = middle.center;
-            topology.next_pool = middle.next;
+            topology.to_mut().pool_center = middle.center;
+            topology.to_mut().next_pool = middle.next;
         }
         round
     }

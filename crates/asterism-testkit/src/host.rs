@@ -166,7 +166,7 @@ impl FakeHost {
     pub fn interface(&self, network: NetworkId, peer: HostId) -> Option<RowUuid> {
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
         let mut interfaces =
-            ports.filter(|port| port.network == Some(network)).flat_map(|port| &port.interfaces);
+            ports.filter(|port| port.network == Some(network)).flat_map(|port| port.interfaces.iter());
         let name = tunnel_name(network, peer);
         interfaces.find(|(_, interface)| interface.name == name).map(|(uuid, _)| *uuid)
     }

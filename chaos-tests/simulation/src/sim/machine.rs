@@ -246,7 +246,7 @@ impl World {
             for port in bridge.ports.values_mut() {
                 let active = active(port).and_then(|uuid| port.interfaces.get(&uuid));
                 port.active = active.map(|interface| interface.name.clone());
-                for (uuid, interface) in &mut port.interfaces {
+                for (uuid, interface) in port.interfaces.iter_mut() {
                     interface.bfd_state = state(*uuid);
                 }
             }

@@ -15,7 +15,7 @@ pub(crate) struct View<'a> {
 impl<'a> View<'a> {
     /// The state of its end of the tunnel to `peer`. `None` if it has no such tunnel.
     pub fn link(self, peer: HostId) -> Option<BfdState> {
-        self.tunnel(peer).map(|interface| interface.bfd_state)
+        self.picture.tunnels_of(self.network).find(|(other, _)| *other == peer).map(|(_, state)| state)
     }
 
     /// Its end of the tunnel to `peer`.
@@ -30,7 +30,7 @@ impl<'a> View<'a> {
 
     /// The hosts to which it has a tunnel.
     pub fn peers(self) -> impl Iterator<Item = HostId> {
-        self.interfaces().filter_map(move |interface| tunnel_peer(self.network, &interface.name))
+        self.picture.tunnels_of(self.network).map(|(peer, _)| peer)
     }
 
     /// Whether its bond sends over the tunnel to `peer`.

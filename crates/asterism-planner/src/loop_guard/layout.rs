@@ -1,36 +1,37 @@
 //! Which tunnels of a host and network are in which port.
 
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use asterism_model::{HostId, Shared};
+use asterism_model::HostId;
 
 /// The peers of a host's tunnels, grouped by port.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Layout {
-    /// For each peer, the lowest peer in the same port, so that equal layouts are equal values. Shared
-    /// between the picture and the ledger.
-    ports: Shared<BTreeMap<HostId, HostId>>,
+    /// For each peer, the lowest peer in the same port, so that equal layouts are equal values. Sorted by
+    /// peer, and shared between the picture and the ledger.
+    ports: Arc<[(HostId, HostId)]>,
 }
 
 impl Layout {
-    /// Adds a port with tunnels to these peers.
-    pub fn add_port(&mut self, peers: impl IntoIterator<Item = HostId>) {
-        let peers: Vec<HostId> = peers.into_iter().collect();
-        let Some(first) = peers.iter().min().copied() else { return };
-        self.ports.extend(peers.into_iter().map(|peer| (peer, first)));
+    /// Of several entries for one peer, the last one counts.
+    fn of(mut entries: Vec<(HostId, HostId)>) -> Self {
+        entries.reverse();
+        entries.sort_by_key(|(peer, _)| *peer);
+        entries.dedup_by_key(|(peer, _)| *peer);
+        Self { ports: entries.into() }
     }
 
     /// Adds the ports of another layout.
     pub fn extend(&mut self, other: &Self) {
-        self.ports.extend(other.entries());
+        *self = Self::of(self.entries().chain(other.entries()).collect());
     }
 
     /// Adds a tunnel to the port that contains the tunnel to `member`.
     pub fn join(&mut self, member: HostId, peer: HostId) {
         let Some(port) = self.port_of(member) else { return };
-        let its: Vec<HostId> =
-            self.entries().filter(|(_, of)| *of == port).map(|(member, _)| member).collect();
-        self.add_port(its.into_iter().chain([peer]));
+        let members = self.entries().filter(|(_, of)| *of == port).map(|(member, _)| member);
+        let joined = Self::from_iter([members.chain([peer])]);
+        self.extend(&joined);
     }
 
     pub fn is_empty(&self) -> bool {
@@ -38,27 +39,32 @@ impl Layout {
     }
 
     pub fn contains(&self, peer: HostId) -> bool {
-        self.ports.contains_key(&peer)
+        self.port_of(peer).is_some()
     }
 
     pub fn peers(&self) -> impl Iterator<Item = HostId> {
-        self.ports.keys().copied()
+        self.entries().map(|(peer, _)| peer)
     }
 
     /// The port with the tunnel to `peer`, identified by its lowest peer.
     pub fn port_of(&self, peer: HostId) -> Option<HostId> {
-        self.ports.get(&peer).copied()
+        let place = self.ports.binary_search_by_key(&peer, |(peer, _)| *peer).ok()?;
+        Some(self.ports[place].1)
+    }
+
+    /// A port with several tunnels.
+    pub fn bond(&self) -> Option<HostId> {
+        self.entries().find(|(peer, port)| peer != port).map(|(_, port)| port)
     }
 
     /// Whether there is more than one port.
     pub fn passes_on(&self) -> bool {
-        let mut ports = self.ports.values();
-        ports.next().is_some_and(|first| ports.any(|port| port != first))
+        self.ports.windows(2).any(|pair| pair[0].1 != pair[1].1)
     }
 
     /// All peers with their ports.
     pub fn entries(&self) -> impl Iterator<Item = (HostId, HostId)> {
-        self.ports.iter().map(|(peer, port)| (*peer, *port))
+        self.ports.iter().copied()
     }
 
     /// Whether the host may forward frames between the two tunnels: both exist, in different ports.
@@ -84,10 +90,14 @@ impl fmt::Display for Layout {
 
 impl<P: IntoIterator<Item = HostId>> FromIterator<P> for Layout {
     fn from_iter<I: IntoIterator<Item = P>>(ports: I) -> Self {
-        let mut layout = Self::default();
+        let ports = ports.into_iter();
+        let mut entries = Vec::with_capacity(ports.size_hint().0);
         for port in ports {
-            layout.add_port(port);
+            let start = entries.len();
+            entries.extend(port.into_iter().map(|peer| (peer, peer)));
+            let Some((lowest, _)) = entries[start..].iter().min().copied() else { continue };
+            entries[start..].iter_mut().for_each(|(_, port)| *port = lowest);
         }
-        layout
+        Self::of(entries)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{HostId, NetworkId, NetworkState};
+use asterism_model::{HostId, NetworkId, NetworkState, PoolId};
 
 use crate::{budget::Budget, links::Fabric, members::Members, scope::Scope};
 
@@ -51,7 +51,8 @@ impl Affected {
                 }
             }
         } else if topology_of(before) != topology_of(after) {
-            let (before, after) = (ends(before, id), ends(after, id));
+            let pools = changed_stars(before.state(), after.state(), id);
+            let [before, after] = [before, after].map(|members| ends(members, id, pools.as_deref()));
             let hosts: BTreeSet<HostId> = before.keys().chain(after.keys()).copied().collect();
             for host in hosts.into_iter().filter(|host| before.get(host) != after.get(host)) {
                 self.add(host, id);
@@ -100,13 +101,29 @@ enum End {
     },
 }
 
-/// The peers of each host in one network.
-fn ends(members: &Members<'_>, network: NetworkId) -> BTreeMap<HostId, BTreeMap<HostId, End>> {
+/// The pools whose hosts may have other uplinks. `None`: all, since the hosts that connect the pools changed.
+fn changed_stars(before: &NetworkState, after: &NetworkState, network: NetworkId) -> Option<Vec<PoolId>> {
+    let (before, after) = (before.topologies().get(&network)?, after.topologies().get(&network)?);
+    let differs = |pool: &PoolId| before.stars.get(pool) != after.stars.get(pool);
+    let is_local = before.pool_center == after.pool_center
+        && before.next_pool.or(after.next_pool).is_none()
+        && before.stars.keys().eq(after.stars.keys())
+        && !differs(&after.pool_center.as_ref()?.holder);
+    is_local.then(|| after.stars.keys().copied().filter(differs).collect())
+}
+
+/// Both ends of the uplinks of the hosts in these pools, by host and peer.
+fn ends(
+    members: &Members<'_>,
+    network: NetworkId,
+    pools: Option<&[PoolId]>,
+) -> BTreeMap<HostId, BTreeMap<HostId, End>> {
     let mut ends: BTreeMap<HostId, BTreeMap<HostId, End>> = BTreeMap::new();
-    let network = members.state().networks().get(&network);
-    let Some(fabric) = network.and_then(|network| Fabric::of(members, network)) else { return ends };
-    for (host, uplinks) in fabric.links() {
-        let is_open = members.get(host).is_some_and(|host| fabric.is_open(host));
+    let Some(network) = members.state().networks().get(&network) else { return ends };
+    let Some(fabric) = Fabric::of(members, network) else { return ends };
+    let pools = network.pools.keys().filter(|pool| pools.is_none_or(|pools| pools.contains(pool)));
+    for host in pools.flat_map(|pool| members.of_star(network, *pool)) {
+        let (host, uplinks, is_open) = (host.id, fabric.uplinks(host), fabric.is_open(host));
         for (place, uplink) in uplinks.into_iter().enumerate() {
             let is_drained = members.get(uplink).is_some_and(|above| fabric.is_drained(above, host));
             ends.entry(host).or_default().insert(uplink, End::Uplink { place, is_open });

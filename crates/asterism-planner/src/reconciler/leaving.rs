@@ -9,7 +9,7 @@
 
 use asterism_model::{HostId, HostTarget, NetworkId, PortRole, TargetPort};
 
-use super::{lanes::Lanes, readdressing::leads_elsewhere};
+use super::{holding::layout, lanes::Lanes, readdressing::leads_elsewhere};
 use crate::{Picture, evidence::View, links::Above, loop_guard::Peers, target::Targets};
 
 /// Puts tunnels that are still used back into a host's target. Returns their peers.
@@ -22,18 +22,16 @@ pub(super) fn keep_used(
     let (host, mut kept) = (target.host, Peers::new());
     for bridge in target.bridges.values_mut() {
         let network = bridge.network;
-        let is_wanted = |peer: &HostId| {
-            bridge.ports.values().flat_map(|port| &port.tunnels).any(|tunnel| tunnel.peer == *peer)
-        };
+        let wanted = layout(bridge);
         let unwanted: Vec<HostId> =
-            View { picture, network }.peers().filter(|peer| !is_wanted(peer)).collect();
+            View { picture, network }.peers().filter(|peer| !wanted.contains(*peer)).collect();
         for peer in unwanted {
-            let tunnel = View { picture, network }.tunnel(peer);
-            if tunnel.is_some_and(|tunnel| leads_elsewhere(targets.members().state(), host, peer, tunnel)) {
-                continue;
-            }
             let is_above = is_to_be_left(lanes, targets, network, host, peer);
             if !is_above && !is_to_be_left(lanes, targets, network, peer, host) {
+                continue;
+            }
+            let tunnel = View { picture, network }.tunnel(peer);
+            if tunnel.is_some_and(|tunnel| leads_elsewhere(targets.members().state(), host, peer, tunnel)) {
                 continue;
             }
             // A host that changes before its bond is open would drop frames that still arrive over the

@@ -96,7 +96,7 @@ fn completed(picture: &ObservedHost, before: &ObservedHost) -> Option<ObservedHo
 }
 
 fn complete_port(port: &mut ObservedPort, known: &ObservedPort) {
-    for (uuid, interface) in &mut port.interfaces {
+    for (uuid, interface) in port.interfaces.iter_mut() {
         let earlier = known.interfaces.get(uuid).map(|earlier| earlier.bfd_state);
         interface.bfd_state = earlier.unwrap_or(interface.bfd_state);
     }

@@ -153,8 +153,12 @@ fn same_port(one: &ObservedPort, other: &ObservedPort) -> bool {
         && one.network == other.network
         && one.is_protected == other.is_protected
         && one.mode == other.mode
-        && one.interfaces.len() == other.interfaces.len()
-        && one.interfaces.iter().zip(&other.interfaces).all(|((uuid, one), (other_uuid, other))| {
+        && (one.interfaces.is_one_with(&other.interfaces) || same_interfaces(one, other))
+}
+
+fn same_interfaces(one: &ObservedPort, other: &ObservedPort) -> bool {
+    one.interfaces.len() == other.interfaces.len()
+        && one.interfaces.iter().zip(other.interfaces.iter()).all(|((uuid, one), (other_uuid, other))| {
             uuid == other_uuid
                 && one.name == other.name
                 && one.kind == other.kind

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Picture,
-    loop_guard::{Layout, Layouts, Ledger, Peers, Want},
+    loop_guard::{Layout, Layouts, Ledger, Peers, Want, Within},
     scope::Scope,
 };
 
@@ -31,12 +31,13 @@ impl Withholding {
         let mut withheld = Peers::new();
         for bridge in target.bridges.values_mut() {
             let network = bridge.network;
+            let ledger = self.ledger.within(network);
             let tunnels = bridge
                 .ports
                 .values()
                 .flat_map(|port| port.tunnels.iter().map(move |tunnel| (port.role, tunnel.peer)));
             let wants: BTreeMap<HostId, Want> =
-                tunnels.map(|(role, peer)| (peer, self.want(lanes, network, host, role, peer))).collect();
+                tunnels.map(|(role, peer)| (peer, want(lanes, ledger, host, role, peer))).collect();
             let mut waiting = self.ledger.withheld(network, host, &layout(bridge), &wants);
             if self.contested.contains(&network) {
                 let can_wait = wants.iter().filter(|(_, want)| **want >= Want::Spare);
@@ -51,21 +52,6 @@ impl Withholding {
             }
         }
         withheld
-    }
-
-    fn want(&self, lanes: &Lanes, network: NetworkId, host: HostId, role: PortRole, peer: HostId) -> Want {
-        let lane = lanes.get(host);
-        let answers = lanes.responds(peer);
-        let works = || answers || lane.is_some_and(|lane| lane.is_up(peer));
-        match self.ledger.has(network, host, peer) {
-            true if works() => match role {
-                PortRole::Uplink => Want::Lead,
-                PortRole::Downlink | PortRole::Carrier => Want::Keep,
-            },
-            true => Want::Spare,
-            false if answers => Want::Link,
-            false => Want::Prepare,
-        }
     }
 
     /// The layout with its peers as the ledger knows them, unless it might close a loop.
@@ -189,6 +175,20 @@ impl Withholding {
             }
             self.learn(lanes, holder, state);
         }
+    }
+}
+
+fn want(lanes: &Lanes, ledger: Within<'_>, host: HostId, role: PortRole, peer: HostId) -> Want {
+    let answers = lanes.responds(peer);
+    let works = || answers || lanes.get(host).is_some_and(|lane| lane.is_up(peer));
+    match ledger.has(host, peer) {
+        true if works() => match role {
+            PortRole::Uplink => Want::Lead,
+            PortRole::Downlink | PortRole::Carrier => Want::Keep,
+        },
+        true => Want::Spare,
+        false if answers => Want::Link,
+        false => Want::Prepare,
     }
 }
 

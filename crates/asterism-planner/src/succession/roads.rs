@@ -117,6 +117,16 @@ impl Roads<'_> {
         None
     }
 
+    /// Whether a star-center has lost any host that connects the pools. A quick test before [`Self::is_cut_off`].
+    pub fn may_be_cut_off(&self, center: HostId) -> bool {
+        let Topology { pool_center, next_pool, stars, .. } = self.topology;
+        let pools = pool_center.iter().map(|choice| choice.holder).chain(next_pool.map(|next| next.pool));
+        pools
+            .filter_map(|pool| stars.get(&pool))
+            .flat_map(|star| star.standby.into_iter().chain([star.center.holder]))
+            .any(|head| self.ballot.evidence.lost_since(center, head).is_some())
+    }
+
     /// Whether a live star-center has had no path to the root for some time although its standby has one.
     /// `Err` contains the earliest time at which this will be the case.
     pub fn is_cut_off(&self, center: &Host, standby: &Host) -> Result<bool, crate::Tick> {

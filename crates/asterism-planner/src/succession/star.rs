@@ -54,8 +54,10 @@ impl Succession<'_> {
         if let Some(failure) = self.ballot.failure(center.id) {
             return Some(failure);
         }
-        let standby = star.standby.filter(|standby| self.works(*standby, pool));
-        match self.roads(self.topology).is_cut_off(center, self.host(standby?)?) {
+        let roads = self.roads(self.topology);
+        let standby =
+            star.standby.filter(|standby| roads.may_be_cut_off(center.id) && self.works(*standby, pool));
+        match roads.is_cut_off(center, self.host(standby?)?) {
             Ok(true) => Some(Failure {
                 cause: Cause::CutOff,
                 evidence: Some("it is alive, and its paths to the root are down".into()),
@@ -121,7 +123,7 @@ impl Succession<'_> {
 
     /// Whether a host can still take the role that it was chosen for.
     fn is_fit(&self, host: HostId, pool: PoolId) -> bool {
-        self.works(host, pool) && self.host(host).is_some_and(Host::is_eligible)
+        self.works(host, pool) && self.members.get(host).is_some_and(Host::is_eligible)
     }
 
     /// The center works.
@@ -155,8 +157,8 @@ impl Succession<'_> {
         }
         step.findings.extend(wait.map(|(motion, wait)| self.waiting(motion, wait)));
         let has_standby = star.standby.is_some_and(|standby| self.works(standby, pool));
-        let has_others = self.members.of_star(self.network, pool).len() > 1;
-        if self.network.resilience == Resilience::Dual && has_others && !has_standby {
+        let has_others = || self.members.of_star(self.network, pool).len() > 1;
+        if self.network.resilience == Resilience::Dual && !has_standby && has_others() {
             step.findings.push(Finding::NoStandby { network: self.network.id, pool });
         }
         step.choice = Some(star);
@@ -167,8 +169,9 @@ impl Succession<'_> {
     fn goal(&self, pool: PoolId, star: &Star, step: &mut Step<Option<Star>>) -> Option<NextCenter> {
         let network = self.network.id;
         let (hosts, center) = (self.members.of_star(self.network, pool), star.center.holder);
-        let standing = self.host(center).map(|host| self.ballot.standing(host));
-        let is_disabled = self.host(center).is_some_and(|host| !host.is_eligible());
+        let holder = self.host(center);
+        let standing = holder.map(|host| self.ballot.standing(host));
+        let is_disabled = holder.is_some_and(|host| !host.is_eligible());
         let preferred = self.network.pools.get(&pool)?.preferred_host.filter(|host| *host != center);
         if let Some(preferred) = preferred {
             if star.next.is_some_and(|next| next.host == preferred) {

@@ -84,7 +84,7 @@ fn rows(host: &FakeHost) -> BTreeMap<NetworkId, Rows> {
         }
         for (uuid, port) in &bridge.ports {
             let Some(network) = port.network else { continue };
-            for (row, interface) in &port.interfaces {
+            for (row, interface) in port.interfaces.iter() {
                 let Some(peer) = tunnel_peer(network, &interface.name) else { continue };
                 let tunnel = Tunnel {
                     interface: *row,

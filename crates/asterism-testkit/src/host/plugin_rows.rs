@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{
     BondMode, BridgeOwner, HostDiff, ObservedBridge, ObservedHost, ObservedInterface, ObservedPort,
-    PluginPort, PoolBridge,
+    PluginPort, PoolBridge, Shared,
 };
 
 use super::new_interface;
@@ -41,7 +41,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
             is_protected: Some(claim.is_protected),
             mode: Some(BondMode::Backup),
             active: None,
-            interfaces: BTreeMap::from([(
+            interfaces: Shared::from_iter([(
                 seen.interface,
                 ObservedInterface { options: seen.options, ..new_interface(&claim.tunnel) },
             )]),

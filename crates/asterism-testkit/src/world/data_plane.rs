@@ -12,7 +12,7 @@ impl World {
             let is_bond = port.interfaces.len() > 1;
             let has_it = |active: &String| port.interfaces.values().any(|it| it.name == *active);
             port.active = active.filter(|active| is_heard && is_bond && has_it(active));
-            for (uuid, interface) in &mut port.interfaces {
+            for (uuid, interface) in port.interfaces.iter_mut() {
                 let peer = tunnel_peer(network, &interface.name);
                 let is_up = peer.is_some_and(|peer| self.is_up(network, host, peer));
                 let is_drained = peer.is_some_and(|peer| self.hosts[&peer].drains(network, host));

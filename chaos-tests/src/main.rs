@@ -11,11 +11,11 @@ mod cli;
 #[command(version)]
 struct Arguments {
     #[command(subcommand)]
-    command: What,
+    command: Command,
 }
 
 #[derive(Subcommand)]
-enum What {
+enum Command {
     /// Simulate whole clusters in virtual time: one seed, one run.
     Sim(cli::SimArguments),
     /// Run the real consensus in virtual time, on simulated networks and disks: one seed, one run.
@@ -35,13 +35,13 @@ enum What {
 
 fn main() -> ExitCode {
     let done = match Arguments::parse().command {
-        What::Sim(arguments) => cli::sim(&arguments),
-        What::Protocol(arguments) => cli::protocol(&arguments),
-        What::Run(arguments) => cli::run(&arguments),
-        What::Replay(arguments) => cli::replay(&arguments),
-        What::Report(arguments) => cli::report(&arguments),
-        What::Leadership(arguments) => cli::leadership(&arguments),
-        What::SelfTest(arguments) => cli::self_test(&arguments),
+        Command::Sim(arguments) => cli::sim(&arguments),
+        Command::Protocol(arguments) => cli::protocol(&arguments),
+        Command::Run(arguments) => cli::run(&arguments),
+        Command::Replay(arguments) => cli::replay(&arguments),
+        Command::Report(arguments) => cli::report(&arguments),
+        Command::Leadership(arguments) => cli::leadership(&arguments),
+        Command::SelfTest(arguments) => cli::self_test(&arguments),
     };
     match done {
         Ok(true) => ExitCode::SUCCESS,

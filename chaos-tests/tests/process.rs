@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use asterism_chaos::{
     process::{Options, Outcome, disk::Disk, run},
-    sim::Dice,
+    sim::Rng,
 };
 use asterism_lab::{LabError, find_program, in_sandbox, sandbox::cannot_run};
 use asterism_raft::parts::{SnapshotDisk as _, SnapshotFiles};
@@ -20,13 +20,13 @@ fn real_controllers_and_hosts_keep_every_promise() {
 }
 
 /// What administrators do with XCP-ng pools.
-const UPKEEP: &[&str] =
+const MAINTENANCE: &[&str] =
     &["vm-restore", "nic-bond", "host-disable", "pool-ha", "xapi-restart", "xapi-forgets"];
 
 #[test]
 fn pools_in_daily_use_keep_every_interface_and_network() {
     if are_programs_built("pools_in_daily_use_keep_every_interface_and_network") {
-        in_sandbox!(|| keep_every_promise("pools", UPKEEP, 20));
+        in_sandbox!(|| keep_every_promise("pools", MAINTENANCE, 20));
     }
 }
 
@@ -47,10 +47,10 @@ fn keep_every_promise(name: &str, faults: &[&str], duration_s: u64) -> Result<()
         ..Options::default()
     };
     let keep = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos").join(name);
-    let story = run(&options, None, &keep, &mut |text| eprintln!("{text}"))?;
-    eprintln!("{story}");
-    assert!(story.count(Outcome::Installed) > 0);
-    assert!(story.has_kept_all(), "a promise was broken; logs and databases are in {}", keep.display());
+    let run_report = run(&options, None, &keep, &mut |text| eprintln!("{text}"))?;
+    eprintln!("{run_report}");
+    assert!(run_report.count(Outcome::Installed) > 0);
+    assert!(run_report.has_kept_all(), "a promise was broken; logs and databases are in {}", keep.display());
     Ok(())
 }
 
@@ -64,7 +64,7 @@ fn the_first_snapshot_outlives_a_power_cut() {
         let disk = Disk::mount(dir).unwrap();
         let open = || SnapshotFiles::open(&dir.join("snapshots")).unwrap();
         open().write("1", b"all there is").unwrap();
-        disk.lose_power(&mut Dice::of(1, "power"));
+        disk.lose_power(&mut Rng::of(1, "power"));
         assert_eq!(open().read("1").unwrap(), b"all there is");
         Ok(())
     });

@@ -42,8 +42,8 @@ pub fn fresh_seed() -> u64 {
     u64::try_from(now.as_micros()).unwrap_or_default()
 }
 
-/// Runs them all; `tell` is called now and then, with what there is until then.
-pub fn run_all(order: &Order, options: &Options, mut tell: impl FnMut(&Batch)) -> Batch {
+/// Runs them all; `notify` is called now and then, with what there is until then.
+pub fn run_all(order: &Order, options: &Options, mut notify: impl FnMut(&Batch)) -> Batch {
     let began = Instant::now();
     let next = AtomicU64::new(*order.seeds.start());
     let is_enough = AtomicBool::new(false);
@@ -75,7 +75,7 @@ pub fn run_all(order: &Order, options: &Options, mut tell: impl FnMut(&Batch)) -
             if told.elapsed() >= Duration::from_secs(30) {
                 told = Instant::now();
                 batch.took = began.elapsed();
-                tell(&batch);
+                notify(&batch);
             }
         }
     });

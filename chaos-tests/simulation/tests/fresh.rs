@@ -22,11 +22,11 @@ fn fresh_seeds_keep_every_promise() {
     };
     let batch = run_all(&order, &Options::default(), |batch| eprintln!("{} of {count} seeds", batch.runs));
     eprintln!("{} seeds from {first} on in {:.0} s", batch.runs, batch.took.as_secs_f64());
-    let failed: Vec<String> = batch.failed.iter().map(tell).collect();
+    let failed: Vec<String> = batch.failed.iter().map(describe).collect();
     assert!(failed.is_empty(), "{} of {} seeds failed:\n{}", failed.len(), batch.runs, failed.join("\n"));
 }
 
-fn tell(report: &Report) -> String {
+fn describe(report: &Report) -> String {
     let seed = report.seed;
     let found =
         report.violation.as_ref().map(|found| format!("{} at {}: {}", found.oracle, found.at, found.what));

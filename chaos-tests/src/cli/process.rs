@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use asterism_chaos::{
     batch::fresh_seed,
-    process::{self, Breakage, Options, Planned, Story, nemesis},
+    process::{self, Breakage, Options, Planned, RunReport, nemesis},
 };
 use asterism_lab::sandbox;
 use clap::Args;
@@ -114,7 +114,7 @@ pub fn run(arguments: &RunArguments) -> anyhow::Result<bool> {
 /// Whether all promises were kept this time.
 pub fn replay(arguments: &ReplayArguments) -> anyhow::Result<bool> {
     sandbox::enter()?;
-    let Story { mut options, mut plan, .. } = Story::read(&arguments.run)?;
+    let RunReport { mut options, mut plan, .. } = RunReport::read(&arguments.run)?;
     if let Some(only) = &arguments.only {
         plan.retain(|planned| only.contains(&planned.place));
         options.only = Some(only.clone());
@@ -126,14 +126,14 @@ pub fn replay(arguments: &ReplayArguments) -> anyhow::Result<bool> {
 
 /// Draws the page of a run anew, and tells what was found.
 pub fn report(arguments: &ReportArguments) -> anyhow::Result<bool> {
-    let story = Story::read(&arguments.run)?;
-    story.write(&arguments.run)?;
-    tell(&story, &arguments.run)?;
-    Ok(story.has_kept_all())
+    let run_report = RunReport::read(&arguments.run)?;
+    run_report.write(&arguments.run)?;
+    print(&run_report, &arguments.run)?;
+    Ok(run_report.has_kept_all())
 }
 
 /// Runs in a process of its own, and reads what came of it.
-pub(super) fn run_apart(options: &Options, out: &Path) -> anyhow::Result<Story> {
+pub(super) fn run_apart(options: &Options, out: &Path) -> anyhow::Result<RunReport> {
     let words = options.to_string();
     let mut command = Command::new(std::env::current_exe().context("finding the own executable")?);
     command.args(words.split(' ').skip(1)).arg("--out").arg(out).stdout(io::stderr());
@@ -141,22 +141,22 @@ pub(super) fn run_apart(options: &Options, out: &Path) -> anyhow::Result<Story> 
     // What is there from an earlier run would be taken for this one's.
     drop(fs::remove_dir_all(&dir));
     let status = command.status().context("starting a run")?;
-    Story::read(&dir).with_context(|| format!("the run ended with {status}; see above"))
+    RunReport::read(&dir).with_context(|| format!("the run ended with {status}; see above"))
 }
 
 fn run_here(options: &Options, plan: Option<Vec<Planned>>, dir: &Path) -> anyhow::Result<bool> {
     fs::create_dir_all(dir).with_context(|| format!("making {}", dir.display()))?;
     let mut say = |text: &str| drop(writeln!(io::stderr(), "{text}"));
     say(&options.to_string());
-    let story = process::run(options, plan, &dir.join(LABORATORY), &mut say)
+    let run_report = process::run(options, plan, &dir.join(LABORATORY), &mut say)
         .map_err(|error| anyhow!("{}; see {}", error.chain(), dir.display()))?;
-    story.write(dir)?;
-    tell(&story, dir)?;
-    Ok(story.has_kept_all())
+    run_report.write(dir)?;
+    print(&run_report, dir)?;
+    Ok(run_report.has_kept_all())
 }
 
-fn tell(story: &Story, dir: &Path) -> io::Result<()> {
-    writeln!(io::stdout(), "{story}\npage:  {}", dir.join("index.html").display())
+fn print(run_report: &RunReport, dir: &Path) -> io::Result<()> {
+    writeln!(io::stdout(), "{run_report}\npage:  {}", dir.join("index.html").display())
 }
 
 fn run_many(arguments: &RunArguments, time: Duration) -> anyhow::Result<bool> {
@@ -169,7 +169,7 @@ fn run_many(arguments: &RunArguments, time: Duration) -> anyhow::Result<bool> {
         }
         runs += 1;
         match run_apart(&arguments.options(seed), &arguments.out) {
-            Ok(story) if story.has_kept_all() => {
+            Ok(run_report) if run_report.has_kept_all() => {
                 // Its page is kept; databases are for those who look for a fault.
                 let files = arguments.out.join(format!("seed-{seed}")).join(LABORATORY);
                 fs::remove_dir_all(&files).with_context(|| format!("removing {}", files.display()))?;

@@ -77,7 +77,7 @@ pub fn protocol(arguments: &ProtocolArguments) -> anyhow::Result<bool> {
         }
     }
     for report in reports.iter().filter(|report| report.violation.is_some()) {
-        tell(&mut out, report, &options, !arguments.no_shrink)?;
+        print(&mut out, report, &options, !arguments.no_shrink)?;
     }
     if !arguments.digests {
         let sum = |of: fn(&Report) -> u64| reports.iter().map(of).sum::<u64>();
@@ -116,7 +116,7 @@ fn run_all(seeds: RangeInclusive<u64>, jobs: usize, options: &Options) -> Vec<Re
     })
 }
 
-fn tell(out: &mut impl Write, report: &Report, options: &Options, shrinks: bool) -> io::Result<()> {
+fn print(out: &mut impl Write, report: &Report, options: &Options, shrinks: bool) -> io::Result<()> {
     let Some(violation) = &report.violation else { return Ok(()) };
     writeln!(out, "seed {}: {violation}", report.seed)?;
     let kept = shrinks.then(|| shrink(report, options));

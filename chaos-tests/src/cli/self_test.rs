@@ -73,10 +73,10 @@ fn break_processes() -> anyhow::Result<bool> {
         };
         let mut caught = None;
         for seed in 1..=TRIES {
-            let story = run_apart(&process::Options { seed, ..options.clone() }, out)?;
-            let found = story.promises.iter().flat_map(|promise| &promise.broken);
+            let run_report = run_apart(&process::Options { seed, ..options.clone() }, out)?;
+            let found = run_report.promises.iter().flat_map(|promise| &promise.broken);
             if let Some(first) = found.min_by_key(|violation| violation.at_ms) {
-                let after = first.at_ms.saturating_sub(story.faults_from_ms);
+                let after = first.at_ms.saturating_sub(run_report.faults_from_ms);
                 caught = Some(format!(
                     "{} | {seed} | {:.1} s",
                     first.oracle,

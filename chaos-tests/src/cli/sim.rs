@@ -122,7 +122,7 @@ pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
         for line in &report.lines {
             writeln!(out, "{line}")?;
         }
-        tell_run(&mut out, &report)?;
+        print_run(&mut out, &report)?;
         return Ok(report.violation.is_none());
     }
     let seeds = match (arguments.seed, &arguments.seeds, arguments.fresh) {
@@ -150,14 +150,14 @@ pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
         let failed: Vec<u64> = batch.failed.iter().map(|report| report.seed).collect();
         let _ = writeln!(io::stderr(), "{} seeds, failed {failed:?}", batch.runs);
     });
-    tell_batch(&mut out, &batch)?;
+    print_batch(&mut out, &batch)?;
     for report in &batch.failed {
-        tell_failure(&mut out, arguments, &options, report)?;
+        print_failure(&mut out, arguments, &options, report)?;
     }
     Ok(batch.failed.is_empty())
 }
 
-fn tell_run(out: &mut impl Write, report: &Report) -> io::Result<()> {
+fn print_run(out: &mut impl Write, report: &Report) -> io::Result<()> {
     writeln!(out, "seed {} trace {} events {}", report.seed, report.digest, report.events)?;
     match &report.violation {
         Some(found) => writeln!(out, "BROKEN {} at {}: {}", found.oracle, found.at, found.what),
@@ -168,7 +168,7 @@ fn tell_run(out: &mut impl Write, report: &Report) -> io::Result<()> {
     }
 }
 
-fn tell_batch(out: &mut impl Write, batch: &Batch) -> io::Result<()> {
+fn print_batch(out: &mut impl Write, batch: &Batch) -> io::Result<()> {
     let (runs, failed) = (batch.runs, batch.failed.len());
     writeln!(
         out,
@@ -192,13 +192,13 @@ fn tell_batch(out: &mut impl Write, batch: &Batch) -> io::Result<()> {
     Ok(())
 }
 
-fn tell_failure(
+fn print_failure(
     out: &mut impl Write,
     arguments: &SimArguments,
     options: &Options,
     report: &Report,
 ) -> io::Result<()> {
-    tell_run(out, report)?;
+    print_run(out, report)?;
     let Some(violation) = &report.violation else { return Ok(()) };
     let seed = report.seed;
     let again = arguments.again();

@@ -97,7 +97,7 @@ fn told(one: Zone, other: Zone) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::Dice;
+    use crate::sim::Rng;
 
     #[derive(Clone, Copy, Debug)]
     struct Step {
@@ -125,17 +125,17 @@ mod tests {
     fn zones_say_the_same_as_trying_all_orders() {
         let mut verdicts = [0, 0];
         for seed in 0..4000 {
-            let mut dice = Dice::of(seed, "register");
-            let writes = dice.between(1, 3);
+            let mut rng = Rng::of(seed, "register");
+            let writes = rng.between(1, 3);
             let mut register = Register::new(0);
             let mut steps = Vec::new();
-            for number in 0..dice.between(2, 6) {
+            for number in 0..rng.between(2, 6) {
                 // No two moments are the same, as with a clock of nanoseconds.
-                let begun = dice.between(1, 30) * 100 + number * 2;
-                let ended = begun + dice.between(1, 12) * 100 + 1;
+                let begun = rng.between(1, 30) * 100 + number * 2;
+                let ended = begun + rng.between(1, 12) * 100 + 1;
                 let is_write = number < writes;
-                let value = if is_write { number + 1 } else { dice.below(writes + 1) };
-                let is_unknown = is_write && dice.chance(20);
+                let value = if is_write { number + 1 } else { rng.below(writes + 1) };
+                let is_unknown = is_write && rng.chance(20);
                 let access = Access { begun, ended: if is_unknown { Moment::MAX } else { ended } };
                 if is_write {
                     register.wrote(value, begun, (!is_unknown).then_some(ended));

@@ -6,7 +6,7 @@ use std::{fmt, str::FromStr};
 use asterism_lab::{Host, LabError, Result, Tool};
 use serde::{Deserialize, Serialize};
 
-use super::{disk::Mood, stage, world::World};
+use super::{disk::Behavior, setup, world::World};
 
 /// One thing that is broken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,13 +70,16 @@ impl Breakage {
     }
 
     /// Breaks it, before the first fault.
-    pub(super) fn inflict(self, world: &World) -> Result<()> {
+    pub(super) fn inject(self, world: &World) -> Result<()> {
         // Of a static pool, where it has any: there a VM's port has the name of the VM.
         let host = world.lab.hosts().last().ok_or_else(|| nothing("host"))?;
-        let port = format!("vm-{}-{}", stage::MAIN, host.name().flat());
+        let port = format!("vm-{}-{}", setup::MAIN, host.name().flat());
         match self {
             Self::LyingDisks => {
-                world.disks.values().for_each(|disk| disk.set(Mood { lies: true, ..Mood::default() }));
+                world
+                    .disks
+                    .values()
+                    .for_each(|disk| disk.set(Behavior { lies: true, ..Behavior::default() }));
                 Ok(())
             }
             // The operators see to it.
@@ -91,14 +94,14 @@ impl Breakage {
                 let number = host.vsctl().run(&format!("get Interface {port} ofport"))?;
                 let copies = format!(",output:{}", number.trim()).repeat(6);
                 let flow = format!("priority=9,dl_dst=ff:ff:ff:ff:ff:ff,actions=NORMAL{copies}");
-                let bridge = bridge(world, host, stage::MAIN)?;
+                let bridge = bridge(world, host, setup::MAIN)?;
                 let tool = Tool::new("ovs-ofctl").args(["add-flow", &bridge, &flow]);
                 let tool =
                     host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value));
                 tool.run("having frames delivered twice").map(drop)
             }
             Self::NetworksJoined => {
-                let (one, other) = (bridge(world, host, stage::MAIN)?, bridge(world, host, stage::OTHER)?);
+                let (one, other) = (bridge(world, host, setup::MAIN)?, bridge(world, host, setup::OTHER)?);
                 let end = |bridge: &str, port: &str, peer: &str| {
                     format!("add-port {bridge} {port} -- set Interface {port} type=patch options:peer={peer}")
                 };

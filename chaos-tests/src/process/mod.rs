@@ -3,14 +3,13 @@
 //! A seed gives the plan of faults ([`Planned`]); [`nemesis`] brings them about and heals them, while
 //! operators work through the real client and VMs probe one another. Then all is healed and must come to
 //! rest, and every promise is judged. What really happened depends on the machine, too: the same plan may go
-//! well the next time. So everything that was seen is kept ([`Story`]).
+//! well the next time. So everything that was seen is kept ([`RunReport`]).
 //!
 //! Runs inside the laboratory's sandbox, on threads: the conductor's own, one for operators, one for watchers
 //! of replicas, the laboratory's two witnesses.
 
 mod breakage;
-mod conductor;
-mod desk;
+mod client_pool;
 pub mod disk;
 pub mod nemesis;
 mod options;
@@ -19,8 +18,9 @@ mod page;
 mod plan;
 mod record;
 mod rest;
-mod stage;
-mod story;
+mod run_report;
+mod scheduler;
+mod setup;
 mod traffic;
 mod world;
 
@@ -29,17 +29,17 @@ use std::{path::Path, sync::Arc, time::Duration};
 use asterism_lab::{
     AllRows, Lab, Result,
     probe::{Mark, Probe, ProbePlan},
-    scenario::Callers,
+    scenario::Broadcasters,
 };
 
 pub use breakage::Breakage;
 pub use options::Options;
 pub use plan::Planned;
-pub use record::{Call, Sighting, Told, Violation};
-pub use story::{Befallen, Outcome, Promise, Silence, Story, Waited};
+pub use record::{Call, CallOutcome, RoleSpan, Violation};
+pub use run_report::{FaultRecord, Outcome, Promise, RunReport, Silence, Waited};
 
-use conductor::Conductor;
 use nemesis::Nemesis;
+use scheduler::Scheduler;
 use traffic::Traffic;
 use world::World;
 
@@ -47,10 +47,10 @@ use world::World;
 const PROBE_EACH: Duration = Duration::from_millis(20);
 /// How long nothing may be lost before the first fault.
 const CALM: Duration = Duration::from_secs(1);
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs once, inside of the sandbox. A plan may be given from an earlier run. `keep` is where logs,
-/// configurations and databases are copied to; `tell` hears what happens.
+/// configurations and databases are copied to; `print` hears what happens.
 ///
 /// # Errors
 /// When the laboratory fails, never for a promise that was not kept.
@@ -58,59 +58,59 @@ pub fn run(
     options: &Options,
     plan: Option<Vec<Planned>>,
     keep: &Path,
-    tell: &mut dyn FnMut(&str),
-) -> Result<Story> {
-    let mut world = stage::build(options)?;
-    let played = play(&mut world, options, plan, tell);
+    print: &mut dyn FnMut(&str),
+) -> Result<RunReport> {
+    let mut world = setup::build(options)?;
+    let played = execute(&mut world, options, plan, print);
     // Above all when something failed.
     world.lab.keep_files(keep)?;
     played
 }
 
-fn play(
+fn execute(
     world: &mut World,
     options: &Options,
     plan: Option<Vec<Planned>>,
-    tell: &mut dyn FnMut(&str),
-) -> Result<Story> {
-    let witnesses = Witnesses::start(world)?;
-    let able = able(world, options, tell);
+    print: &mut dyn FnMut(&str),
+) -> Result<RunReport> {
+    let monitors = Monitors::start(world)?;
+    let able = able(world, options, print);
     let plan = plan.unwrap_or_else(|| plan::plan(options, &able));
     let record = Arc::clone(&world.record);
-    let site = stage::site(&world.lab);
+    let site = setup::site(&world.lab);
     let is_stale = options.broken == Some(Breakage::StaleReads);
     let stale = if is_stale { world.free_controllers() } else { Vec::new() };
-    let mut traffic = Traffic::start(&world.desk, &record, site, options.seed, stale)?;
+    let mut traffic = Traffic::start(&world.client_pool, &record, site, options.seed, stale)?;
     let faults_from_ms = record.now_ms();
-    tell(&format!("{:>7.1} s  faults begin", plan::seconds(faults_from_ms)));
+    print(&format!("{:>7.1} s  faults begin", plan::seconds(faults_from_ms)));
     if let Some(broken) = options.broken {
-        broken.inflict(world)?;
+        broken.inject(world)?;
     }
-    let mut conductor = Conductor::new(tell);
-    conductor.play(world, &plan, Duration::from_secs(options.duration_s))?;
-    let faults = conductor.befallen;
+    let mut scheduler = Scheduler::new(print);
+    scheduler.execute(world, &plan, Duration::from_secs(options.duration_s))?;
+    let faults = scheduler.fault_records;
     record.judge("faults happen", have_happened(options, &able, &plan, &faults));
     let healed_ms = record.now_ms();
-    tell(&format!("{:>7.1} s  all healed", plan::seconds(healed_ms)));
+    print(&format!("{:>7.1} s  all healed", plan::seconds(healed_ms)));
     traffic.rest();
     // What was broken on purpose need not heal.
     let waited = match options.broken {
         Some(_) => Vec::new(),
-        None => rest::reach(world, &witnesses.probe)?,
+        None => rest::reach(world, &monitors.probe)?,
     };
     let ended_ms = record.now_ms();
     traffic.end();
     let evidence = oracle::Evidence {
-        rows: &witnesses.rows,
-        gaps: witnesses.probe.gaps(witnesses.since, oracle::WORTH_TELLING),
-        probed_from_ms: witnesses.since_ms,
-        calls: witnesses.callers.tally(),
-        stall: witnesses.callers.take_stall(),
+        rows: &monitors.rows,
+        gaps: monitors.probe.gaps(monitors.since, oracle::WORTH_TELLING),
+        probed_from_ms: monitors.since_ms,
+        calls: monitors.broadcasters.tally(),
+        stall: monitors.broadcasters.take_stall(),
         faults_ms: (faults_from_ms, healed_ms),
     };
     let (promises, silences) = oracle::judge(world, &evidence)?;
     let seen = record.seen();
-    Ok(Story {
+    Ok(RunReport {
         options: options.clone(),
         version: env!("CARGO_PKG_VERSION").into(),
         began_unix_ms: record.began_unix_ms,
@@ -128,7 +128,7 @@ fn play(
 }
 
 /// The faults that were asked for and can happen here; of others it is told why not.
-fn able(world: &World, options: &Options, tell: &mut dyn FnMut(&str)) -> Vec<&'static Nemesis> {
+fn able(world: &World, options: &Options, print: &mut dyn FnMut(&str)) -> Vec<&'static Nemesis> {
     let is_asked = |nemesis: &&&Nemesis| match &options.faults {
         Some(names) => names.iter().any(|name| name == nemesis.name),
         None => true,
@@ -137,7 +137,7 @@ fn able(world: &World, options: &Options, tell: &mut dyn FnMut(&str)) -> Vec<&'s
     for nemesis in nemesis::ALL.iter().filter(is_asked) {
         match (nemesis.available)(world) {
             Ok(()) => able.push(*nemesis),
-            Err(why) => tell(&format!("no {}: {why}", nemesis.name)),
+            Err(why) => print(&format!("no {}: {why}", nemesis.name)),
         }
     }
     able
@@ -148,7 +148,7 @@ fn have_happened(
     options: &Options,
     able: &[&Nemesis],
     plan: &[Planned],
-    faults: &[Befallen],
+    faults: &[FaultRecord],
 ) -> Result<(), String> {
     for name in options.faults.iter().flatten() {
         if able.iter().all(|nemesis| nemesis.name != name) {
@@ -164,21 +164,21 @@ fn have_happened(
 }
 
 /// What watches the VMs from before the first fault to the end.
-struct Witnesses {
+struct Monitors {
     probe: Probe,
-    callers: Callers,
+    broadcasters: Broadcasters,
     rows: AllRows,
     since: Mark,
     since_ms: u64,
 }
 
-impl Witnesses {
+impl Monitors {
     fn start(world: &World) -> Result<Self> {
         let lab: &Lab = &world.lab;
         let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), PROBE_EACH))?;
-        let callers = Callers::start(lab.vms())?;
-        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
+        let broadcasters = Broadcasters::start(lab.vms())?;
+        probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true)?;
         let (rows, since) = (lab.rows()?, probe.mark());
-        Ok(Self { probe, callers, rows, since, since_ms: world.record.now_ms() })
+        Ok(Self { probe, broadcasters, rows, since, since_ms: world.record.now_ms() })
     }
 }

@@ -6,7 +6,7 @@ use std::{fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use super::{Options, nemesis::Nemesis};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// One fault of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ const EACH_MS: u64 = 2_500;
 
 /// Draws the faults of a run from these.
 pub(super) fn plan(options: &Options, faults: &[&'static Nemesis]) -> Vec<Planned> {
-    let mut dice = Dice::of(options.seed, "process faults");
+    let mut rng = Rng::of(options.seed, "process faults");
     let weighted: Vec<(u64, &'static Nemesis)> = faults.iter().map(|fault| (fault.weight, *fault)).collect();
     if weighted.is_empty() {
         return Vec::new();
@@ -50,16 +50,16 @@ pub(super) fn plan(options: &Options, faults: &[&'static Nemesis]) -> Vec<Planne
     let count = (end / EACH_MS).max(1);
     let mut drawn: Vec<Planned> = (0..count)
         .map(|_| {
-            let fault = dice.choose(&weighted);
-            let lasts_ms = dice.between(fault.lasts_ms.0, fault.lasts_ms.1);
-            let at_ms = dice.between(FIRST_MS, end);
-            Planned { place: 0, at_ms, lasts_ms, fault: fault.name.into(), seed: dice.below(u64::MAX) }
+            let fault = rng.choose(&weighted);
+            let lasts_ms = rng.between(fault.lasts_ms.0, fault.lasts_ms.1);
+            let at_ms = rng.between(FIRST_MS, end);
+            Planned { place: 0, at_ms, lasts_ms, fault: fault.name.into(), seed: rng.below(u64::MAX) }
         })
         .collect();
     // What is hard comes of two things at once.
     for late in 1..drawn.len() {
-        if dice.chance(35) {
-            drawn[late].at_ms = (drawn[late - 1].at_ms + dice.below(1_200)).min(end);
+        if rng.chance(35) {
+            drawn[late].at_ms = (drawn[late - 1].at_ms + rng.below(1_200)).min(end);
         }
     }
     drawn.sort_by_key(|planned| planned.at_ms);

@@ -27,13 +27,13 @@ pub struct Call {
     pub what: String,
     pub begun_ms: u64,
     pub ended_ms: u64,
-    pub outcome: Told,
+    pub outcome: CallOutcome,
 }
 
 /// What an operator was told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Told {
+pub enum CallOutcome {
     Done,
     /// The state refused it.
     Refused,
@@ -44,7 +44,7 @@ pub enum Told {
 
 /// What a replica said of itself for a while.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sighting {
+pub struct RoleSpan {
     pub node: u8,
     pub from_ms: u64,
     pub until_ms: u64,
@@ -68,7 +68,7 @@ pub(super) struct Seen {
     pub budget: Register,
     pub networks: Names,
     pub calls: Vec<Call>,
-    pub sightings: Vec<Sighting>,
+    pub sightings: Vec<RoleSpan>,
     pub violations: Vec<Violation>,
     /// What was told of each event, by its place.
     pub events: BTreeMap<u64, String>,
@@ -79,7 +79,7 @@ pub(super) struct Seen {
 }
 
 /// A replica is seen five times a second; after so long without an answer a sighting has ended.
-const SIGHT_MS: u64 = 900;
+const ROLE_SPAN_GAP_MS: u64 = 900;
 
 impl Record {
     pub fn new(budget: u64) -> Self {
@@ -117,7 +117,7 @@ impl Record {
     }
 
     /// Somebody who follows events, and was told the one at `last` before, is told another.
-    pub fn told_of(&self, last: u64, place: u64, text: String) {
+    pub fn record_event(&self, last: u64, place: u64, text: String) {
         let at_ms = self.now_ms();
         let mut seen = self.seen();
         // Who begins may find that older ones are kept no longer.
@@ -138,7 +138,8 @@ impl Record {
     pub fn leader(&self) -> Option<u8> {
         let now = self.now_ms();
         let seen = self.seen();
-        let leading = seen.sightings.iter().filter(|it| it.role == "leader" && it.until_ms + SIGHT_MS > now);
+        let leading =
+            seen.sightings.iter().filter(|it| it.role == "leader" && it.until_ms + ROLE_SPAN_GAP_MS > now);
         leading.max_by_key(|sighting| sighting.term).map(|sighting| sighting.node)
     }
 }
@@ -151,7 +152,7 @@ impl Seen {
     }
 
     /// A replica says what it is, and in which term.
-    pub fn sight(&mut self, node: u8, at_ms: u64, role: &str, term: u64) {
+    pub fn record_role(&mut self, node: u8, at_ms: u64, role: &str, term: u64) {
         let known = self.terms.entry(node).or_default();
         let greatest = *known;
         *known = greatest.max(term);
@@ -167,11 +168,11 @@ impl Seen {
             self.judge("one leader a term", at_ms, verdict);
         }
         let last = self.sightings.iter_mut().rev().find(|sighting| sighting.node == node);
-        match last.filter(|it| it.role == role && it.term == term && it.until_ms + SIGHT_MS > at_ms) {
+        match last.filter(|it| it.role == role && it.term == term && it.until_ms + ROLE_SPAN_GAP_MS > at_ms) {
             Some(same) => same.until_ms = at_ms,
             None => {
                 let role = role.to_owned();
-                self.sightings.push(Sighting { node, from_ms: at_ms, until_ms: at_ms, role, term });
+                self.sightings.push(RoleSpan { node, from_ms: at_ms, until_ms: at_ms, role, term });
             }
         }
     }
@@ -206,13 +207,13 @@ mod tests {
             (3_000, "leader", 2),
             (3_200, "leader", 2),
         ] {
-            seen.sight(1, at, role, term);
+            seen.record_role(1, at, role, term);
         }
         let spans: Vec<(u64, u64)> = seen.sightings.iter().map(|it| (it.from_ms, it.until_ms)).collect();
         assert_eq!(spans, [(0, 200), (400, 400), (3_000, 3_200)]);
         assert_eq!(seen.violations, []);
-        seen.sight(1, 3_400, "follower", 1);
-        seen.sight(2, 3_400, "leader", 2);
+        seen.record_role(1, 3_400, "follower", 1);
+        seen.record_role(2, 3_400, "leader", 2);
         let broken: Vec<&str> = seen.violations.iter().map(|it| it.oracle.as_str()).collect();
         assert_eq!(broken, ["terms", "one leader a term"]);
     }
@@ -220,11 +221,11 @@ mod tests {
     #[test]
     fn events_come_once_in_order_and_are_the_same_everywhere() {
         let record = Record::new(1);
-        let tell = |last, place, text: &str| {
-            record.told_of(last, place, text.into());
+        let print = |last, place, text: &str| {
+            record.record_event(last, place, text.into());
             record.seen().violations.len()
         };
-        assert_eq!([tell(0, 7, "a"), tell(7, 8, "b"), tell(0, 7, "a")], [0, 0, 0]);
-        assert_eq!([tell(8, 10, "d"), tell(8, 8, "b"), tell(7, 8, "c")], [1, 2, 3]);
+        assert_eq!([print(0, 7, "a"), print(7, 8, "b"), print(0, 7, "a")], [0, 0, 0]);
+        assert_eq!([print(8, 10, "d"), print(8, 8, "b"), print(7, 8, "c")], [1, 2, 3]);
     }
 }

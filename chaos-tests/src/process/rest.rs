@@ -8,12 +8,12 @@ use asterism_lab::{HostName, Result, probe::Probe, wait};
 use asterism_model::{NetworkState, backup::Backup};
 use asterism_planner::Targets;
 
-use super::{nemesis, story::Waited, world::World};
+use super::{nemesis, run_report::Waited, world::World};
 
 /// How soon all must be well. A host whose database hung is given up and found again; a new controller is fed
 /// and voted in; a debug build on a machine full of switches takes its time.
-const PATIENCE: Duration = Duration::from_secs(90);
-const LOOK_AGAIN: Duration = Duration::from_millis(300);
+const TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// For one question.
 const ANSWER: Duration = Duration::from_secs(5);
 /// How long nothing may be lost, and nothing be written, to count as rest.
@@ -26,9 +26,9 @@ const QUIET: Duration = Duration::from_secs(3);
 /// When the laboratory itself fails.
 pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
     let mut waited: Vec<Waited> = Vec::new();
-    let whole = wait::until_every("all is well", PATIENCE, LOOK_AGAIN, || {
+    let whole = wait::until_every("all is well", TIMEOUT, POLL_INTERVAL, || {
         let from_ms = world.record.now_ms();
-        let looked = is_well(world);
+        let looked = is_healthy(world);
         if let Err(what) = &looked
             && waited.last().is_none_or(|last| last.what != *what)
         {
@@ -37,19 +37,19 @@ pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
         looked
     });
     world.record.judge("heals", whole.map_err(|error| error.chain()));
-    let calm = probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true);
+    let calm = probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true);
     world.record.judge("all pairs", calm.map(drop).map_err(|error| error.chain()));
-    let quiet = wait::until_every("nobody writes", PATIENCE, LOOK_AGAIN, || is_quiet(world));
+    let quiet = wait::until_every("nobody writes", TIMEOUT, POLL_INTERVAL, || is_quiet(world));
     world.record.judge("rests", quiet.map_err(|error| error.chain()));
     let targets = has_targets(world);
     world.record.judge("targets", targets);
     Ok(waited)
 }
 
-fn is_well(world: &mut World) -> Result<(), String> {
+fn is_healthy(world: &mut World) -> Result<(), String> {
     world.plug_vms().map_err(|error| error.chain())?;
     // One whose disk failed at the last moment may have ended since all was healed.
-    world.look_after_controllers().map_err(|error| error.chain())?;
+    world.supervise_controllers().map_err(|error| error.chain())?;
     replace_lost(world)?;
     if !world.unplugged.is_empty() {
         return Err(format!("the networks have not come back to {:?}", world.unplugged));
@@ -84,8 +84,10 @@ fn replace_lost(world: &mut World) -> Result<(), String> {
 
 fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     let request = GetClusterStatusRequest { local: false };
-    let status =
-        world.desk.ask(world.record.leader(), request, ANSWER).map_err(|failure| failure.to_string())?;
+    let status = world
+        .client_pool
+        .ask(world.record.leader(), request, ANSWER)
+        .map_err(|failure| failure.to_string())?;
     if let Some(invited) = status.invited.first() {
         return Err(format!("c{} is to become a member: {}", invited.node, invited.waiting_for));
     }
@@ -137,10 +139,12 @@ fn is_quiet(world: &World) -> Result<(), String> {
 /// controllers.
 fn has_targets(world: &World) -> Result<(), String> {
     let request = SaveSnapshotRequest { consistency: Consistency::Linearizable.into() };
-    let file =
-        world.desk.ask(world.record.leader(), request, ANSWER).map_err(|failure| failure.to_string())?;
+    let file = world
+        .client_pool
+        .ask(world.record.leader(), request, ANSWER)
+        .map_err(|failure| failure.to_string())?;
     let state = Backup::decode(&file.content).map_err(|error| error.to_string())?.state;
-    has_told_networks(world, &state)?;
+    has_acknowledged_networks(world, &state)?;
     let targets = Targets::of(&state);
     let rows = world.lab.rows().map_err(|error| error.chain())?;
     for host in state.hosts().values() {
@@ -162,7 +166,7 @@ fn has_targets(world: &World) -> Result<(), String> {
 }
 
 /// Networks that somebody was told of are in the state, and pools too.
-fn has_told_networks(world: &World, state: &NetworkState) -> Result<(), String> {
+fn has_acknowledged_networks(world: &World, state: &NetworkState) -> Result<(), String> {
     let networks = state.networks().values().map(|network| network.name.to_string()).collect();
     let pools = state.pools().values().map(|pool| pool.name.to_string()).collect();
     let seen = world.record.seen();

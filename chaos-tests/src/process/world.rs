@@ -9,12 +9,12 @@ use std::{
 use asterism_api::{Class, client::Unary};
 use asterism_lab::{ControllerState, HostName, Lab, LabError, Result, rows::Journal};
 
-use super::{Options, desk::Desk, disk::Disk, record::Record};
-use crate::sim::Dice;
+use super::{Options, client_pool::ClientPool, disk::Disk, record::Record};
+use crate::sim::Rng;
 
 /// A time in which VMs of a host could not be reached, and others had to do without it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Absence {
+pub(super) struct HostOutage {
     pub host: HostName,
     pub from_ms: u64,
     /// Until its VMs were plugged in again; absent while it lasts.
@@ -23,7 +23,7 @@ pub(super) struct Absence {
 
 /// A time in which something befell a controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Spell {
+pub(super) struct FaultWindow {
     pub node: u8,
     pub from_ms: u64,
     pub until_ms: Option<u64>,
@@ -34,7 +34,7 @@ pub(super) struct World {
     pub lab: Lab,
     /// By controller; empty where the kernel takes no file systems from programs.
     pub disks: BTreeMap<u8, Disk>,
-    pub desk: Desk,
+    pub client_pool: ClientPool,
     pub record: Arc<Record>,
     pub options: Options,
     /// Who have been members, since when; the last are those who are.
@@ -44,11 +44,11 @@ pub(super) struct World {
     /// Members whose data may be damaged: if they don't run, they are replaced in the end.
     pub lost: BTreeSet<u8>,
     /// Controllers whose disks failed or went back: their logs may tell of it.
-    pub hurt: BTreeSet<u8>,
+    pub damaged: BTreeSet<u8>,
     busy_controllers: BTreeSet<u8>,
     busy_hosts: BTreeSet<HostName>,
-    pub absences: Vec<Absence>,
-    pub spells: Vec<Spell>,
+    pub outages: Vec<HostOutage>,
+    pub fault_windows: Vec<FaultWindow>,
     /// Hosts that started with an empty database.
     pub emptied: BTreeSet<HostName>,
     /// Hosts that came back without their VMs' ports.
@@ -63,27 +63,27 @@ impl World {
     pub fn new(
         lab: Lab,
         disks: BTreeMap<u8, Disk>,
-        desk: Desk,
+        client_pool: ClientPool,
         record: Arc<Record>,
         options: Options,
     ) -> Self {
-        let nodes = desk.nodes().to_vec();
+        let nodes = client_pool.nodes().to_vec();
         let (members, spares): (BTreeSet<u8>, BTreeSet<u8>) =
             nodes.into_iter().partition(|node| *node <= options.nodes);
         Self {
             lab,
             disks,
-            desk,
+            client_pool,
             record,
             options,
             rosters: vec![(0, members)],
             spares: spares.into_iter().collect(),
             lost: BTreeSet::new(),
-            hurt: BTreeSet::new(),
+            damaged: BTreeSet::new(),
             busy_controllers: BTreeSet::new(),
             busy_hosts: BTreeSet::new(),
-            absences: Vec::new(),
-            spells: Vec::new(),
+            outages: Vec::new(),
+            fault_windows: Vec::new(),
             emptied: BTreeSet::new(),
             unplugged: BTreeSet::new(),
             guests: Vec::new(),
@@ -94,19 +94,19 @@ impl World {
     // Targets.
 
     /// The leader, or in two of five cases another; nobody who is befallen already.
-    pub fn pick_controller(&self, dice: &mut Dice) -> Result<u8, String> {
+    pub fn pick_controller(&self, rng: &mut Rng) -> Result<u8, String> {
         let leader = self.record.leader().filter(|leader| self.is_free(*leader));
-        if let Some(leader) = leader.filter(|_| dice.chance(60)) {
+        if let Some(leader) = leader.filter(|_| rng.chance(60)) {
             return Ok(leader);
         }
-        self.pick_follower(dice)
+        self.pick_follower(rng)
     }
 
-    pub fn pick_follower(&self, dice: &mut Dice) -> Result<u8, String> {
+    pub fn pick_follower(&self, rng: &mut Rng) -> Result<u8, String> {
         let leader = self.record.leader();
         let free: Vec<u8> =
             self.free_controllers().into_iter().filter(|node| Some(*node) != leader).collect();
-        dice.pick(&free).ok_or_else(|| "no controller is free to be befallen".to_owned())
+        rng.pick(&free).ok_or_else(|| "no controller is free to be befallen".to_owned())
     }
 
     /// Members whom nothing befalls at the moment.
@@ -125,16 +125,16 @@ impl World {
     }
 
     /// A host whom nothing befalls, of any pool; in half of the cases one in the middle of a network.
-    pub fn pick_host(&self, dice: &mut Dice) -> Result<HostName, String> {
+    pub fn pick_host(&self, rng: &mut Rng) -> Result<HostName, String> {
         let free = self.free_hosts();
-        if dice.chance(50)
-            && let Ok(heads) = self.heads()
+        if rng.chance(50)
+            && let Ok(role_holders) = self.role_holders()
             && let Some(head) =
-                dice.pick(&heads.into_iter().filter(|head| free.contains(head)).collect::<Vec<_>>())
+                rng.pick(&role_holders.into_iter().filter(|head| free.contains(head)).collect::<Vec<_>>())
         {
             return Ok(head);
         }
-        dice.pick(&free).ok_or_else(|| "no host is free to be befallen".to_owned())
+        rng.pick(&free).ok_or_else(|| "no host is free to be befallen".to_owned())
     }
 
     pub fn free_hosts(&self) -> Vec<HostName> {
@@ -143,20 +143,24 @@ impl World {
     }
 
     /// Star-centers and standbys of the network that all VMs are in, as some replica has them.
-    fn heads(&self) -> Result<Vec<HostName>, String> {
+    fn role_holders(&self) -> Result<Vec<HostName>, String> {
         let consistency = asterism_api::v1::Consistency::Stale.into();
         let request =
-            asterism_api::v1::GetTopologyRequest { consistency, network: Some(super::stage::MAIN.into()) };
+            asterism_api::v1::GetTopologyRequest { consistency, network: Some(super::setup::MAIN.into()) };
         let answer = self.ask_within(request, Duration::from_secs(1)).map_err(|(_, why)| why)?;
         let stars = answer.topologies.into_iter().flat_map(|topology| topology.stars);
-        let heads =
+        let role_holders =
             stars.flat_map(|star| star.center.map(|center| center.holder).into_iter().chain(star.standby));
-        Ok(heads.filter_map(|host| host.parse().ok()).collect())
+        Ok(role_holders.filter_map(|host| host.parse().ok()).collect())
     }
 
     /// Something has befallen them since then.
     pub fn occupy(&mut self, controllers: &BTreeSet<u8>, hosts: &BTreeSet<HostName>, from_ms: u64) {
-        self.spells.extend(controllers.iter().map(|node| Spell { node: *node, from_ms, until_ms: None }));
+        self.fault_windows.extend(controllers.iter().map(|node| FaultWindow {
+            node: *node,
+            from_ms,
+            until_ms: None,
+        }));
         self.busy_controllers.extend(controllers);
         self.busy_hosts.extend(hosts);
     }
@@ -164,9 +168,9 @@ impl World {
     pub fn release(&mut self, controllers: &BTreeSet<u8>, hosts: &BTreeSet<HostName>) {
         let now = self.record.now_ms();
         // Who has lost its data will not be well again.
-        let is_over = |it: &Spell| controllers.contains(&it.node) && !self.lost.contains(&it.node);
-        let open = self.spells.iter_mut().filter(|it| it.until_ms.is_none() && is_over(it));
-        open.for_each(|spell| spell.until_ms = Some(now));
+        let is_over = |it: &FaultWindow| controllers.contains(&it.node) && !self.lost.contains(&it.node);
+        let open = self.fault_windows.iter_mut().filter(|it| it.until_ms.is_none() && is_over(it));
+        open.for_each(|fault_window| fault_window.until_ms = Some(now));
         self.busy_controllers.retain(|node| !controllers.contains(node));
         self.busy_hosts.retain(|host| !hosts.contains(host));
     }
@@ -221,11 +225,11 @@ impl World {
     ///
     /// # Errors
     /// When it can't be started.
-    pub fn look_after_controllers(&mut self) -> Result<()> {
+    pub fn supervise_controllers(&mut self) -> Result<()> {
         for node in self.free_controllers() {
             if self.has_ended(node) {
                 let log = std::fs::read_to_string(self.lab.controller_mut(node)?.log()).unwrap_or_default();
-                if self.hurt.contains(&node) && ended_by_its_disk(&log) {
+                if self.damaged.contains(&node) && ended_by_its_disk(&log) {
                     // The disk was mended while it was still ending.
                     self.start(node)?;
                     continue;
@@ -256,7 +260,7 @@ impl World {
         R: Unary + Send,
         R::Answer: Send,
     {
-        let answer = self.desk.ask(self.record.leader(), request, patience);
+        let answer = self.client_pool.ask(self.record.leader(), request, patience);
         answer.map_err(|failure| (failure.class == Class::OutcomeUnknown, failure.to_string()))
     }
 
@@ -265,14 +269,13 @@ impl World {
     /// From here on frames of its VMs may be lost, and others' go another way.
     pub fn absent(&mut self, host: HostName) {
         let from_ms = self.record.now_ms();
-        self.absences.push(Absence { host, from_ms, until_ms: None });
+        self.outages.push(HostOutage { host, from_ms, until_ms: None });
     }
 
     pub fn present(&mut self, host: HostName) {
         let now = self.record.now_ms();
-        let open =
-            self.absences.iter_mut().filter(|absence| absence.host == host && absence.until_ms.is_none());
-        open.for_each(|absence| absence.until_ms = Some(now));
+        let open = self.outages.iter_mut().filter(|outage| outage.host == host && outage.until_ms.is_none());
+        open.for_each(|outage| outage.until_ms = Some(now));
     }
 
     /// Remembers what a host's database has kept so far, since it may not survive what comes.
@@ -319,6 +322,6 @@ impl World {
 
 /// Whether a controller's last life ended as it has to when its disk fails.
 fn ended_by_its_disk(log: &str) -> bool {
-    let last_life = log.rsplit_once("replica started").map_or(log, |(_, life)| life);
+    let last_life = log.rsplit_once("replica started").map_or(log, |(_, boot_id)| boot_id);
     last_life.contains("can't promise anything any more") && last_life.contains("IO error")
 }

@@ -11,8 +11,8 @@ use openraft::{
 use openraft_rt_sim::SimRuntime;
 use tokio::sync::watch;
 
-use super::{Breakage, Types, witness::Witness, world::Cluster};
-use crate::{history::Done, sim::Dice};
+use super::{Breakage, Types, recorder::Recorder, world::Cluster};
+use crate::{history::Done, sim::Rng};
 
 /// How long a client waits for an answer.
 const DEADLINE: Duration = Duration::from_millis(800);
@@ -21,9 +21,9 @@ const MOST_WRITES: u64 = 40;
 
 pub(super) struct Client {
     pub id: u64,
-    pub dice: Dice,
+    pub rng: Rng,
     pub cluster: Arc<Cluster>,
-    pub witness: Arc<Witness>,
+    pub recorder: Arc<Recorder>,
     pub broken: Option<Breakage>,
     pub stop: watch::Receiver<bool>,
     /// Once it has one.
@@ -47,8 +47,8 @@ impl Client {
     pub async fn work(mut self) {
         let mut writes = 0;
         while !*self.stop.borrow() {
-            SimRuntime::sleep(self.dice.millis(20, 300)).await;
-            match self.dice.below(10) {
+            SimRuntime::sleep(self.rng.millis(20, 300)).await;
+            match self.rng.below(10) {
                 0..4 if writes < MOST_WRITES => {
                     writes += 1;
                     self.write(writes).await;
@@ -68,12 +68,12 @@ impl Client {
         self.sequence += 1;
         let request = Some(RequestId { session, sequence: self.sequence });
         let name = format!("c{}-{number}", self.id);
-        let begun = self.witness.now();
+        let begun = self.recorder.now();
         while !*self.stop.borrow() {
             let sent = request.filter(|_| self.broken != Some(Breakage::NoRequestIds));
             match self.attempt(add_pool(&name), sent).await {
                 Tried::Done { index, reply } => return self.acknowledged(name, begun, index, &reply),
-                Tried::Refused | Tried::Unknown => SimRuntime::sleep(self.dice.millis(10, 200)).await,
+                Tried::Refused | Tried::Unknown => SimRuntime::sleep(self.rng.millis(10, 200)).await,
             }
         }
     }
@@ -81,10 +81,10 @@ impl Client {
     /// A write without a session: tried once, since a second try could take effect twice.
     async fn write_once(&mut self, number: u64) {
         let name = format!("c{}-{number}", self.id);
-        let begun = self.witness.now();
+        let begun = self.recorder.now();
         match self.attempt(add_pool(&name), None).await {
             Tried::Done { index, reply } => self.acknowledged(name, begun, index, &reply),
-            Tried::Refused => self.witness.record("refused", |history| {
+            Tried::Refused => self.recorder.record("refused", |history| {
                 history.pools.refused(name);
                 Ok(())
             }),
@@ -93,15 +93,15 @@ impl Client {
     }
 
     fn acknowledged(&self, name: String, begun: u64, index: u64, reply: &Reply) {
-        let (client, ended) = (self.id, self.witness.now());
-        self.witness.note(format_args!("client {client}: {name} at {index}: {reply:?}"));
+        let (client, ended) = (self.id, self.recorder.now());
+        self.recorder.note(format_args!("client {client}: {name} at {index}: {reply:?}"));
         let verdict = match reply {
             Reply::Applied { effect: Effect::Pool(_), .. } => Ok(()),
             // The name is nobody else's: it was applied before, and the retry was not known for one.
             Reply::Applied { .. } | Reply::Refused(_) => Err(format!("{name} was answered {reply:?}")),
         };
-        self.witness.judge("exactly once", verdict);
-        self.witness.record("acknowledged", |history| {
+        self.recorder.judge("exactly once", verdict);
+        self.recorder.record("acknowledged", |history| {
             history.pools.acknowledged(name);
             // An answer to a retry tells the retry's own place in the log, which is as late as its first
             // one's or later.
@@ -117,7 +117,7 @@ impl Client {
                     self.session = Some(session);
                 }
                 Tried::Done { .. } | Tried::Refused | Tried::Unknown => {
-                    SimRuntime::sleep(self.dice.millis(10, 200)).await;
+                    SimRuntime::sleep(self.rng.millis(10, 200)).await;
                 }
             }
         }
@@ -126,11 +126,11 @@ impl Client {
 
     /// One try at some replica; what may be believed of an error is as `Replica::propose` has it.
     async fn attempt(&mut self, operation: Operation, request: Option<RequestId>) -> Tried {
-        let Some((_, raft)) = self.cluster.some_replica(&mut self.dice) else {
+        let Some((_, raft)) = self.cluster.some_replica(&mut self.rng) else {
             SimRuntime::sleep(Duration::from_millis(50)).await;
             return Tried::Refused;
         };
-        let at = Timestamp(self.witness.now() / 1_000_000);
+        let at = Timestamp(self.recorder.now() / 1_000_000);
         let proposal = Proposal::new(Command { caller: None, request, at, operation });
         match SimRuntime::timeout(DEADLINE, raft.client_write(proposal)).await {
             Ok(Ok(written)) => match written.data.0 {
@@ -149,8 +149,8 @@ impl Client {
     }
 
     async fn read(&mut self) {
-        let Some((node, raft)) = self.cluster.some_replica(&mut self.dice) else { return };
-        let begun = self.witness.now();
+        let Some((node, raft)) = self.cluster.some_replica(&mut self.rng) else { return };
+        let begun = self.recorder.now();
         if self.broken != Some(Breakage::StaleReads) {
             let asked = SimRuntime::timeout(DEADLINE, raft.get_read_linearizer(ReadPolicy::ReadIndex)).await;
             let Ok(Ok(linearizer)) = asked else { return };
@@ -161,10 +161,10 @@ impl Client {
             }
         }
         let Some(view) = self.cluster.view(node) else { return };
-        let (client, ended, index) = (self.id, self.witness.now(), view.index);
+        let (client, ended, index) = (self.id, self.recorder.now(), view.index);
         let digest = asterism_model::stored::digest(&view.state).to_string();
-        self.witness.note(format_args!("client {client}: reads {index} of {node}"));
-        self.witness.record("equal states", |history| {
+        self.recorder.note(format_args!("client {client}: reads {index} of {node}"));
+        self.recorder.record("equal states", |history| {
             history.done.push(Done { begun, ended, index, is_write: false });
             history.state(node, index, digest)
         });

@@ -18,17 +18,17 @@ use openraft::AsyncRuntime as _;
 use openraft_rt_sim::SimRuntime;
 
 use super::Breakage;
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// What survives of a machine when its power goes. The same object is booted from again.
-pub(super) struct Platter {
+pub(super) struct Storage {
     pub identity: Identity,
     log: SimLog,
     snapshots: SimSnapshots,
     broken: Option<Breakage>,
 }
 
-impl Platter {
+impl Storage {
     pub fn new(identity: Identity, broken: Option<Breakage>) -> Arc<Self> {
         let (log, snapshots) = (SimLog::default(), SimSnapshots::default());
         Arc::new(Self { identity, log, snapshots, broken })
@@ -45,9 +45,9 @@ impl Platter {
     }
 
     /// Power goes: of what was written and not synced, a beginning has reached the platter.
-    pub fn lose_power(&self, dice: &mut Dice) {
+    pub fn lose_power(&self, rng: &mut Rng) {
         let unsynced = self.log.unsynced();
-        self.log.crash(dice.index(unsynced + 1));
+        self.log.crash(rng.index(unsynced + 1));
     }
 
     /// The process dies and the system lives on: all that was written is there.
@@ -62,13 +62,13 @@ impl Platter {
 
 /// The disk as one life of a machine has it: after its end nothing reaches the platter any more.
 pub(super) struct Mounted {
-    pub platter: Arc<Platter>,
+    pub storage: Arc<Storage>,
     pub is_gone: AtomicBool,
 }
 
 impl Mounted {
-    pub fn new(platter: Arc<Platter>) -> Arc<Self> {
-        Arc::new(Self { platter, is_gone: AtomicBool::new(false) })
+    pub fn new(storage: Arc<Storage>) -> Arc<Self> {
+        Arc::new(Self { storage, is_gone: AtomicBool::new(false) })
     }
 
     pub fn unmount(&self) {
@@ -86,28 +86,28 @@ impl Mounted {
 impl LogDisk for Mounted {
     fn read(&self, range: Range<u64>, max_bytes: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
         self.check()?;
-        self.platter.log.read(range, max_bytes)
+        self.storage.log.read(range, max_bytes)
     }
 
     fn value(&self, slot: Slot) -> io::Result<Option<Vec<u8>>> {
         self.check()?;
-        self.platter.log.value(slot)
+        self.storage.log.value(slot)
     }
 
     fn write(&self, mut batch: Batch) -> io::Result<()> {
         self.check()?;
-        if self.platter.broken == Some(Breakage::VotesLost) {
+        if self.storage.broken == Some(Breakage::VotesLost) {
             batch.values.retain(|(slot, _)| *slot != Slot::Vote);
         }
-        self.platter.log.write(batch)
+        self.storage.log.write(batch)
     }
 
     fn sync(&self) -> io::Result<()> {
         self.check()?;
-        if self.platter.broken == Some(Breakage::NoSync) {
+        if self.storage.broken == Some(Breakage::NoSync) {
             return Ok(());
         }
-        self.platter.log.sync()
+        self.storage.log.sync()
     }
 }
 
@@ -115,27 +115,27 @@ impl LogDisk for Mounted {
 impl SnapshotDisk for Mounted {
     fn list(&self) -> io::Result<Vec<String>> {
         self.check()?;
-        self.platter.snapshots.list()
+        self.storage.snapshots.list()
     }
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
         self.check()?;
-        self.platter.snapshots.read(name)
+        self.storage.snapshots.read(name)
     }
 
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
         self.check()?;
-        self.platter.snapshots.write(name, content)
+        self.storage.snapshots.write(name, content)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
         self.check()?;
-        self.platter.snapshots.remove(name)
+        self.storage.snapshots.remove(name)
     }
 
     fn set_aside(&self, name: &str) -> io::Result<()> {
         self.check()?;
-        self.platter.snapshots.set_aside(name)
+        self.storage.snapshots.set_aside(name)
     }
 }
 
@@ -143,29 +143,29 @@ type Sync = Box<dyn FnOnce() + Send>;
 
 /// Syncs one after another, each a few milliseconds, now and then many.
 #[derive(Clone)]
-pub(super) struct Spindle(Arc<Turning>);
+pub(super) struct SyncWorker(Arc<SyncState>);
 
-struct Turning {
+struct SyncState {
     waiting: Mutex<VecDeque<Sync>>,
-    is_turning: AtomicBool,
-    dice: Mutex<Dice>,
+    is_syncing: AtomicBool,
+    rng: Mutex<Rng>,
 }
 
-impl Spindle {
-    pub fn new(dice: Dice) -> Self {
+impl SyncWorker {
+    pub fn new(rng: Rng) -> Self {
         let turning =
-            Turning { waiting: Mutex::default(), is_turning: AtomicBool::new(false), dice: Mutex::new(dice) };
+            SyncState { waiting: Mutex::default(), is_syncing: AtomicBool::new(false), rng: Mutex::new(rng) };
         Self(Arc::new(turning))
     }
 
     fn turn(&self) {
-        let spindle = self.clone();
+        let sync_worker = self.clone();
         let _detached = SimRuntime::spawn(async move {
             loop {
-                let Some(sync) = spindle.next() else { return };
+                let Some(sync) = sync_worker.next() else { return };
                 let span = {
-                    let mut dice = spindle.0.dice.lock().unwrap_or_else(PoisonError::into_inner);
-                    if dice.chance(2) { dice.millis(20, 400) } else { dice.micros(200, 6_000) }
+                    let mut rng = sync_worker.0.rng.lock().unwrap_or_else(PoisonError::into_inner);
+                    if rng.chance(2) { rng.millis(20, 400) } else { rng.micros(200, 6_000) }
                 };
                 SimRuntime::sleep(span).await;
                 sync();
@@ -177,22 +177,22 @@ impl Spindle {
         let mut waiting = self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         let next = waiting.pop_front();
         if next.is_none() {
-            self.0.is_turning.store(false, Ordering::SeqCst);
+            self.0.is_syncing.store(false, Ordering::SeqCst);
         }
         next
     }
 }
 
-impl SyncQueue for Spindle {
+impl SyncQueue for SyncWorker {
     fn push(&self, sync: Sync) {
         self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner).push_back(sync);
-        if !self.0.is_turning.swap(true, Ordering::SeqCst) {
+        if !self.0.is_syncing.swap(true, Ordering::SeqCst) {
             self.turn();
         }
     }
 }
 
-impl fmt::Debug for Spindle {
+impl fmt::Debug for SyncWorker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Spindle")
     }

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, fmt, time::Duration};
 
-use super::network::Weather;
-use crate::sim::Dice;
+use super::network::LinkQuality;
+use crate::sim::Rng;
 
 /// Something that befalls the cluster, and when.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub enum FaultKind {
     },
     /// All ways are there again.
     Join,
-    Storm(Weather),
+    Storm(LinkQuality),
     Calm,
     /// Leadership is handed to this one, whoever leads.
     Transfer {
@@ -69,22 +69,22 @@ impl fmt::Display for Fault {
 }
 
 /// Draws the faults of a first phase that is so long.
-pub(super) fn plan(dice: &mut Dice, replicas: u64, phase: Duration) -> Vec<Fault> {
+pub(super) fn plan(rng: &mut Rng, replicas: u64, phase: Duration) -> Vec<Fault> {
     let mut plan = Vec::new();
     let mut at = Duration::from_millis(1_500);
     loop {
-        at += dice.millis(50, 2_500);
+        at += rng.millis(50, 2_500);
         if at >= phase {
             return plan;
         }
-        plan.push(Fault { at, kind: draw(dice, replicas) });
+        plan.push(Fault { at, kind: draw(rng, replicas) });
     }
 }
 
-fn draw(dice: &mut Dice, replicas: u64) -> FaultKind {
-    let node = dice.between(1, replicas);
-    let back_after = dice.millis(100, 4_000);
-    match dice.choose(&[
+fn draw(rng: &mut Rng, replicas: u64) -> FaultKind {
+    let node = rng.between(1, replicas);
+    let back_after = rng.millis(100, 4_000);
+    match rng.choose(&[
         (4, 0),
         (2, 1),
         (2, 2),
@@ -103,51 +103,51 @@ fn draw(dice: &mut Dice, replicas: u64) -> FaultKind {
         0 => FaultKind::Crash { nodes: [node].into(), power: true, back_after },
         1 => FaultKind::Crash { nodes: [node].into(), power: false, back_after },
         2 => {
-            let nodes = (1..=replicas).filter(|_| dice.chance(50)).collect();
-            FaultKind::Crash { nodes, power: dice.chance(70), back_after }
+            let nodes = (1..=replicas).filter(|_| rng.chance(50)).collect();
+            FaultKind::Crash { nodes, power: rng.chance(70), back_after }
         }
         3 => FaultKind::Crash { nodes: (1..=replicas).collect(), power: true, back_after },
-        4 => cut(dice, replicas),
+        4 => cut(rng, replicas),
         5 => FaultKind::Join,
-        6 => FaultKind::Storm(Weather {
-            lost_percent: dice.between(0, 30),
-            twice_percent: dice.between(0, 10),
-            slow_ms: dice.between(4, 400),
+        6 => FaultKind::Storm(LinkQuality {
+            lost_percent: rng.between(0, 30),
+            twice_percent: rng.between(0, 10),
+            slow_ms: rng.between(4, 400),
         }),
         7 => FaultKind::Calm,
         8 => {
-            if dice.chance(50) {
+            if rng.chance(50) {
                 FaultKind::Transfer { to: node }
             } else {
                 FaultKind::Snapshot { node }
             }
         }
-        9 => FaultKind::Disk { node, on_sync: dice.chance(50) },
+        9 => FaultKind::Disk { node, on_sync: rng.chance(50) },
         10 => FaultKind::Backup { node },
         11 => FaultKind::Revert { node },
         12 => FaultKind::Wipe { node },
-        _ => FaultKind::Clone { node, stopped_after: dice.millis(500, 5_000) },
+        _ => FaultKind::Clone { node, stopped_after: rng.millis(500, 5_000) },
     }
 }
 
-fn cut(dice: &mut Dice, replicas: u64) -> FaultKind {
+fn cut(rng: &mut Rng, replicas: u64) -> FaultKind {
     let all: Vec<u64> = (1..=replicas).collect();
-    let one = dice.between(1, replicas);
+    let one = rng.between(1, replicas);
     let pairs = |is_cut: &dyn Fn(u64, u64) -> bool| -> BTreeSet<(u64, u64)> {
         let all = all.iter().flat_map(|from| all.iter().map(|to| (*from, *to)));
         all.filter(|(from, to)| from != to && is_cut(*from, *to)).collect()
     };
-    let (ways, shape) = match dice.below(5) {
+    let (ways, shape) = match rng.below(5) {
         0 => (pairs(&|from, to| from == one || to == one), "one alone"),
         1 => (pairs(&|from, _| from == one), "one is not heard"),
         2 => (pairs(&|_, to| to == one), "one does not hear"),
         3 => {
-            let side: BTreeSet<u64> = all.iter().copied().filter(|_| dice.chance(50)).collect();
+            let side: BTreeSet<u64> = all.iter().copied().filter(|_| rng.chance(50)).collect();
             (pairs(&|from, to| side.contains(&from) != side.contains(&to)), "two sides")
         }
         // Two sides that meet in one: what keeps a deposed leader's lease alive for ever, if nobody probes.
         _ => {
-            let side: BTreeSet<u64> = all.iter().copied().filter(|_| dice.chance(50)).collect();
+            let side: BTreeSet<u64> = all.iter().copied().filter(|_| rng.chance(50)).collect();
             let is_cut =
                 |from: u64, to: u64| from != one && to != one && side.contains(&from) != side.contains(&to);
             (pairs(&is_cut), "a bridge")

@@ -26,7 +26,7 @@ use openraft_rt_sim::SimRuntime;
 use tokio::sync::oneshot;
 
 use super::{Raft, Types, peer::Peer};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// As production has it: a peer syncs its disk before it answers.
 const APPEND_DEADLINE: Duration = Duration::from_secs(1);
@@ -34,44 +34,44 @@ const APPEND_DEADLINE: Duration = Duration::from_secs(1);
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(3);
 
 /// Which life of a machine: what an earlier one sent is not answered to a later one.
-pub(super) type Life = u32;
+pub(super) type BootId = u32;
 
 /// The wires between all machines.
 #[derive(Clone)]
-pub(super) struct Wires(Arc<Mutex<State>>);
+pub(super) struct Links(Arc<Mutex<State>>);
 
 struct State {
-    dice: Dice,
+    rng: Rng,
     /// Who is reached at each node's address.
     running: BTreeMap<u64, Peer>,
     /// Processes that run on a copy of a node's disk, at addresses of their own that nobody knows.
-    copies: BTreeSet<(u64, Life)>,
+    copies: BTreeSet<(u64, BootId)>,
     /// From one to the other, not back.
     cut: BTreeSet<(u64, u64)>,
-    weather: Weather,
+    quality: LinkQuality,
 }
 
 /// What befalls messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Weather {
+pub struct LinkQuality {
     pub lost_percent: u64,
     pub twice_percent: u64,
     /// The longest way in milliseconds.
     pub slow_ms: u64,
 }
 
-impl Weather {
-    pub const FAIR: Self = Self { lost_percent: 0, twice_percent: 0, slow_ms: 4 };
+impl LinkQuality {
+    pub const HEALTHY: Self = Self { lost_percent: 0, twice_percent: 0, slow_ms: 4 };
 }
 
-impl Wires {
-    pub fn new(dice: Dice) -> Self {
+impl Links {
+    pub fn new(rng: Rng) -> Self {
         let state = State {
-            dice,
+            rng,
             running: BTreeMap::new(),
             copies: BTreeSet::new(),
             cut: BTreeSet::new(),
-            weather: Weather::FAIR,
+            quality: LinkQuality::HEALTHY,
         };
         Self(Arc::new(Mutex::new(state)))
     }
@@ -80,20 +80,20 @@ impl Wires {
         self.state().running.insert(peer.node, peer);
     }
 
-    pub fn plug_copy(&self, node: u64, life: Life) {
-        self.state().copies.insert((node, life));
+    pub fn plug_copy(&self, node: u64, boot_id: BootId) {
+        self.state().copies.insert((node, boot_id));
     }
 
-    pub fn unplug(&self, node: u64, life: Life) {
+    pub fn unplug(&self, node: u64, boot_id: BootId) {
         let mut state = self.state();
-        state.copies.remove(&(node, life));
-        if state.running.get(&node).is_some_and(|peer| peer.life == life) {
+        state.copies.remove(&(node, boot_id));
+        if state.running.get(&node).is_some_and(|peer| peer.boot_id == boot_id) {
             state.running.remove(&node);
         }
     }
 
-    pub fn set_weather(&self, weather: Weather) {
-        self.state().weather = weather;
+    pub fn set_quality(&self, quality: LinkQuality) {
+        self.state().quality = quality;
     }
 
     /// These ways are cut, and no others.
@@ -110,26 +110,27 @@ impl Wires {
         self.state().running.get(&node).cloned()
     }
 
-    pub fn is_alive(&self, node: u64, life: Life) -> bool {
+    pub fn is_alive(&self, node: u64, boot_id: BootId) -> bool {
         let state = self.state();
-        state.copies.contains(&(node, life)) || state.running.get(&node).is_some_and(|peer| peer.life == life)
+        state.copies.contains(&(node, boot_id))
+            || state.running.get(&node).is_some_and(|peer| peer.boot_id == boot_id)
     }
 
     /// How long a message takes, or `None` if it is lost.
     fn way(&self, from: u64, to: u64) -> Option<Duration> {
         let mut state = self.state();
-        let weather = state.weather;
-        let is_lost = state.dice.chance(weather.lost_percent);
-        let is_slow = state.dice.chance(20);
-        let span = state.dice.micros(100, if is_slow { weather.slow_ms * 1000 } else { 1_000 });
+        let quality = state.quality;
+        let is_lost = state.rng.chance(quality.lost_percent);
+        let is_slow = state.rng.chance(20);
+        let span = state.rng.micros(100, if is_slow { quality.slow_ms * 1000 } else { 1_000 });
         (!is_lost && !state.cut.contains(&(from, to))).then_some(span)
     }
 
     /// After what time the same message comes once more, if it does.
     fn copy(&self) -> Option<Duration> {
         let mut state = self.state();
-        let percent = state.weather.twice_percent;
-        state.dice.chance(percent).then(|| state.dice.millis(1, 3_000))
+        let percent = state.quality.twice_percent;
+        state.rng.chance(percent).then(|| state.rng.millis(1, 3_000))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -168,7 +169,7 @@ pub(super) enum Unanswered {
 /// Makes clients for one life of a machine.
 #[derive(Clone)]
 pub(super) struct Network {
-    pub wires: Wires,
+    pub links: Links,
     pub own: Own,
 }
 
@@ -176,7 +177,7 @@ pub(super) struct Network {
 #[derive(Clone)]
 pub(super) struct Own {
     pub node: u64,
-    pub life: Life,
+    pub boot_id: BootId,
     pub station: Arc<asterism_raft::parts::Station>,
     /// Whether its messages say nothing of its disk's history, as in versions that had none.
     pub is_silent: bool,
@@ -225,27 +226,27 @@ impl Client {
         F: Future<Output = Result<A, Refusal>> + Send + 'static,
     {
         let (sender, answer) = oneshot::channel();
-        let Self { network: Network { wires, own }, to } = self.clone();
+        let Self { network: Network { links, own }, to } = self.clone();
         let envelope = own.write(to).map_err(|problem| Unanswered::Refused(problem.to_string()))?;
-        let (from, life) = (own.node, own.life);
-        let (way, copy) = (wires.way(from, to), wires.copy());
+        let (from, boot_id) = (own.node, own.boot_id);
+        let (way, copy) = (links.way(from, to), links.copy());
         let _detached = SimRuntime::spawn(async move {
             let Some(span) = way else { return };
             SimRuntime::sleep(span).await;
-            let Some(peer) = wires.peer(to) else {
+            let Some(peer) = links.peer(to) else {
                 // The system that is left answers that nobody listens.
                 let _ = sender.send(Err(Refusal { sentence: "connection refused".to_owned(), loss: None }));
                 return;
             };
             let served = serve(peer.clone(), envelope.clone()).await;
             let reply = served.and_then(|answer| Ok((peer.own().write(from)?, answer)));
-            if let (Some(back), true) = (wires.way(to, from), wires.is_alive(from, life)) {
+            if let (Some(back), true) = (links.way(to, from), links.is_alive(from, boot_id)) {
                 SimRuntime::sleep(back).await;
                 let _ = sender.send(reply);
             }
             if let Some(later) = copy {
                 SimRuntime::sleep(later).await;
-                if let Some(peer) = wires.peer(to) {
+                if let Some(peer) = links.peer(to) {
                     let _ = serve(peer, envelope).await;
                 }
             }

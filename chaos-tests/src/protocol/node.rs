@@ -18,27 +18,27 @@ use openraft_rt_sim::{SimInstant, SimRuntime};
 
 use super::{
     Breakage, Raft,
-    disk::{Mounted, Platter, Spindle},
-    keeper::{Keeper, address},
-    network::{Life, Network, Own, Wires},
+    disk::{Mounted, Storage, SyncWorker},
+    network::{BootId, Links, Network, Own},
     peer::{Peer, ask_for_clearance},
+    renewer::{Renewer, address},
 };
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// So small that snapshots are made, sent and installed all the time.
 const SNAPSHOT_EVERY: u64 = 25;
 /// Lives of copies are counted from here.
-const COPIES: Life = 1 << 16;
+const COPIES: BootId = 1 << 16;
 
 pub(super) struct Node {
     pub id: u64,
-    platter: Arc<Platter>,
-    backup: Option<Arc<Platter>>,
-    life: Life,
-    copies: Life,
+    storage: Arc<Storage>,
+    backup: Option<Arc<Storage>>,
+    boot_id: BootId,
+    copies: BootId,
     pub alive: Option<Alive>,
     broken: Option<Breakage>,
-    dice: Dice,
+    rng: Rng,
 }
 
 /// What a machine is while it runs.
@@ -47,7 +47,7 @@ pub(super) struct Alive {
     pub machine: StateMachine,
     pub log: LogStore,
     pub station: Arc<Station>,
-    life: Life,
+    boot_id: BootId,
     disk: Arc<Mounted>,
     failure: Failure,
     renewal: Arc<AtomicBool>,
@@ -55,25 +55,25 @@ pub(super) struct Alive {
 
 impl Node {
     pub fn new(id: u64, seed: u64, broken: Option<Breakage>) -> Self {
-        let mut dice = Dice::of(seed, &format!("machine {id}"));
-        let platter = Platter::new(identity(id, &mut dice), broken);
-        Self { id, platter, backup: None, life: 0, copies: 0, alive: None, broken, dice }
+        let mut rng = Rng::of(seed, &format!("machine {id}"));
+        let storage = Storage::new(identity(id, &mut rng), broken);
+        Self { id, storage, backup: None, boot_id: 0, copies: 0, alive: None, broken, rng }
     }
 
     /// Another machine with a copy of this one's disk and identity.
     pub fn copy(&mut self) -> Self {
-        let dice = Dice::of(self.dice.below(u64::MAX), "copy");
+        let rng = Rng::of(self.rng.below(u64::MAX), "copy");
         self.copies += 1;
-        let (platter, life) = (self.platter.copy(), COPIES * self.copies);
-        Self { id: self.id, platter, backup: None, life, copies: 0, alive: None, broken: self.broken, dice }
+        let (storage, boot_id) = (self.storage.copy(), COPIES * self.copies);
+        Self { id: self.id, storage, backup: None, boot_id, copies: 0, alive: None, broken: self.broken, rng }
     }
 
     pub fn is_copy(&self) -> bool {
-        self.life >= COPIES
+        self.boot_id >= COPIES
     }
 
     pub fn back_up(&mut self) {
-        self.backup = Some(self.platter.copy());
+        self.backup = Some(self.storage.copy());
     }
 
     pub fn has_backup(&self) -> bool {
@@ -83,17 +83,17 @@ impl Node {
     /// Its disk is what the last backup holds. Only while it is down.
     pub fn revert(&mut self) {
         if let Some(backup) = &self.backup {
-            self.platter = backup.copy();
+            self.storage = backup.copy();
         }
     }
 
     /// Its disk is empty. Only while it is down.
     pub fn wipe(&mut self) {
-        let mut identity = identity(self.id, &mut self.dice);
+        let mut identity = identity(self.id, &mut self.rng);
         if self.broken == Some(Breakage::LossesHidden) {
-            identity.incarnation = self.platter.identity.incarnation;
+            identity.incarnation = self.storage.identity.incarnation;
         }
-        self.platter = Platter::new(identity, self.broken);
+        self.storage = Storage::new(identity, self.broken);
         self.backup = None;
     }
 
@@ -101,11 +101,11 @@ impl Node {
     ///
     /// # Errors
     /// What the platter holds is refused; it never should be.
-    pub async fn boot(&mut self, wires: &Wires) -> Result<Option<Vote>, String> {
-        self.life += 1;
-        let (disk, failure) = (Mounted::new(self.platter.clone()), Failure::default());
-        let spindle = Spindle::new(Dice::of(self.dice.below(u64::MAX), "spindle"));
-        let queued = Blocking::Queued(Arc::new(spindle));
+    pub async fn boot(&mut self, links: &Links) -> Result<Option<Vote>, String> {
+        self.boot_id += 1;
+        let (disk, failure) = (Mounted::new(self.storage.clone()), Failure::default());
+        let sync_worker = SyncWorker::new(Rng::of(self.rng.below(u64::MAX), "spindle"));
+        let queued = Blocking::Queued(Arc::new(sync_worker));
         let log = LogStore::open(disk.clone(), queued, failure.clone());
         let log = log.map_err(|error| format!("the log of {} is refused: {error}", self.id))?;
         let snapshots = Snapshots::open(disk.clone(), log.bounds().purged);
@@ -118,7 +118,7 @@ impl Node {
         let began = SimInstant::now();
         let clock = Arc::new(move || SimInstant::now() - began);
         let addresses = Addresses::new(at.clone(), [].into());
-        let station = Station::open(self.platter.identity.clone(), addresses, &log, &machine, clock).await;
+        let station = Station::open(self.storage.identity.clone(), addresses, &log, &machine, clock).await;
         let station = Arc::new(station.map_err(|error| format!("the peers of {}: {error}", self.id))?);
         let mut config =
             ReplicaConfig::new(NodeId(self.id), "simulated".parse().expect("a name"), "/nowhere".into(), at);
@@ -126,15 +126,15 @@ impl Node {
         let patience = config.timing.election_max;
         let config = openraft_config(&config).map_err(|error| error.to_string())?;
         let is_silent = self.broken == Some(Breakage::LossesHidden);
-        let own = Own { node: self.id, life: self.life, station: station.clone(), is_silent };
-        let network = Network { wires: wires.clone(), own };
+        let own = Own { node: self.id, boot_id: self.boot_id, station: station.clone(), is_silent };
+        let network = Network { links: links.clone(), own };
         let raft = Raft::new(self.id, config, network.clone(), log.clone(), machine.clone()).await;
         let raft = raft.map_err(|error| format!("{} does not start: {error}", self.id))?;
         raft.runtime_config().elect(false);
         let renewal = Arc::new(AtomicBool::new(false));
         let peer = Peer {
             node: self.id,
-            life: self.life,
+            boot_id: self.boot_id,
             raft: raft.clone(),
             station: station.clone(),
             machine: machine.clone(),
@@ -143,25 +143,26 @@ impl Node {
             renewal: renewal.clone(),
         };
         if self.is_copy() {
-            wires.plug_copy(self.id, self.life);
+            links.plug_copy(self.id, self.boot_id);
         } else {
-            wires.plug(peer.clone());
+            links.plug(peer.clone());
         }
         let _detached = SimRuntime::spawn(ask_for_clearance(peer.clone(), network.clone(), patience));
-        let _detached = SimRuntime::spawn(Keeper { peer, network }.work());
-        self.alive = Some(Alive { raft, machine, log, station, life: self.life, disk, failure, renewal });
+        let _detached = SimRuntime::spawn(Renewer { peer, network }.work());
+        self.alive =
+            Some(Alive { raft, machine, log, station, boot_id: self.boot_id, disk, failure, renewal });
         Ok(vote)
     }
 
     /// The end of a life, at whatever point it stands. With `power`, what was not synced is lost.
-    pub async fn die(&mut self, wires: &Wires, power: bool) {
+    pub async fn die(&mut self, links: &Links, power: bool) {
         let Some(alive) = self.alive.take() else { return };
-        wires.unplug(self.id, alive.life);
+        links.unplug(self.id, alive.boot_id);
         alive.disk.unmount();
         if power {
-            self.platter.lose_power(&mut self.dice)
+            self.storage.lose_power(&mut self.rng)
         } else {
-            self.platter.keep_all()
+            self.storage.keep_all()
         }
         // Its tasks end; whatever they still try meets a disk without power and wires that are unplugged.
         let _ = alive.raft.shutdown().await;
@@ -170,7 +171,7 @@ impl Node {
     /// Only while it runs: nothing starts on a disk that fails.
     pub fn fail_disk(&self, fault: Fault) {
         if self.alive.is_some() {
-            self.platter.fail(fault);
+            self.storage.fail(fault);
         }
     }
 
@@ -192,8 +193,8 @@ impl Node {
     }
 }
 
-fn identity(id: u64, dice: &mut Dice) -> Identity {
+fn identity(id: u64, rng: &mut Rng) -> Identity {
     let mut identity = Identity::new("simulated".parse().expect("a name"), NodeId(id));
-    identity.incarnation = DirectoryId(dice.below(u64::MAX).into());
+    identity.incarnation = DirectoryId(rng.below(u64::MAX).into());
     identity
 }

@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr};
 
 use super::Fault;
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// How to run a seed.
 #[derive(Debug, Clone, Default)]
@@ -20,7 +20,7 @@ pub struct Options {
 
 impl Options {
     pub(super) fn replicas_of(&self, seed: u64) -> u64 {
-        self.replicas.unwrap_or_else(|| if Dice::of(seed, "replicas").chance(70) { 3 } else { 5 })
+        self.replicas.unwrap_or_else(|| if Rng::of(seed, "replicas").chance(70) { 3 } else { 5 })
     }
 }
 

@@ -17,14 +17,14 @@ use openraft_rt_sim::SimRuntime;
 
 use super::{
     Raft, Types,
-    network::{Life, Network, Own, Refusal, Unanswered},
+    network::{BootId, Network, Own, Refusal, Unanswered},
 };
 
 /// One life of a machine, on the wires.
 #[derive(Clone)]
 pub(super) struct Peer {
     pub node: u64,
-    pub life: Life,
+    pub boot_id: BootId,
     pub raft: Raft,
     pub station: Arc<Station>,
     pub machine: StateMachine,
@@ -47,8 +47,8 @@ pub(super) struct Description {
 
 impl Peer {
     pub fn own(&self) -> Own {
-        let Self { node, life, station, is_silent, .. } = self.clone();
-        Own { node, life, station, is_silent }
+        let Self { node, boot_id, station, is_silent, .. } = self.clone();
+        Own { node, boot_id, station, is_silent }
     }
 
     /// Whether this replica and the sender may both take part. `takes_part` is false for messages that also a

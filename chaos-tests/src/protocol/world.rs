@@ -16,18 +16,18 @@ use openraft_rt_sim::{SimInstant, SimRuntime};
 use tokio::sync::watch;
 
 use super::{
-    FIRST_PHASE, Fault, FaultKind, Options, PATIENCE, Raft,
+    FIRST_PHASE, Fault, FaultKind, Options, Raft, TIMEOUT,
     client::Client,
-    keeper::address,
-    network::{Weather, Wires},
+    network::{LinkQuality, Links},
     node::Node,
-    witness::Witness,
+    recorder::Recorder,
+    renewer::address,
 };
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 const CLIENTS: u64 = 4;
 /// How often replicas are looked at.
-const GLANCE: Duration = Duration::from_millis(25);
+const CHECK_INTERVAL: Duration = Duration::from_millis(25);
 /// Is added to a node's id to name its copy.
 const COPY: u64 = 100;
 /// How long all may take to be there before a disk goes back.
@@ -37,19 +37,19 @@ const HEARING: Duration = Duration::from_millis(600);
 
 /// What clients see of the replicas.
 pub(super) struct Cluster {
-    wires: Wires,
+    links: Links,
     count: u64,
     machines: Mutex<BTreeMap<u64, StateMachine>>,
 }
 
 impl Cluster {
     /// The leader as somebody knows it, most of the time; else just anybody.
-    pub fn some_replica(&self, dice: &mut Dice) -> Option<(u64, Raft)> {
-        let any = dice.between(1, self.count);
-        let raft = self.wires.raft(any)?;
+    pub fn some_replica(&self, rng: &mut Rng) -> Option<(u64, Raft)> {
+        let any = rng.between(1, self.count);
+        let raft = self.links.raft(any)?;
         let known = raft.metrics().borrow_watched().current_leader;
-        let chosen = known.filter(|_| dice.chance(80)).unwrap_or(any);
-        Some((chosen, self.wires.raft(chosen)?))
+        let chosen = known.filter(|_| rng.chance(80)).unwrap_or(any);
+        Some((chosen, self.links.raft(chosen)?))
     }
 
     pub fn view(&self, node: u64) -> Option<View> {
@@ -82,15 +82,15 @@ struct World<'a> {
     votes: BTreeMap<u64, Vote>,
     /// Up to where the state of each was compared with the others'.
     compared: BTreeMap<u64, u64>,
-    witness: &'a Arc<Witness>,
+    recorder: &'a Arc<Recorder>,
 }
 
 /// Plays a run to its end.
-pub(super) async fn play(seed: u64, options: &Options, plan: &[Fault], witness: &Arc<Witness>) {
-    witness.begin();
+pub(super) async fn execute(seed: u64, options: &Options, plan: &[Fault], recorder: &Arc<Recorder>) {
+    recorder.begin();
     let count = options.replicas_of(seed);
-    let wires = Wires::new(Dice::of(seed, "network"));
-    let cluster = Arc::new(Cluster { wires, count, machines: Mutex::default() });
+    let links = Links::new(Rng::of(seed, "network"));
+    let cluster = Arc::new(Cluster { links, count, machines: Mutex::default() });
     let nodes = (1..=count).map(|id| Node::new(id, seed, options.broken)).collect();
     let mut world = World {
         cluster: cluster.clone(),
@@ -100,20 +100,20 @@ pub(super) async fn play(seed: u64, options: &Options, plan: &[Fault], witness: 
         due: BTreeMap::new(),
         votes: BTreeMap::new(),
         compared: BTreeMap::new(),
-        witness,
+        recorder,
     };
     for id in 1..=count {
         world.boot(id).await;
     }
-    world.found(count).await;
+    world.bootstrap(count).await;
     let (stop, stopped) = watch::channel(false);
     let clients: Vec<_> = (1..=CLIENTS)
         .map(|id| {
             let client = Client {
                 id,
-                dice: Dice::of(seed, &format!("client {id}")),
+                rng: Rng::of(seed, &format!("client {id}")),
                 cluster: cluster.clone(),
-                witness: witness.clone(),
+                recorder: recorder.clone(),
                 broken: options.broken,
                 stop: stopped.clone(),
                 session: None,
@@ -125,10 +125,10 @@ pub(super) async fn play(seed: u64, options: &Options, plan: &[Fault], witness: 
     let began = SimInstant::now();
     for fault in plan {
         world.live_until(began + fault.at).await;
-        world.befall(fault).await;
+        world.inject(fault).await;
     }
     world.live_until(began + FIRST_PHASE).await;
-    world.mend().await;
+    world.repair().await;
     let _ = stop.send(true);
     for client in clients {
         let _ = client.await;
@@ -144,18 +144,18 @@ impl World<'_> {
     }
 
     async fn boot(&mut self, id: u64) {
-        let wires = self.cluster.wires.clone();
+        let links = self.cluster.links.clone();
         let node = self.node(id);
         if node.alive.is_some() {
             return;
         }
-        let booted = node.boot(&wires).await;
+        let booted = node.boot(&links).await;
         let machine = node.alive.as_ref().map(|alive| alive.machine.clone());
         if let Some(machine) = machine {
             self.cluster.machines().insert(id, machine);
         }
         self.due.remove(&id);
-        self.witness.note(format_args!("{id} boots with vote {booted:?}"));
+        self.recorder.note(format_args!("{id} boots with vote {booted:?}"));
         let promised = self.votes.get(&id).copied();
         let verdict = booted.and_then(|found| match (found, promised) {
             (found, Some(promised)) if found.is_none_or(|found| found < promised) => {
@@ -163,27 +163,27 @@ impl World<'_> {
             }
             _ => Ok(()),
         });
-        self.witness.judge("votes are kept", verdict);
+        self.recorder.judge("votes are kept", verdict);
     }
 
     async fn kill(&mut self, id: u64, power: bool, back_after: Duration) {
-        let wires = self.cluster.wires.clone();
+        let links = self.cluster.links.clone();
         if self.node(id).alive.is_none() {
             return;
         }
-        self.glance_at(id);
+        self.check_node(id);
         self.cluster.machines().remove(&id);
-        self.node(id).die(&wires, power).await;
+        self.node(id).die(&links, power).await;
         self.due.insert(id, SimInstant::now() + back_after);
-        self.witness.crashed();
+        self.recorder.crashed();
     }
 
     /// Makes the replicas one cluster. Whoever is asked may be asked again.
-    async fn found(&mut self, count: u64) {
+    async fn bootstrap(&mut self, count: u64) {
         let members: BTreeMap<u64, Address> = (1..=count).map(|id| (id, address(id))).collect();
-        let raft = self.cluster.wires.raft(1).expect("it was booted just now");
+        let raft = self.cluster.links.raft(1).expect("it was booted just now");
         let founded = raft.initialize(members).await;
-        self.witness.judge("founding", founded.map_err(|error| error.to_string()));
+        self.recorder.judge("founding", founded.map_err(|error| error.to_string()));
         let name = "simulated".parse().expect("a name");
         let init = Operation::InitCluster { cluster: ClusterId(1), name };
         let raise = Operation::RaiseLevel { level: FeatureLevel::HIGHEST };
@@ -191,32 +191,32 @@ impl World<'_> {
         for operation in [init, raise] {
             while self.write(operation.clone()).await.is_none() {
                 if SimInstant::now() > deadline {
-                    return self.witness.judge("founding", Err("no leader within 5 s".into()));
+                    return self.recorder.judge("founding", Err("no leader within 5 s".into()));
                 }
-                SimRuntime::sleep(GLANCE).await;
+                SimRuntime::sleep(CHECK_INTERVAL).await;
             }
         }
     }
 
     async fn live_until(&mut self, moment: SimInstant) {
         while SimInstant::now() < moment {
-            SimRuntime::sleep(GLANCE.min(moment - SimInstant::now())).await;
-            self.glance().await;
+            SimRuntime::sleep(CHECK_INTERVAL.min(moment - SimInstant::now())).await;
+            self.check_nodes().await;
         }
     }
 
     /// Looks at all replicas, boots those whose time has come, and takes those away that their disks have
     /// stopped.
-    async fn glance(&mut self) {
+    async fn check_nodes(&mut self) {
         let ids: Vec<u64> = self.nodes.iter().map(|node| node.id).collect();
         for id in ids {
-            self.glance_at(id);
+            self.check_node(id);
             if self.node(id).has_failed() {
-                self.witness.note(format_args!("{id} was stopped by its disk"));
+                self.recorder.note(format_args!("{id} was stopped by its disk"));
                 self.kill(id, true, Duration::from_secs(1)).await;
             }
             if self.node(id).is_to_be_renewed() {
-                self.witness.note(format_args!("{id} begins again"));
+                self.recorder.note(format_args!("{id} begins again"));
                 self.restart_on(id, Node::wipe).await;
             }
             if self.due.get(&id).is_some_and(|due| *due <= SimInstant::now()) {
@@ -227,7 +227,7 @@ impl World<'_> {
             let metrics = copy.alive.as_ref().map(|alive| alive.raft.metrics().borrow_watched().clone());
             if let Some(metrics) = metrics.filter(|metrics| metrics.state == ServerState::Leader) {
                 let id = COPY + copy.id;
-                self.witness.record("one leader a term", |history| history.leads(id, metrics.current_term));
+                self.recorder.record("one leader a term", |history| history.leads(id, metrics.current_term));
             }
             if *until <= SimInstant::now() {
                 self.stop_copy().await;
@@ -246,9 +246,9 @@ impl World<'_> {
 
     async fn stop_copy(&mut self) {
         let Some((mut copy, _)) = self.copy.take() else { return };
-        self.witness.note(format_args!("the copy of {} is stopped", copy.id));
-        let wires = self.cluster.wires.clone();
-        copy.die(&wires, false).await;
+        self.recorder.note(format_args!("the copy of {} is stopped", copy.id));
+        let links = self.cluster.links.clone();
+        copy.die(&links, false).await;
     }
 
     /// Whether each accepts the others' disks, as they are now.
@@ -268,7 +268,7 @@ impl World<'_> {
             membership.renewing().is_empty() && membership.invited().is_empty()
         };
         let count = self.cluster.count;
-        let raft = |id| self.cluster.wires.raft(id);
+        let raft = |id| self.cluster.links.raft(id);
         self.copy.is_none()
             && self.accept_one_another()
             && self.nodes.iter().all(Node::takes_part)
@@ -283,28 +283,28 @@ impl World<'_> {
     /// A disk goes back while all others run and hear of it: what nobody who answers knows of can't be
     /// noticed. False if that does not come about in time.
     async fn gather(&mut self) -> bool {
-        self.mend().await;
+        self.repair().await;
         let deadline = SimInstant::now() + GATHERING;
         while !self.is_complete() {
-            if SimInstant::now() > deadline || self.witness.has_found() {
-                self.witness.note(format_args!("they are not complete"));
+            if SimInstant::now() > deadline || self.recorder.has_found() {
+                self.recorder.note(format_args!("they are not complete"));
                 return false;
             }
-            self.live_until(SimInstant::now() + GLANCE).await;
+            self.live_until(SimInstant::now() + CHECK_INTERVAL).await;
         }
         true
     }
 
-    fn glance_at(&mut self, id: u64) {
+    fn check_node(&mut self, id: u64) {
         let Some(alive) = self.node(id).alive.as_ref() else { return };
         let metrics = alive.raft.metrics().borrow_watched().clone();
         let (view, bounds) = (alive.machine.view(), alive.log.bounds());
         if self.compared.insert(id, view.index) != Some(view.index) {
             let digest = asterism_model::stored::digest(&view.state).to_string();
-            self.witness.record("equal states", |history| history.state(id, view.index, digest));
+            self.recorder.record("equal states", |history| history.state(id, view.index, digest));
         }
         if metrics.state == ServerState::Leader {
-            self.witness.record("one leader a term", |history| history.leads(id, metrics.current_term));
+            self.recorder.record("one leader a term", |history| history.leads(id, metrics.current_term));
             // A leader's vote was granted by a quorum, itself included, after it was synced.
             let known = self.votes.entry(id).or_insert(metrics.vote);
             if metrics.vote > *known {
@@ -316,11 +316,11 @@ impl World<'_> {
         let is_ordered = purged <= snapshot.max(view.index);
         let problem =
             || format!("{id} has dropped the log up to {purged}, and its snapshot is of {snapshot}");
-        self.witness.judge("no gaps", if is_ordered { Ok(()) } else { Err(problem()) });
+        self.recorder.judge("no gaps", if is_ordered { Ok(()) } else { Err(problem()) });
     }
 
-    async fn befall(&mut self, fault: &Fault) {
-        self.witness.note(format_args!("fault {fault}"));
+    async fn inject(&mut self, fault: &Fault) {
+        self.recorder.note(format_args!("fault {fault}"));
         match &fault.kind {
             FaultKind::Crash { nodes, power, back_after } => {
                 for id in nodes {
@@ -331,18 +331,18 @@ impl World<'_> {
                 let fault = if *on_sync { DiskFault::Sync } else { DiskFault::Write };
                 self.node(*node).fail_disk(fault);
             }
-            FaultKind::Cut { ways, shape: _ } => self.cluster.wires.cut(ways.iter().copied()),
-            FaultKind::Join => self.cluster.wires.cut([]),
-            FaultKind::Storm(weather) => self.cluster.wires.set_weather(*weather),
-            FaultKind::Calm => self.cluster.wires.set_weather(Weather::FAIR),
+            FaultKind::Cut { ways, shape: _ } => self.cluster.links.cut(ways.iter().copied()),
+            FaultKind::Join => self.cluster.links.cut([]),
+            FaultKind::Storm(quality) => self.cluster.links.set_quality(*quality),
+            FaultKind::Calm => self.cluster.links.set_quality(LinkQuality::HEALTHY),
             FaultKind::Transfer { to } => {
-                for raft in (1..=self.cluster.count).filter_map(|id| self.cluster.wires.raft(id)) {
+                for raft in (1..=self.cluster.count).filter_map(|id| self.cluster.links.raft(id)) {
                     // Whoever does not lead, or has stopped, has nothing to hand over.
                     let _ = raft.trigger().transfer_leader(*to).await;
                 }
             }
             FaultKind::Snapshot { node } => {
-                if let Some(raft) = self.cluster.wires.raft(*node) {
+                if let Some(raft) = self.cluster.links.raft(*node) {
                     let _ = raft.trigger().snapshot().await;
                 }
             }
@@ -365,9 +365,9 @@ impl World<'_> {
             FaultKind::Clone { node, stopped_after } => {
                 if self.gather().await {
                     let mut copy = self.node(*node).copy();
-                    let wires = self.cluster.wires.clone();
-                    let booted = copy.boot(&wires).await;
-                    self.witness.judge("copies start", booted.map(drop));
+                    let links = self.cluster.links.clone();
+                    let booted = copy.boot(&links).await;
+                    self.recorder.judge("copies start", booted.map(drop));
                     self.copy = Some((copy, SimInstant::now() + *stopped_after));
                     self.lost = Some(*node);
                     self.live_until(SimInstant::now() + HEARING).await;
@@ -377,13 +377,13 @@ impl World<'_> {
     }
 
     /// Everything is mended: the network is whole, the weather fair, all machines run on disks that work.
-    async fn mend(&mut self) {
-        self.witness.note(format_args!("all is mended"));
+    async fn repair(&mut self) {
+        self.recorder.note(format_args!("all is mended"));
         self.stop_copy().await;
-        self.cluster.wires.cut([]);
-        self.cluster.wires.set_weather(Weather::FAIR);
+        self.cluster.links.cut([]);
+        self.cluster.links.set_quality(LinkQuality::HEALTHY);
         for id in 1..=self.cluster.count {
-            self.glance_at(id);
+            self.check_node(id);
             if self.node(id).has_failed() {
                 self.kill(id, true, Duration::ZERO).await;
             }
@@ -395,9 +395,9 @@ impl World<'_> {
     async fn heal(&mut self) {
         let began = SimInstant::now();
         let mut written = None;
-        while SimInstant::now() < began + PATIENCE && !self.witness.has_found() {
-            SimRuntime::sleep(GLANCE).await;
-            self.glance().await;
+        while SimInstant::now() < began + TIMEOUT && !self.recorder.has_found() {
+            SimRuntime::sleep(CHECK_INTERVAL).await;
+            self.check_nodes().await;
             if written.is_none() {
                 written = self.write(Operation::OpenSession).await;
             }
@@ -409,12 +409,12 @@ impl World<'_> {
                 && views.iter().all(|index| Some(*index) >= written && Some(index) == views.first());
             if written.is_some() && is_whole && self.is_complete() {
                 let after = SimInstant::now() - began;
-                return self.witness.healed(u64::try_from(after.as_millis()).unwrap_or(u64::MAX));
+                return self.recorder.healed(u64::try_from(after.as_millis()).unwrap_or(u64::MAX));
             }
         }
         let views: Vec<String> = (1..=self.cluster.count).map(|id| self.describe(id)).collect();
-        let what = format!("not well {PATIENCE:?} after the last fault: {written:?} {}", views.join(", "));
-        self.witness.judge("healing", Err(what));
+        let what = format!("not well {TIMEOUT:?} after the last fault: {written:?} {}", views.join(", "));
+        self.recorder.judge("healing", Err(what));
     }
 
     fn describe(&mut self, id: u64) -> String {
@@ -449,7 +449,7 @@ impl World<'_> {
 
     /// A write, by whoever leads; its index when it is in.
     async fn write(&self, operation: Operation) -> Option<u64> {
-        for raft in (1..=self.cluster.count).filter_map(|id| self.cluster.wires.raft(id)) {
+        for raft in (1..=self.cluster.count).filter_map(|id| self.cluster.links.raft(id)) {
             let command =
                 Command { caller: None, request: None, at: Timestamp(0), operation: operation.clone() };
             let written =
@@ -466,9 +466,10 @@ impl World<'_> {
         let Some(view) = self.cluster.view(1) else { return };
         let present: BTreeSet<String> =
             view.state.pools().values().map(|pool| pool.name.to_string()).collect();
-        self.witness.note(format_args!("ends at {} with {} pools", view.index, present.len()));
-        self.witness.record("acknowledged is kept, refused is not", |history| history.pools.settle(&present));
-        self.witness.record("linearizable", |history| history.order());
+        self.recorder.note(format_args!("ends at {} with {} pools", view.index, present.len()));
+        self.recorder
+            .record("acknowledged is kept, refused is not", |history| history.pools.settle(&present));
+        self.recorder.record("linearizable", |history| history.order());
         let logs: Result<Vec<_>, String> = self
             .nodes
             .iter()
@@ -491,10 +492,10 @@ impl World<'_> {
             }
             Ok(())
         });
-        self.witness.judge("equal logs", verdict);
-        let wires = self.cluster.wires.clone();
+        self.recorder.judge("equal logs", verdict);
+        let links = self.cluster.links.clone();
         for node in &mut self.nodes {
-            node.die(&wires, false).await;
+            node.die(&links, false).await;
         }
     }
 }

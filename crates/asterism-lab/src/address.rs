@@ -17,7 +17,7 @@ pub const CONTROLLER_PORT: u16 = 7400;
 /// The operator's machine on the management network, where `asterctl` runs.
 pub const OPERATOR: Ipv4Addr = Ipv4Addr::new(10, 10, 251, 1);
 /// A machine on the transport network that is no host.
-pub const OUTSIDER: Ipv4Addr = Ipv4Addr::new(10, 20, 250, 1);
+pub const INTRUDER: Ipv4Addr = Ipv4Addr::new(10, 20, 250, 1);
 /// Pools are numbered 1 to this; what lies above in the third byte belongs to controllers and others.
 pub const POOLS_MAX: u8 = 249;
 /// Hosts of a pool are numbered 1 to this.

@@ -13,9 +13,9 @@ use crate::controller::{Controller, HostSessions};
 use crate::error::{LabError, Result};
 use crate::fabric::Fabric;
 use crate::host::Host;
+use crate::intruder::Intruder;
 use crate::lab::{Lab, Listening, introduce_all};
 use crate::operator::Operator;
-use crate::outsider::Outsider;
 use crate::pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS};
 use crate::sandbox;
 use crate::xapi::XapiPool;
@@ -34,7 +34,7 @@ pub struct LabBuilder {
     hosts: u8,
     controllers: u8,
     tls: bool,
-    ovsdb_patience: Option<Duration>,
+    ovsdb_timeout: Option<Duration>,
     settings: String,
     are_controllers_stopped: bool,
     asterismd: Option<PathBuf>,
@@ -49,7 +49,7 @@ impl Default for LabBuilder {
             hosts: 2,
             controllers: 0,
             tls: false,
-            ovsdb_patience: None,
+            ovsdb_timeout: None,
             settings: String::new(),
             are_controllers_stopped: false,
             asterismd: None,
@@ -103,8 +103,8 @@ impl LabBuilder {
 
     /// How long controllers wait for a host's answers and signs of life, in place of what is built into them.
     #[must_use]
-    pub fn ovsdb_patience(mut self, patience: Duration) -> Self {
-        self.ovsdb_patience = Some(patience);
+    pub fn ovsdb_timeout(mut self, timeout: Duration) -> Self {
+        self.ovsdb_timeout = Some(timeout);
         self
     }
 
@@ -139,7 +139,7 @@ impl LabBuilder {
             authority: needs_tls.then(|| OvsdbAuthority::create(&self.dir)).transpose()?,
         };
         let operator = Operator::build(&fabric, &authority)?;
-        let outsider = Outsider::build(&fabric)?;
+        let intruder = Intruder::build(&fabric)?;
         let hosts = self.start_hosts(&fabric, &listen)?;
         let xapi = start_pools(self.xapi_pools, &hosts)?;
         let controllers = self.start_controllers(&fabric, &authority, &listen)?;
@@ -155,7 +155,7 @@ impl LabBuilder {
             controllers,
             authority,
             operator,
-            outsider,
+            intruder,
         })
     }
 
@@ -208,7 +208,7 @@ impl LabBuilder {
     ) -> Result<BTreeMap<u8, Controller>> {
         let identity = listen.authority.as_ref().map(|authority| authority.client.clone());
         let hosts =
-            HostSessions { identity, patience: self.ovsdb_patience, cluster_key: cluster_key(&self.dir)? };
+            HostSessions { identity, timeout: self.ovsdb_timeout, cluster_key: cluster_key(&self.dir)? };
         let mut controllers = BTreeMap::new();
         for node in 1..=self.controllers {
             let dir = self.dir.join(format!("c{node}"));

@@ -32,15 +32,15 @@ impl Lab {
     ///
     /// # Errors
     /// When the replicas do not listen within 30 s, or refuse something.
-    pub fn found_cluster(&self) -> Result<()> {
-        self.found_cluster_of(&self.controllers().map(Controller::node).collect::<Vec<_>>())
+    pub fn bootstrap_cluster(&self) -> Result<()> {
+        self.bootstrap_cluster_of(&self.controllers().map(Controller::node).collect::<Vec<_>>())
     }
 
     /// The same with some of the controllers; the others wait to be added.
     ///
     /// # Errors
     /// When the replicas do not listen within 30 s, or refuse something.
-    pub fn found_cluster_of(&self, nodes: &[u8]) -> Result<()> {
+    pub fn bootstrap_cluster_of(&self, nodes: &[u8]) -> Result<()> {
         self.init_cluster_of(nodes)?;
         let is_static = |name: &HostName| !self.xapi.contains_key(&name.pool);
         let names = || self.hosts().map(|host| host.name());
@@ -217,10 +217,10 @@ impl Lab {
     ///
     /// # Errors
     /// As [`Lab::star_centers`].
-    pub fn heads(&self, network: &str) -> Result<BTreeSet<HostName>> {
+    pub fn role_holders(&self, network: &str) -> Result<BTreeSet<HostName>> {
         let stars = self.topology(network)?.stars.into_iter();
-        let heads = stars.flat_map(|star| [star.center.map(|center| center.holder), star.standby]);
-        heads.flatten().map(|host| host.parse()).collect()
+        let role_holders = stars.flat_map(|star| [star.center.map(|center| center.holder), star.standby]);
+        role_holders.flatten().map(|host| host.parse()).collect()
     }
 
     /// The fences that the running hosts keep, by host; a host without one is left out.
@@ -259,14 +259,14 @@ impl Lab {
         let mut document = self.ask_document(words)?;
         // One thing by name comes alone, or as a list of one.
         let alone = document.get_mut("items").and_then(|items| items.get_mut(0)).map(serde_json::Value::take);
-        understand(words, alone.unwrap_or(document))
+        parse_answer(words, alone.unwrap_or(document))
     }
 
     /// All things of a kind.
     pub(crate) fn ask_json_list<T: DeserializeOwned>(&self, words: &[&str]) -> Result<Vec<T>> {
         let mut document = self.ask_document(words)?;
         let items = document.get_mut("items").map(serde_json::Value::take);
-        understand(words, items.unwrap_or_else(|| vec![document].into()))
+        parse_answer(words, items.unwrap_or_else(|| vec![document].into()))
     }
 
     fn ask_document(&self, words: &[&str]) -> Result<serde_json::Value> {
@@ -275,7 +275,7 @@ impl Lab {
     }
 }
 
-fn understand<T: DeserializeOwned>(words: &[&str], document: serde_json::Value) -> Result<T> {
+fn parse_answer<T: DeserializeOwned>(words: &[&str], document: serde_json::Value) -> Result<T> {
     let text = document.to_string();
     serde_json::from_value(document).map_err(|error| unreadable(words, &format!("{error}: {text}")))
 }

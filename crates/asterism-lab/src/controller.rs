@@ -12,13 +12,13 @@ use nix::sys::signal::Signal;
 
 use crate::address::{self, CONTROLLER_PORT};
 use crate::binaries;
+use crate::cpu_quota::CpuQuota;
 use crate::daemon::Daemon;
 use crate::error::{LabError, Result};
 use crate::fabric::{Fabric, Underlay};
 use crate::netns::Netns;
 use crate::pki::{Authority, Identity};
-use crate::process::{processor_time, resident_kib};
-use crate::ration::Ration;
+use crate::process::{cpu_time, resident_kib};
 use crate::tool::Tool;
 
 /// Time that a replica may take to hand leadership over and end.
@@ -41,7 +41,7 @@ pub struct HostSessions {
     /// Whom they show themselves as, over TLS; plain TCP without it.
     pub identity: Option<Identity>,
     /// How long they wait for answers and signs of life.
-    pub patience: Option<Duration>,
+    pub timeout: Option<Duration>,
     /// With what they seal the passwords of pools.
     pub cluster_key: PathBuf,
 }
@@ -49,8 +49,8 @@ pub struct HostSessions {
 impl HostSessions {
     /// The tables `[ovsdb]`, `[ovsdb.tls]` and `[secrets]` of a configuration.
     fn config_text(&self) -> String {
-        let patience = self.patience.map(|patience| {
-            let seconds = patience.as_secs();
+        let timeout = self.timeout.map(|timeout| {
+            let seconds = timeout.as_secs();
             format!("\n[ovsdb]\ncall_timeout = \"{seconds}s\"\nprobe_timeout = \"{seconds}s\"\n")
         });
         let tls = self.identity.as_ref().map(|client| {
@@ -61,7 +61,7 @@ impl HostSessions {
             )
         });
         let secrets = format!("\n[secrets]\nkey = \"{}\"\n", self.cluster_key.display());
-        patience.into_iter().chain(tls).chain([secrets]).collect()
+        timeout.into_iter().chain(tls).chain([secrets]).collect()
     }
 }
 
@@ -259,8 +259,8 @@ impl Controller {
     ///
     /// # Errors
     /// When it is not running.
-    pub fn ration(&mut self, share: u32) -> Result<Ration> {
-        Ok(Ration::of(self.running_daemon()?.pid(), share))
+    pub fn cpu_quota(&mut self, share: u32) -> Result<CpuQuota> {
+        Ok(CpuQuota::of(self.running_daemon()?.pid(), share))
     }
 
     /// SIGTERM, and waits until it has ended.
@@ -279,8 +279,8 @@ impl Controller {
     }
 
     /// User and system time that it has used since it was started; zero when it does not run.
-    pub fn processor_time(&self) -> Duration {
-        self.daemon.as_ref().map_or(Duration::ZERO, |daemon| processor_time(daemon.pid()))
+    pub fn cpu_time(&self) -> Duration {
+        self.daemon.as_ref().map_or(Duration::ZERO, |daemon| cpu_time(daemon.pid()))
     }
 
     /// The last lines of its log, for error messages.

@@ -11,23 +11,23 @@
 mod address;
 mod answers;
 mod binaries;
+mod broadcast_probe;
 mod builder;
 mod cluster;
 mod controller;
+mod cpu_quota;
 mod daemon;
-mod ears;
 mod error;
 mod fabric;
 mod host;
+mod intruder;
 mod lab;
 mod netns;
 mod nic;
 mod operator;
-mod outsider;
 mod pki;
 pub mod probe;
 mod process;
-mod ration;
 pub mod rows;
 pub mod sandbox;
 pub mod scenario;
@@ -37,7 +37,7 @@ pub mod wait;
 mod xapi;
 
 pub use address::{
-    CONTROLLER_PORT, HOSTS_MAX, HostName, OPERATOR, OUTSIDER, OVSDB_PORT, POOLS_MAX,
+    CONTROLLER_PORT, HOSTS_MAX, HostName, INTRUDER, OPERATOR, OVSDB_PORT, POOLS_MAX,
     controller as controller_address,
 };
 pub use answers::{
@@ -45,19 +45,19 @@ pub use answers::{
     StarStatus, TopologyStatus,
 };
 pub use binaries::find as find_program;
+pub use broadcast_probe::{BROADCAST_PORT, BroadcastProbe, Received};
 pub use builder::LabBuilder;
 pub use cluster::TRANSPORT;
 pub use controller::{Controller, ControllerState, HostSessions};
-pub use ears::{EARS_PORT, Ears, Heard};
+pub use cpu_quota::CpuQuota;
 pub use error::{LabError, Result};
 pub use fabric::{Fabric, Loss, Underlay};
 pub use host::{BridgeRef, Daemons, Host, HostState, MuteHost, OvsdbListen, TRANSPORT_BRIDGE, Vsctl};
+pub use intruder::{Intruder, broadcast_frame, send_vxlan_from};
 pub use lab::{AllRows, Lab};
 pub use netns::Netns;
 pub use operator::Operator;
-pub use outsider::{Outsider, broadcast_frame, send_vxlan_from};
 pub use pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS};
-pub use ration::Ration;
 pub use tool::{Output, Tool};
 pub use vm::{Cidr, MTU_DEFAULT, Vm, VmSpec};
 pub use xapi::{XAPI_PASSWORD, XAPI_USER, XapiPool};

@@ -35,7 +35,9 @@ impl Netns {
         let file = File::open(&path)
             .map_err(|source| LabError::io(format!("opening namespace {}", path.display()), source))?;
         let netns = Self { name: name.into(), file: Arc::new(file) };
-        netns.quieten().map_err(|source| LabError::io(format!("setting up namespace {name}"), source))?;
+        netns
+            .disable_ipv6()
+            .map_err(|source| LabError::io(format!("setting up namespace {name}"), source))?;
         netns.ip("bringing up loopback", "link set lo up\n")?;
         Ok(netns)
     }
@@ -103,7 +105,7 @@ impl Netns {
             .map(drop)
     }
 
-    fn quieten(&self) -> io::Result<()> {
+    fn disable_ipv6(&self) -> io::Result<()> {
         self.enter(|| {
             for scope in ["all", "default"] {
                 let path = format!("/proc/sys/net/ipv6/conf/{scope}/disable_ipv6");

@@ -14,7 +14,7 @@ pub(crate) fn resident_kib(pid: u32) -> u64 {
 }
 
 /// User and system time that a process has used; zero when it is gone.
-pub(crate) fn processor_time(pid: u32) -> Duration {
+pub(crate) fn cpu_time(pid: u32) -> Duration {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok();
     stat.and_then(|stat| time_of(&stat)).unwrap_or_default()
 }

@@ -100,11 +100,11 @@ fn a_one_way_loss_stops_one_way_only() {
         || {
             let mut lab = pair("vxlan")?;
             lab.wait_for_ping("va", "vb", SOON)?;
-            let mut ears = lab.ears(&["va", "vb"])?;
+            let mut broadcast_probe = lab.broadcast_probe(&["va", "vb"])?;
             lab.lose(Loss::From { node: B.flat(), underlay: Underlay::Transport })?;
-            ears.broadcast(lab.vm("va")?, b"from a")?;
-            ears.broadcast(lab.vm("vb")?, b"from b")?;
-            let heard = ears.listen(Duration::from_millis(300), SOON)?;
+            broadcast_probe.broadcast(lab.vm("va")?, b"from a")?;
+            broadcast_probe.broadcast(lab.vm("vb")?, b"from b")?;
+            let heard = broadcast_probe.listen(Duration::from_millis(300), SOON)?;
             assert_eq!(heard["vb"].get(b"from a".as_slice()), Some(&1));
             assert_eq!(heard["va"].get(b"from b".as_slice()), None);
             lab.restore(B, Underlay::Transport)?;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use asterism_lab::probe::ProbePlan;
 use asterism_lab::{
-    BridgeRef, Cidr, EARS_PORT, HostName, Lab, Result, Underlay, VmSpec, broadcast_frame, in_sandbox, wait,
+    BROADCAST_PORT, BridgeRef, Cidr, HostName, Lab, Result, Underlay, VmSpec, broadcast_frame, in_sandbox,
+    wait,
 };
 
 const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
@@ -107,11 +108,11 @@ fn a_broadcast_comes_once_to_each_in_a_star_and_a_ring_is_called_a_storm() {
     in_sandbox!(
         || {
             let lab = star()?;
-            let mut ears = lab.ears(&["v1", "v2", "v3"])?;
+            let mut broadcast_probe = lab.broadcast_probe(&["v1", "v2", "v3"])?;
             for (from, payload) in [("v1", b"one".as_slice()), ("v2", b"two"), ("v3", b"three")] {
-                ears.broadcast(lab.vm(from)?, payload)?;
+                broadcast_probe.broadcast(lab.vm(from)?, payload)?;
             }
-            let heard = ears.listen(Duration::from_millis(300), SOON)?;
+            let heard = broadcast_probe.listen(Duration::from_millis(300), SOON)?;
             for vm in ["v1", "v2", "v3"] {
                 let copies: Vec<usize> = heard[vm].values().copied().collect();
                 assert!(copies.iter().all(|copies| *copies == 1), "{vm}: {heard:?}");
@@ -121,8 +122,9 @@ fn a_broadcast_comes_once_to_each_in_a_star_and_a_ring_is_called_a_storm() {
             let (b, c) = (lab.host(HostName::new(1, 2))?, lab.host(HostName::new(1, 3))?);
             b.vsctl().add_tunnel("net", "ring", "vxlan", c, VNI)?;
             c.vsctl().add_tunnel("net", "ring", "vxlan", b, VNI)?;
-            ears.broadcast(lab.vm("v1")?, b"round and round")?;
-            let storm = ears.listen(Duration::from_millis(300), Duration::from_secs(1)).unwrap_err();
+            broadcast_probe.broadcast(lab.vm("v1")?, b"round and round")?;
+            let storm =
+                broadcast_probe.listen(Duration::from_millis(300), Duration::from_secs(1)).unwrap_err();
             assert!(storm.to_string().starts_with("quiet on the private network"), "{storm}");
             Ok(())
         },
@@ -135,15 +137,15 @@ fn a_stranger_with_the_right_vni_reaches_nobody() {
     in_sandbox!(
         || {
             let lab = star()?;
-            let mut ears = lab.ears(&["v1", "v2", "v3"])?;
+            let mut broadcast_probe = lab.broadcast_probe(&["v1", "v2", "v3"])?;
             let v1 = lab.vm("v1")?;
             let to = v1.spec().cidr.broadcast();
-            let frame = broadcast_frame([192, 168, 7, 9].into(), to, EARS_PORT, b"let me in");
+            let frame = broadcast_frame([192, 168, 7, 9].into(), to, BROADCAST_PORT, b"let me in");
             for host in lab.hosts() {
-                lab.outsider().send_vxlan(host.name().transport(), VNI, &frame, 5)?;
+                lab.intruder().send_vxlan(host.name().transport(), VNI, &frame, 5)?;
             }
-            ears.broadcast(v1, b"control")?;
-            let heard = ears.listen(Duration::from_millis(300), SOON)?;
+            broadcast_probe.broadcast(v1, b"control")?;
+            let heard = broadcast_probe.listen(Duration::from_millis(300), SOON)?;
             assert!(heard.values().all(|frames| !frames.contains_key(b"let me in".as_slice())), "{heard:?}");
             assert_eq!(heard["v2"].get(b"control".as_slice()), Some(&1), "the ears do hear");
 
@@ -157,7 +159,7 @@ fn a_stranger_with_the_right_vni_reaches_nobody() {
                 &frame,
                 1,
             )?;
-            let heard = ears.listen(Duration::from_millis(300), SOON)?;
+            let heard = broadcast_probe.listen(Duration::from_millis(300), SOON)?;
             assert_eq!(heard["v1"].get(b"let me in".as_slice()), Some(&1), "{heard:?}");
             Ok(())
         },

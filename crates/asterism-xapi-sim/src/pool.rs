@@ -147,7 +147,7 @@ impl Pool {
     /// One that is dead by the database is refused at once; one that crashed unnoticed keeps the call waiting
     /// until it is held for dead, or until TCP gives up.
     pub(crate) fn host(&self, host: &str) -> Result<AgentHost, Failure> {
-        const TCP_GIVES_UP: Duration = Duration::from_secs(120);
+        const TCP_TIMEOUT: Duration = Duration::from_secs(120);
         if !self.read(|database| database.is_live(host)) {
             return Err(Failure::host_offline(host));
         }
@@ -156,7 +156,7 @@ impl Pool {
             let is_up = state.machines.get(host).is_none_or(|machine| machine.condition == Condition::Up);
             (is_up || !state.database.is_live(host)).then_some(is_up)
         };
-        match self.wait(self.clock.scaled(TCP_GIVES_UP), is_decided) {
+        match self.wait(self.clock.scaled(TCP_TIMEOUT), is_decided) {
             Some(true) => self.agent_host(host).ok_or_else(|| Failure::host_offline(host)),
             Some(false) => Err(Failure::host_offline(host)),
             None => Err(Failure::cannot_contact_host(host)),

@@ -7,7 +7,7 @@ use asterism_model::{Operation, Reply, RequestId};
 
 use crate::sim::{
     consensus::Consensus,
-    operator::{Belief, Operator},
+    operator::{Expectation, Operator},
 };
 
 /// What operators have asked for.
@@ -47,13 +47,13 @@ impl Acknowledged {
             for (name, belief) in &operator.networks {
                 let is_there = state.networks().values().any(|network| network.name == *name);
                 match (belief, is_there) {
-                    (Belief::There, false) => {
+                    (Expectation::There, false) => {
                         return Err(format!("network {name} was acknowledged, and is not there"));
                     }
-                    (Belief::Gone, true) => {
+                    (Expectation::Gone, true) => {
                         return Err(format!("network {name} was deleted or refused, and is there"));
                     }
-                    (Belief::There, true) | (Belief::Gone, false) | (Belief::Either, _) => {}
+                    (Expectation::There, true) | (Expectation::Gone, false) | (Expectation::Either, _) => {}
                 }
             }
         }

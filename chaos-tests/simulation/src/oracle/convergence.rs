@@ -10,7 +10,7 @@ use asterism_planner::{
     pools::{difference, pool_target},
 };
 
-use crate::sim::{fabric::Groups, office::Office, world::World};
+use crate::sim::{fabric::Groups, leader_state::LeaderState, world::World};
 
 /// How much was decided, and how often rows of hosts and pools have changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,9 +91,9 @@ impl World {
     /// A leader that has not seen a host since it came back may have something to do there, and on its
     /// neighbours.
     fn one_leads_and_rests(&self) -> Result<(), String> {
-        let mut leading = self.replicas.iter().filter_map(|replica| match &replica.office {
-            Office::Leading(leading) => Some(leading),
-            Office::Idle | Office::Claiming | Office::Resting => None,
+        let mut leading = self.replicas.iter().filter_map(|replica| match &replica.leader_state {
+            LeaderState::Leading(leading) => Some(leading),
+            LeaderState::Idle | LeaderState::Claiming | LeaderState::Resting => None,
         });
         let (Some(leader), None) = (leading.next(), leading.next()) else {
             return Err("not one leads, but none or several".into());

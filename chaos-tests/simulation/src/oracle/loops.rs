@@ -52,7 +52,7 @@ impl World {
         for (one, other) in self.fabric.links_in_use(self.broken == Some(Breakage::BondsIgnored)) {
             let Some(end) = self.fabric.ends.get(&one) else { continue };
             let network = end.network;
-            if !groups.join((network, one.0), (network, other.0)) && !self.is_anybody_restored(network) {
+            if !groups.join((network, one.0), (network, other.0)) && !self.is_any_host_restored(network) {
                 let (from, to) = (&self.machines[one.0].label, &self.machines[other.0].label);
                 return Err(format!(
                     "a broadcast of {network} comes twice: {from}-{to} closes a ring of links in use"
@@ -62,7 +62,7 @@ impl World {
         Ok(())
     }
 
-    fn is_anybody_restored(&self, network: NetworkId) -> bool {
+    fn is_any_host_restored(&self, network: NetworkId) -> bool {
         let its = self.fabric.ends.iter().filter(|(_, end)| end.network == network);
         its.into_iter().any(|((machine, _), _)| self.machines[*machine].is_restored)
     }
@@ -72,8 +72,8 @@ impl World {
     ///
     /// # Errors
     /// There is one.
-    pub fn no_ring_is_laid_through(&self, machine: usize) -> Result<(), String> {
-        match self.rings_through(machine).find(|(network, _)| !self.is_anybody_restored(*network)) {
+    pub fn no_cycle_through(&self, machine: usize) -> Result<(), String> {
+        match self.cycles_through(machine).find(|(network, _)| !self.is_any_host_restored(*network)) {
             Some((network, way)) => {
                 let names: Vec<String> =
                     way.iter().map(|machine| self.machines[*machine].label.to_string()).collect();
@@ -84,7 +84,7 @@ impl World {
     }
 
     /// The networks in which rings lead through a machine, each with the machines of one.
-    pub fn rings_through(&self, machine: usize) -> impl Iterator<Item = (NetworkId, Vec<usize>)> {
+    pub fn cycles_through(&self, machine: usize) -> impl Iterator<Item = (NetworkId, Vec<usize>)> {
         let ends = self.fabric.ends.iter().filter(move |((of, _), _)| *of == machine);
         let networks: BTreeSet<NetworkId> = ends.map(|(_, end)| end.network).collect();
         networks.into_iter().filter_map(move |network| {

@@ -41,7 +41,7 @@ impl Orders {
     }
 
     /// What it is told frees a host for the next transaction.
-    pub fn hears(&mut self, generation: u64, event: &Event) {
+    pub fn on_event(&mut self, generation: u64, event: &Event) {
         let Some(leadership) = self.leaderships.get_mut(&generation) else { return };
         if let Event::Transacted { host, fence, .. } = event {
             leadership.under_way.retain(|of, (sent, _)| of != host || sent != fence);

@@ -15,9 +15,9 @@ use asterism_model::{Command, NetworkState, Operation, Reply};
 
 use super::{
     Breakage, Time,
-    operator::OperatorNews,
-    replica::Letter,
-    world::{Happening, World},
+    operator::OperatorEvent,
+    replica::Message,
+    world::{SimEvent, World},
 };
 
 /// How long a proposer waits for its answer, as in the product.
@@ -34,7 +34,7 @@ pub struct Consensus {
     pending: BTreeMap<u64, Pending>,
     unanswered: BTreeMap<u64, Proposer>,
     last_proposal: u64,
-    headless: Option<Headless>,
+    leaderless: Option<Leaderless>,
 }
 
 /// An entry of the log.
@@ -52,7 +52,7 @@ struct Pending {
 }
 
 /// Since when there is no leader that can commit, and when the others have had enough.
-struct Headless {
+struct Leaderless {
     until: Time,
 }
 
@@ -97,7 +97,7 @@ impl Default for Consensus {
             pending: BTreeMap::new(),
             unanswered: BTreeMap::new(),
             last_proposal: 0,
-            headless: None,
+            leaderless: None,
         }
     }
 }
@@ -123,9 +123,9 @@ impl World {
         let id = self.consensus.last_proposal;
         self.consensus.unanswered.insert(id, proposer);
         self.consensus.pending.insert(id, Pending { replica, term, command });
-        let delay = self.dice.consensus.micros(500, 8_000);
-        self.later(delay, Happening::Replicated(id));
-        self.later(PROPOSAL_DEADLINE, Happening::Overdue(id));
+        let delay = self.rng.consensus.micros(500, 8_000);
+        self.later(delay, SimEvent::Replicated(id));
+        self.later(PROPOSAL_DEADLINE, SimEvent::Overdue(id));
     }
 
     /// A majority may have a proposal by now.
@@ -138,7 +138,7 @@ impl World {
                 self.consensus.pending.remove(&id);
                 return;
             }
-            return self.later(Duration::from_millis(100), Happening::Replicated(id));
+            return self.later(Duration::from_millis(100), SimEvent::Replicated(id));
         }
         // What was proposed before stands before it in the log.
         let upto: Vec<u64> = self
@@ -206,18 +206,18 @@ impl World {
     }
 
     fn answer(&mut self, proposer: Proposer, answer: Answer) {
-        let delay = self.dice.consensus.micros(50, 1_500);
+        let delay = self.rng.consensus.micros(50, 1_500);
         match proposer {
             Proposer::Claim { replica, incarnation } => {
-                self.send(delay, replica, incarnation, Letter::ClaimAnswered(answer));
+                self.send(delay, replica, incarnation, Message::ClaimAnswered(answer));
             }
             Proposer::Reconciler { replica, incarnation, generation, operation } => {
-                let letter = Letter::ProposalAnswered { generation, operation, answer };
-                self.send(delay, replica, incarnation, letter);
+                let message = Message::ProposalAnswered { generation, operation, answer };
+                self.send(delay, replica, incarnation, message);
             }
             Proposer::Operator { operator, attempt } => {
-                let news = OperatorNews::Answered { attempt, answer };
-                self.later(delay, Happening::Operator(operator, news));
+                let news = OperatorEvent::Answered { attempt, answer };
+                self.later(delay, SimEvent::Operator(operator, news));
             }
             Proposer::Timekeeping => {}
         }
@@ -258,8 +258,8 @@ impl World {
 
     /// Heartbeats: who lags is served, who leads no longer hears of it, and without a leader one is elected.
     pub fn raft_tick(&mut self) {
-        let delay = self.dice.consensus.millis(50, 100);
-        self.later(delay, Happening::RaftTick);
+        let delay = self.rng.consensus.millis(50, 100);
+        self.later(delay, SimEvent::RaftTick);
         for replica in 0..self.replicas.len() {
             self.apply_soon(replica);
             self.depose_if_known(replica);
@@ -270,11 +270,11 @@ impl World {
         }
         let leads = |leader: usize| self.replicas[leader].leads == Some(self.consensus.term);
         if self.consensus.leader.is_some_and(|leader| leads(leader) && self.has_majority(leader)) {
-            self.consensus.headless = None;
+            self.consensus.leaderless = None;
             return;
         }
-        let patience = self.dice.consensus.millis(250, 900);
-        let until = self.consensus.headless.get_or_insert(Headless { until: self.now + patience }).until;
+        let patience = self.rng.consensus.millis(250, 900);
+        let until = self.consensus.leaderless.get_or_insert(Leaderless { until: self.now + patience }).until;
         if self.now >= until {
             self.elect(None);
         }
@@ -287,8 +287,8 @@ impl World {
         let knows = |other: usize| self.replicas[other].knows_term > term && self.is_linked(replica, other);
         if (0..self.replicas.len()).any(knows) {
             let incarnation = self.replicas[replica].incarnation;
-            let delay = self.dice.consensus.micros(200, 30_000);
-            self.send(delay, replica, incarnation, Letter::Deposed { term });
+            let delay = self.rng.consensus.micros(200, 30_000);
+            self.send(delay, replica, incarnation, Message::Deposed { term });
         }
     }
 
@@ -299,19 +299,19 @@ impl World {
         if candidates.len() > 1 {
             candidates.retain(|candidate| Some(*candidate) != except);
         }
-        let Some(elected) = self.dice.consensus.pick(&candidates) else { return };
-        self.consensus.headless = None;
+        let Some(elected) = self.rng.consensus.pick(&candidates) else { return };
+        self.consensus.leaderless = None;
         self.consensus.term += 1;
         self.consensus.leader = Some(elected);
         let term = self.consensus.term;
         self.trace.note(self.now, format_args!("elect c{} in term {term}", elected + 1));
         self.tally.count("elections");
         self.carry_over();
-        self.enthrone(elected, term);
+        self.install_leader(elected, term);
         if self.broken == Some(Breakage::TwoLeaders) {
             let second = candidates.into_iter().find(|candidate| *candidate != elected);
             if let Some(second) = second {
-                self.enthrone(second, term);
+                self.install_leader(second, term);
             }
         }
         for other in 0..self.replicas.len() {
@@ -321,15 +321,15 @@ impl World {
         }
     }
 
-    fn enthrone(&mut self, elected: usize, term: u64) {
+    fn install_leader(&mut self, elected: usize, term: u64) {
         let verdict = self.oracles.epochs.elected(elected, term);
         self.judge("epochs", verdict);
         let replica = &mut self.replicas[elected];
         replica.leads = Some(term);
         replica.knows_term = term;
         let incarnation = replica.incarnation;
-        let delay = self.dice.consensus.micros(500, 20_000);
-        self.send(delay, elected, incarnation, Letter::TakeOffice);
+        let delay = self.rng.consensus.micros(500, 20_000);
+        self.send(delay, elected, incarnation, Message::StartLeading);
     }
 
     /// Of what the leader before left pending the new one may have a first part; the rest is gone. Its
@@ -338,7 +338,7 @@ impl World {
         let before = self.consensus.term - 1;
         let mut has_lost = false;
         for pending in std::mem::take(&mut self.consensus.pending).into_values() {
-            has_lost |= pending.term != before || !self.dice.consensus.chance(45);
+            has_lost |= pending.term != before || !self.rng.consensus.chance(45);
             if has_lost {
                 self.tally.count("proposals lost");
             } else {
@@ -353,7 +353,7 @@ impl World {
         self.broken == Some(Breakage::LostWrite)
             && command.request.is_some()
             && matches!(command.operation, Operation::CreateNetwork(_))
-            && self.dice.consensus.chance(30)
+            && self.rng.consensus.chance(30)
     }
 
     /// Breakages: requests lose their place in their session, all or those that come again.

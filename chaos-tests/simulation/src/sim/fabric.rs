@@ -15,7 +15,7 @@ use asterism_model::{BfdState, Encapsulation, NetworkId, ObservedBridge, RowUuid
 use super::{
     Breakage,
     machine::Machine,
-    world::{Happening, World},
+    world::{SimEvent, World},
 };
 
 /// A place of a tunnel: a machine and the interface's row.
@@ -203,16 +203,16 @@ impl World {
             let (interval, said) = (end.interval_ms, end.said);
             let delay = match should {
                 BfdState::Down | BfdState::Unknown | BfdState::Unreported => {
-                    self.dice.network.millis(interval * 2, interval * 4)
+                    self.rng.network.millis(interval * 2, interval * 4)
                 }
-                BfdState::Up | BfdState::Drained => self.dice.network.millis(interval, interval * 3),
+                BfdState::Up | BfdState::Drained => self.rng.network.millis(interval, interval * 3),
             };
             let Some(end) = self.fabric.ends.get_mut(&place) else { continue };
             end.coming = should;
             end.turn += 1;
             if should != said {
                 let turn = end.turn;
-                self.later(delay, Happening::BfdTurns(place, turn));
+                self.later(delay, SimEvent::BfdTurns(place, turn));
             }
         }
     }
@@ -254,7 +254,7 @@ impl World {
                 continue;
             }
             let up: Vec<RowUuid> = members.iter().filter(|(_, is_up)| *is_up).map(|(row, _)| *row).collect();
-            let next = self.dice.network.pick(&up);
+            let next = self.rng.network.pick(&up);
             if next != known {
                 changed.insert(bond.0);
                 self.tally.count("bonds turned");

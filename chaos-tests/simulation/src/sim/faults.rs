@@ -3,7 +3,7 @@
 
 use std::{fmt, str::FromStr, time::Duration};
 
-use super::{Dice, Time};
+use super::{Rng, Time};
 
 /// One fault of a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -152,28 +152,28 @@ impl FromStr for FaultKind {
 
 /// Plans faults of these kinds for the first phase, which ends at `until`.
 pub fn plan(seed: u64, kinds: &[FaultKind], until: Time) -> Vec<Fault> {
-    let mut dice = Dice::of(seed, "faults");
+    let mut rng = Rng::of(seed, "faults");
     let weighted: Vec<(u64, FaultKind)> = kinds.iter().map(|kind| (kind.weight(), *kind)).collect();
     if weighted.is_empty() {
         return Vec::new();
     }
-    let count = dice.between(2, 16);
+    let count = rng.between(2, 16);
     let mut faults: Vec<Fault> = (0..count)
         .map(|_| {
             // Half of them close to another one: what is hard comes of two things at once.
-            let at = Time(dice.between(2_000_000, until.0));
-            let lasts = match dice.below(4) {
-                0 => dice.millis(20, 500),
-                1 | 2 => dice.millis(500, 6_000),
-                _ => dice.millis(6_000, 25_000),
+            let at = Time(rng.between(2_000_000, until.0));
+            let lasts = match rng.below(4) {
+                0 => rng.millis(20, 500),
+                1 | 2 => rng.millis(500, 6_000),
+                _ => rng.millis(6_000, 25_000),
             };
-            let (place, other) = (dice.index(1 << 16), dice.index(1 << 16));
-            Fault { at, lasts, kind: dice.choose(&weighted), place, other }
+            let (place, other) = (rng.index(1 << 16), rng.index(1 << 16));
+            Fault { at, lasts, kind: rng.choose(&weighted), place, other }
         })
         .collect();
     for late in 1..faults.len() {
-        if dice.chance(40) {
-            faults[late].at = Time(faults[late - 1].at.0 + dice.below(1_500_000)).min(until);
+        if rng.chance(40) {
+            faults[late].at = Time(faults[late - 1].at.0 + rng.below(1_500_000)).min(until);
         }
     }
     faults.sort_by_key(|fault| fault.at);

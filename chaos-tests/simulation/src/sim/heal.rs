@@ -6,7 +6,7 @@ use super::{
     Time,
     inject::EXAMINED_EACH,
     session::Order,
-    world::{Happening, World},
+    world::{SimEvent, World},
 };
 use crate::oracle::{convergence::Extent, foreign, rows};
 
@@ -40,8 +40,8 @@ impl World {
     pub fn heal(&mut self) {
         self.trace.note(self.now, format_args!("everything is mended"));
         self.healing = Some(Healing { since: self.now, rests: None, done_at: None, sound: None });
-        self.mend_all();
-        self.later(EXAMINED_EACH, Happening::Examines);
+        self.repair_all();
+        self.later(EXAMINED_EACH, SimEvent::Examines);
     }
 
     pub fn examine(&mut self) {
@@ -78,7 +78,7 @@ impl World {
                 }
             }
         }
-        self.later(EXAMINED_EACH, Happening::Examines);
+        self.later(EXAMINED_EACH, SimEvent::Examines);
     }
 
     /// A claim or a transaction has changed a machine's rows.
@@ -104,13 +104,13 @@ impl World {
         let after = &self.machines[machine].db.rows;
         let verdict = rows::explain(&[endpoint, other], before, after, &self.consensus.states);
         self.judge("rows", verdict);
-        let verdict = self.no_ring_is_laid_through(machine);
+        let verdict = self.no_cycle_through(machine);
         self.judge("loops", verdict);
     }
 
     /// Machines that were put back count again when they are where they shall be, and the rings that they
     /// made are open.
-    pub fn forgive(&mut self) {
+    pub fn clear_restored(&mut self) {
         let state = self.consensus.state().clone();
         for host in state.hosts().values() {
             let machine = self.machine_at(&host.ovsdb);
@@ -120,7 +120,7 @@ impl World {
             let target = asterism_planner::target(&state, host.id);
             let found = asterism_planner::diff(&target, &self.machines[machine].db.rows);
             self.machines[machine].is_restored =
-                !found.diff.is_empty() || self.rings_through(machine).next().is_some();
+                !found.diff.is_empty() || self.cycles_through(machine).next().is_some();
         }
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     FaultKind,
-    world::{FIRST_PHASE, Happening, World},
+    world::{FIRST_PHASE, SimEvent, World},
 };
 
 impl World {
@@ -19,7 +19,7 @@ impl World {
         }
         *self.tally.faults.entry(fault.kind).or_default() += 1;
         self.on.insert(number);
-        self.later(fault.lasts, Happening::FaultEnds(number));
+        self.later(fault.lasts, SimEvent::FaultEnds(number));
     }
 
     /// Whom a fault of replicas hits.
@@ -164,10 +164,10 @@ impl World {
             cuts.remove(&number);
         }
         for replica in 0..self.replicas.len() {
-            self.mend_replica(number, replica);
+            self.repair_replica(number, replica);
         }
         for machine in 0..self.machines.len() {
-            self.mend_machine(number, machine);
+            self.repair_machine(number, machine);
         }
         for side in 0..self.sides.len() {
             let it = &mut self.sides[side];
@@ -175,11 +175,11 @@ impl World {
             it.refusing.remove(&number);
             it.away.remove(&number);
         }
-        self.end_upkeep(number);
+        self.end_maintenance(number);
         self.rewire();
     }
 
-    fn mend_replica(&mut self, number: usize, replica: usize) {
+    fn repair_replica(&mut self, number: usize, replica: usize) {
         let it = &mut self.replicas[replica];
         it.skews.remove(&number);
         it.slowed.remove(&number);
@@ -193,7 +193,7 @@ impl World {
         }
     }
 
-    fn mend_machine(&mut self, number: usize, machine: usize) {
+    fn repair_machine(&mut self, number: usize, machine: usize) {
         let it = &mut self.machines[machine];
         it.cut.remove(&number);
         it.slowed.remove(&number);
@@ -217,7 +217,7 @@ impl World {
     }
 
     /// Everything is mended. Operators finish what they have begun.
-    pub fn mend_all(&mut self) {
+    pub fn repair_all(&mut self) {
         let on: BTreeSet<usize> = std::mem::take(&mut self.on);
         for number in on {
             self.on.insert(number);

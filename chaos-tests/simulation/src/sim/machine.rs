@@ -153,7 +153,7 @@ impl World {
             self.rewire();
         }
         self.judge_write(order, &before, has_rows);
-        self.forgive();
+        self.clear_restored();
         self.remember(machine, before);
         self.changed(machine);
         event

@@ -10,13 +10,13 @@ use asterism_model::{
 };
 
 use super::{
-    Dice,
+    Rng,
     consensus::{Answer, Proposer},
-    world::{Happening, World, transport},
+    world::{SimEvent, World, transport},
 };
 
 /// How long an operator waits for one replica.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// How often an operator tries before giving up; what became of the request is not known then.
 const ATTEMPTS: u32 = 7;
 /// Networks of one operator at a time, so that worlds stay small.
@@ -25,21 +25,21 @@ const MOST_NETWORKS: usize = 2;
 /// One operator.
 pub struct Operator {
     pub number: usize,
-    pub dice: Dice,
+    pub rng: Rng,
     session: Option<SessionId>,
     sequence: u64,
     request: Option<Request>,
     last_attempt: u64,
     last_name: u32,
     /// What it may believe of its own networks.
-    pub networks: BTreeMap<Name, Belief>,
+    pub networks: BTreeMap<Name, Expectation>,
     /// Whether it begins nothing new.
     pub is_resting: bool,
 }
 
 /// What an operator knows of something.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Belief {
+pub enum Expectation {
     There,
     Gone,
     /// A request for the one or the other was never answered.
@@ -56,7 +56,7 @@ struct Request {
 
 /// What happens to an operator.
 #[derive(Debug, Clone)]
-pub enum OperatorNews {
+pub enum OperatorEvent {
     /// Time to do something.
     Acts,
     /// A request arrives at its replica.
@@ -77,7 +77,7 @@ impl Operator {
     pub fn new(number: usize, seed: u64) -> Self {
         Self {
             number,
-            dice: Dice::of(seed, &format!("operator {number}")),
+            rng: Rng::of(seed, &format!("operator {number}")),
             session: None,
             sequence: 0,
             request: None,
@@ -93,18 +93,18 @@ impl Operator {
     }
 
     fn known(&self) -> Vec<Name> {
-        let there = self.networks.iter().filter(|(_, belief)| **belief == Belief::There);
+        let there = self.networks.iter().filter(|(_, belief)| **belief == Expectation::There);
         there.map(|(name, _)| name.clone()).collect()
     }
 }
 
 impl World {
-    pub fn operator_news(&mut self, operator: usize, news: OperatorNews) {
+    pub fn operator_event(&mut self, operator: usize, news: OperatorEvent) {
         match news {
-            OperatorNews::Acts => self.operator_acts(operator),
-            OperatorNews::Arrives { attempt } => self.request_arrives(operator, attempt),
-            OperatorNews::Answered { attempt, answer } => self.request_answered(operator, attempt, answer),
-            OperatorNews::Waits { attempt } => {
+            OperatorEvent::Acts => self.operator_acts(operator),
+            OperatorEvent::Arrives { attempt } => self.request_arrives(operator, attempt),
+            OperatorEvent::Answered { attempt, answer } => self.request_answered(operator, attempt, answer),
+            OperatorEvent::Waits { attempt } => {
                 if self.is_current(operator, attempt) {
                     self.try_again(operator, None);
                 }
@@ -122,7 +122,7 @@ impl World {
             return;
         }
         let operation =
-            if operator.session.is_none() { Operation::OpenSession } else { self.think_of_something(number) };
+            if operator.session.is_none() { Operation::OpenSession } else { self.next_operation(number) };
         self.begin(number, operation);
     }
 
@@ -133,8 +133,8 @@ impl World {
             operator.sequence = id.sequence;
             self.oracles.acknowledged.issued(id, &operation);
         }
-        let replica = operator.dice.index(self.replicas.len());
-        doubt(&mut operator.networks, &operation);
+        let replica = operator.rng.index(self.replicas.len());
+        mark_unknown(&mut operator.networks, &operation);
         operator.request = Some(Request { operation, id, attempts: 0, attempt: 0, replica });
         self.attempt(number, Duration::ZERO);
     }
@@ -148,9 +148,9 @@ impl World {
         let Some(request) = &mut operator.request else { return };
         request.attempts += 1;
         request.attempt = attempt;
-        let delay = pause + operator.dice.micros(200, 4_000);
-        self.later(delay, Happening::Operator(number, OperatorNews::Arrives { attempt }));
-        self.later(pause + PATIENCE, Happening::Operator(number, OperatorNews::Waits { attempt }));
+        let delay = pause + operator.rng.micros(200, 4_000);
+        self.later(delay, SimEvent::Operator(number, OperatorEvent::Arrives { attempt }));
+        self.later(pause + TIMEOUT, SimEvent::Operator(number, OperatorEvent::Waits { attempt }));
     }
 
     fn request_arrives(&mut self, number: usize, attempt: u64) {
@@ -164,7 +164,7 @@ impl World {
             let delay = Duration::from_millis(20);
             let answer = Answer::NotLeader(None);
             return self
-                .later(delay, Happening::Operator(number, OperatorNews::Answered { attempt, answer }));
+                .later(delay, SimEvent::Operator(number, OperatorEvent::Answered { attempt, answer }));
         }
         if !it.is_running() {
             return;
@@ -204,7 +204,7 @@ impl World {
         }
         self.tally.count("requests retried");
         request.replica = leader.unwrap_or((request.replica + 1) % replicas);
-        let pause = operator.dice.millis(20, 250);
+        let pause = operator.rng.millis(20, 250);
         self.attempt(number, pause);
     }
 
@@ -222,28 +222,28 @@ impl World {
             operator.session = Some(*session);
             operator.sequence = 0;
         }
-        believe(&mut operator.networks, &request.operation, reply);
+        expect_state(&mut operator.networks, &request.operation, reply);
         self.judge("acknowledged", verdict);
         self.act_later(number);
     }
 
     pub fn act_later(&mut self, number: usize) {
-        let delay = self.operators[number].dice.millis(100, 4_000);
-        self.later(delay, Happening::Operator(number, OperatorNews::Acts));
+        let delay = self.operators[number].rng.millis(100, 4_000);
+        self.later(delay, SimEvent::Operator(number, OperatorEvent::Acts));
     }
 
-    fn think_of_something(&mut self, number: usize) -> Operation {
+    fn next_operation(&mut self, number: usize) -> Operation {
         let state = self.consensus.state().clone();
         let pools: Vec<Name> = state.pools().values().map(|pool| pool.name.clone()).collect();
         let operator = &mut self.operators[number];
         let its = operator.known();
-        let dice = &mut operator.dice;
-        if its.is_empty() || its.len() < MOST_NETWORKS && dice.chance(30) {
+        let rng = &mut operator.rng;
+        if its.is_empty() || its.len() < MOST_NETWORKS && rng.chance(30) {
             operator.last_name += 1;
             let name = name(&format!("op{number}-n{}", operator.last_name));
-            return create(dice, name, &pools);
+            return create(rng, name, &pools);
         }
-        let Some(network) = its.get(dice.index(its.len())).cloned() else { return Operation::OpenSession };
+        let Some(network) = its.get(rng.index(its.len())).cloned() else { return Operation::OpenSession };
         let hosts: Vec<HostRef> = state
             .hosts()
             .values()
@@ -251,12 +251,12 @@ impl World {
                 Some(HostRef { pool: state.pools().get(&host.pool)?.name.clone(), host: host.name.clone() })
             })
             .collect();
-        let host = hosts.get(dice.index(hosts.len())).cloned();
-        let pool = pools.get(dice.index(pools.len())).cloned();
+        let host = hosts.get(rng.index(hosts.len())).cloned();
+        let pool = pools.get(rng.index(pools.len())).cloned();
         let (Some(host), Some(pool)) = (host, pool) else { return Operation::OpenSession };
-        match dice.below(23) {
+        match rng.below(23) {
             0 | 1 => Operation::DeleteNetwork { network },
-            2..=5 => Operation::UpdateNetwork { network, change: change(dice, &host, &pool) },
+            2..=5 => Operation::UpdateNetwork { network, change: change(rng, &host, &pool) },
             6..=8 => Operation::MoveCenter { network, host },
             9 | 10 => Operation::MovePoolCenter { network, pool },
             11..=13 => Operation::DisableHost { host },
@@ -276,22 +276,22 @@ impl World {
                 Some(HostRef { pool: state.pools().get(&host.pool)?.name.clone(), host: host.name.clone() })
             })
             .collect();
-        let place = self.operators[number].dice.index(disabled.len());
+        let place = self.operators[number].rng.index(disabled.len());
         Operation::EnableHost { host: disabled.get(place).cloned().unwrap_or(host) }
     }
 
     /// Another address of its transport, or another way to its OVSDB, or both at once.
     fn change_host(&mut self, number: usize, host: HostRef) -> Operation {
         let known = self.consensus.state().host_named(&host).map(|host| host.ovsdb.clone());
-        let dice = &mut self.operators[number].dice;
+        let rng = &mut self.operators[number].rng;
         let mut change = HostChange::default();
-        if dice.chance(80) {
+        if rng.chance(80) {
             // Few, so that hosts take over addresses that others had a moment ago.
-            let address = Ipv4Addr::new(10, 1, 0, u8::try_from(dice.below(4) + 1).unwrap_or(1));
+            let address = Ipv4Addr::new(10, 1, 0, u8::try_from(rng.below(4) + 1).unwrap_or(1));
             let address = TransportChange { address: Some(address.into()), mtu: None };
             change.set_transports.insert(transport(), address);
         }
-        if dice.chance(40) {
+        if rng.chance(40) {
             change.ovsdb = known.map(|known| match known {
                 OvsdbEndpoint::Tcp(address) => OvsdbEndpoint::Ssl(address),
                 OvsdbEndpoint::Ssl(address) => OvsdbEndpoint::Tcp(address),
@@ -309,7 +309,7 @@ impl World {
         let missing: Vec<usize> = (0..self.machines.len())
             .filter(|machine| self.side_of(*machine).is_none() && !is_known(*machine))
             .collect();
-        match self.operators[number].dice.pick(&missing) {
+        match self.operators[number].rng.pick(&missing) {
             Some(machine) => self.add_host(machine),
             None => Operation::RemoveHost { host, force: false },
         }
@@ -332,20 +332,20 @@ pub fn name(text: &str) -> Name {
     text.parse().expect("the harness's names are names")
 }
 
-fn create(dice: &mut Dice, name: Name, pools: &[Name]) -> Operation {
-    let mut chosen: Vec<Name> = pools.iter().filter(|_| dice.chance(75)).cloned().collect();
+fn create(rng: &mut Rng, name: Name, pools: &[Name]) -> Operation {
+    let mut chosen: Vec<Name> = pools.iter().filter(|_| rng.chance(75)).cloned().collect();
     if chosen.is_empty() {
         chosen.extend(pools.first().cloned());
     }
-    let preferred_pool = chosen.get(dice.index(chosen.len())).cloned().filter(|_| dice.chance(20));
+    let preferred_pool = chosen.get(rng.index(chosen.len())).cloned().filter(|_| rng.chance(20));
     let attachment = || PoolAttachmentSpec { transport: transport(), preferred_host: None };
     Operation::CreateNetwork(NetworkSpec {
         name,
-        encapsulation: if dice.chance(70) { Encapsulation::Vxlan } else { Encapsulation::Gre },
+        encapsulation: if rng.chance(70) { Encapsulation::Vxlan } else { Encapsulation::Gre },
         mtu: None,
         vni: None,
-        resilience: if dice.chance(70) { Resilience::Dual } else { Resilience::Single },
-        detection: if dice.chance(80) { Detection::Normal } else { Detection::Fast },
+        resilience: if rng.chance(70) { Resilience::Dual } else { Resilience::Single },
+        detection: if rng.chance(80) { Detection::Normal } else { Detection::Fast },
         pools: chosen.into_iter().map(|pool| (pool, attachment())).collect(),
         preferred_pool,
         is_encrypted: false,
@@ -353,50 +353,50 @@ fn create(dice: &mut Dice, name: Name, pools: &[Name]) -> Operation {
     })
 }
 
-fn change(dice: &mut Dice, host: &HostRef, pool: &Name) -> NetworkChange {
+fn change(rng: &mut Rng, host: &HostRef, pool: &Name) -> NetworkChange {
     let mut change = NetworkChange::default();
-    match dice.below(7) {
-        0 => change.resilience = Some(if dice.chance(60) { Resilience::Dual } else { Resilience::Single }),
-        1 => change.mtu = Some(1300 + u16::try_from(dice.below(100)).unwrap_or(0)),
+    match rng.below(7) {
+        0 => change.resilience = Some(if rng.chance(60) { Resilience::Dual } else { Resilience::Single }),
+        1 => change.mtu = Some(1300 + u16::try_from(rng.below(100)).unwrap_or(0)),
         2 => {
-            let preferred = dice.chance(75).then(|| host.host.clone());
+            let preferred = rng.chance(75).then(|| host.host.clone());
             change.prefer_hosts.insert(host.pool.clone(), preferred);
         }
-        3 => change.prefer_pool = Some(dice.chance(75).then(|| pool.clone())),
+        3 => change.prefer_pool = Some(rng.chance(75).then(|| pool.clone())),
         4 => change.remove_pools.push(pool.clone()),
         5 => {
             let attachment = PoolAttachmentSpec { transport: transport(), preferred_host: None };
             change.set_pools.insert(pool.clone(), attachment);
         }
-        _ => change.detection = Some(if dice.chance(50) { Detection::Fast } else { Detection::Normal }),
+        _ => change.detection = Some(if rng.chance(50) { Detection::Fast } else { Detection::Normal }),
     }
     change
 }
 
 /// A request that makes or deletes something is on its way.
-fn doubt(networks: &mut BTreeMap<Name, Belief>, operation: &Operation) {
+fn mark_unknown(networks: &mut BTreeMap<Name, Expectation>, operation: &Operation) {
     if let Operation::CreateNetwork(NetworkSpec { name, .. }) | Operation::DeleteNetwork { network: name } =
         operation
     {
-        networks.insert(name.clone(), Belief::Either);
+        networks.insert(name.clone(), Expectation::Either);
     }
 }
 
-fn believe(networks: &mut BTreeMap<Name, Belief>, operation: &Operation, reply: &Reply) {
+fn expect_state(networks: &mut BTreeMap<Name, Expectation>, operation: &Operation, reply: &Reply) {
     let is_applied = matches!(reply, Reply::Applied { .. });
     if let Operation::CreateNetwork(NetworkSpec { name, .. }) = operation {
         // Its name is its own: refused means that it is not there, unless the session is what is refused.
         let belief = match (is_applied, is_about_session(reply)) {
-            (true, _) => Belief::There,
-            (false, false) => Belief::Gone,
-            (false, true) => Belief::Either,
+            (true, _) => Expectation::There,
+            (false, false) => Expectation::Gone,
+            (false, true) => Expectation::Either,
         };
         networks.insert(name.clone(), belief);
     } else if let Operation::DeleteNetwork { network } = operation {
         let belief = match (is_applied, is_about_session(reply)) {
-            (true, _) => Belief::Gone,
-            (false, false) => Belief::There,
-            (false, true) => Belief::Either,
+            (true, _) => Expectation::Gone,
+            (false, false) => Expectation::There,
+            (false, true) => Expectation::Either,
         };
         networks.insert(network.clone(), belief);
     }

@@ -7,8 +7,8 @@ use asterism_planner::Event;
 
 use super::{
     Breakage,
-    pools::PoolNews,
-    world::{Happening, World},
+    pools::PoolEvent,
+    world::{SimEvent, World},
 };
 
 /// A call under way.
@@ -24,7 +24,9 @@ pub struct Call {
 impl World {
     /// Makes a call; without a session nothing is sent, and the caller is told so.
     pub fn call_pool(&mut self, replica: usize, pool: PoolId, ticket: u64, call: PoolCall) {
-        let super::office::Office::Leading(leading) = &self.replicas[replica].office else { return };
+        let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
+            return;
+        };
         let Some(id) = leading.pools.get(&pool).copied() else { return };
         let Some(link) = self.pool_sessions.get(&id) else { return };
         if !link.is_up {
@@ -35,8 +37,8 @@ impl World {
         }
         self.trace.note(self.now, format_args!("call {pool} by c{}: {call}", replica + 1));
         let call = Call { link: id, connection: link.connection, side: link.side, ticket, call };
-        let delay = self.dice.network.millis(1, 120);
-        self.later(delay, Happening::Pool(PoolNews::Arrives(Box::new(call))));
+        let delay = self.rng.network.millis(1, 120);
+        self.later(delay, SimEvent::Pool(PoolEvent::Arrives(Box::new(call))));
     }
 
     pub fn call_arrives(&mut self, call: Call) {
@@ -47,9 +49,9 @@ impl World {
         if !side.hung.is_empty() {
             // Carried out when it goes on, whoever waits for it.
             return self
-                .later(Duration::from_millis(250), Happening::Pool(PoolNews::Arrives(Box::new(call))));
+                .later(Duration::from_millis(250), SimEvent::Pool(PoolEvent::Arrives(Box::new(call))));
         }
-        if !side.refusing.is_empty() && self.dice.network.chance(60) {
+        if !side.refusing.is_empty() && self.rng.network.chance(60) {
             return self.answer_call(3, call, CallOutcome::Refused("OTHER_OPERATION_IN_PROGRESS".into()));
         }
         // `asterism-xapi` looks at the network again right before it destroys it.
@@ -79,15 +81,15 @@ impl World {
         }
         // A host that has something to do for it needs its time.
         let delay = match call.call.host() {
-            Some(_) => self.dice.network.millis(20, 900),
-            None => self.dice.network.millis(2, 60),
+            Some(_) => self.rng.network.millis(20, 900),
+            None => self.rng.network.millis(2, 60),
         };
-        self.later(delay, Happening::Pool(PoolNews::Answers(Box::new(call), outcome)));
+        self.later(delay, SimEvent::Pool(PoolEvent::Answers(Box::new(call), outcome)));
     }
 
     fn answer_call(&mut self, after_ms: u64, call: Call, outcome: CallOutcome) {
-        let answer = PoolNews::Answers(Box::new(call), outcome);
-        self.later(Duration::from_millis(after_ms), Happening::Pool(answer));
+        let answer = PoolEvent::Answers(Box::new(call), outcome);
+        self.later(Duration::from_millis(after_ms), SimEvent::Pool(answer));
     }
 
     pub fn call_answers(&mut self, call: &Call, outcome: CallOutcome) {

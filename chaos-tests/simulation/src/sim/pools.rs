@@ -19,10 +19,10 @@ use asterism_planner::Event;
 use super::{
     Breakage, Time,
     machine::Machine,
+    maintenance::{Maintenance, move_tunnels},
     pool_calls::Call,
-    replica::Letter,
-    upkeep::{Upkeep, move_tunnels},
-    world::{Happening, World, transport},
+    replica::Message,
+    world::{SimEvent, World, transport},
 };
 use crate::fake_pool::FakePool;
 
@@ -43,7 +43,7 @@ pub struct XapiSide {
     /// Faults that make it refuse.
     pub refusing: BTreeSet<usize>,
     /// What administrators have begun, by the fault that it is.
-    pub upkeep: BTreeMap<usize, Upkeep>,
+    pub maintenance: BTreeMap<usize, Maintenance>,
     /// Networks that were lost with an earlier database.
     forgotten: BTreeSet<ObjectRef>,
     backups: Vec<ObservedPool>,
@@ -64,7 +64,7 @@ pub struct PoolLink {
 
 /// What happens between leaders and pools.
 #[derive(Debug, Clone)]
-pub enum PoolNews {
+pub enum PoolEvent {
     Dial(u64),
     Show(u64),
     Arrives(Box<Call>),
@@ -109,7 +109,7 @@ impl XapiSide {
             hung: BTreeSet::new(),
             away: BTreeSet::new(),
             refusing: BTreeSet::new(),
-            upkeep: BTreeMap::new(),
+            maintenance: BTreeMap::new(),
             forgotten: BTreeSet::new(),
             backups: Vec::new(),
             last_row: 1 << 61,
@@ -165,56 +165,59 @@ impl World {
         if let Some(leading) = self.leading(replica, generation) {
             leading.pools.insert(pool, id);
         }
-        let delay = self.dice.network.millis(2, 80);
-        self.later(delay, Happening::Pool(PoolNews::Dial(id)));
+        let delay = self.rng.network.millis(2, 80);
+        self.later(delay, SimEvent::Pool(PoolEvent::Dial(id)));
     }
 
     pub fn close_pool_session(&mut self, replica: usize, pool: PoolId) {
-        let super::office::Office::Leading(leading) = &mut self.replicas[replica].office else { return };
+        let super::leader_state::LeaderState::Leading(leading) = &mut self.replicas[replica].leader_state
+        else {
+            return;
+        };
         if let Some(id) = leading.pools.remove(&pool) {
             self.pool_sessions.remove(&id);
         }
     }
 
-    pub fn pool_news(&mut self, news: PoolNews) {
+    pub fn pool_event(&mut self, news: PoolEvent) {
         match news {
-            PoolNews::Dial(id) => self.dial_pool(id),
-            PoolNews::Show(id) => self.show_pool(id),
-            PoolNews::Arrives(call) => self.call_arrives(*call),
-            PoolNews::Answers(call, outcome) => self.call_answers(&call, outcome),
-            PoolNews::Enables(machine) => self.enable_in_pool(machine),
-            PoolNews::GuestArrives { side, network, number } => self.guest_arrives(side, &network, number),
+            PoolEvent::Dial(id) => self.dial_pool(id),
+            PoolEvent::Show(id) => self.show_pool(id),
+            PoolEvent::Arrives(call) => self.call_arrives(*call),
+            PoolEvent::Answers(call, outcome) => self.call_answers(&call, outcome),
+            PoolEvent::Enables(machine) => self.enable_in_pool(machine),
+            PoolEvent::GuestArrives { side, network, number } => self.guest_arrives(side, &network, number),
         }
     }
 
     fn dial_pool(&mut self, id: u64) {
         let Some(link) = self.pool_sessions.get_mut(&id) else { return };
         if !self.replicas[link.replica].is_running() {
-            return self.later(Duration::from_millis(20), Happening::Pool(PoolNews::Dial(id)));
+            return self.later(Duration::from_millis(20), SimEvent::Pool(PoolEvent::Dial(id)));
         }
         if !self.sides[link.side].answers() {
             let (replica, generation, pool) = (link.replica, link.generation, link.pool);
             let event = Event::PoolLost { pool, why: "no answer".into() };
             self.inform_of_pool(id, replica, generation, event);
-            let delay = self.dice.network.millis(500, 3_000);
-            return self.later(delay, Happening::Pool(PoolNews::Dial(id)));
+            let delay = self.rng.network.millis(500, 3_000);
+            return self.later(delay, SimEvent::Pool(PoolEvent::Dial(id)));
         }
         link.is_up = true;
         link.connection += 1;
         link.is_show_due = true;
-        let delay = self.dice.network.millis(1, 40);
-        self.later(delay, Happening::Pool(PoolNews::Show(id)));
+        let delay = self.rng.network.millis(1, 40);
+        self.later(delay, SimEvent::Pool(PoolEvent::Show(id)));
     }
 
     pub fn inform_of_pool(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
-        let delay = self.dice.network.micros(50, 2_000);
+        let delay = self.rng.network.micros(50, 2_000);
         let mut at = self.now + delay;
         if let Some(link) = self.pool_sessions.get_mut(&id) {
             at = at.max(link.last_told);
             link.last_told = at;
         }
         let incarnation = self.replicas[replica].incarnation;
-        self.send(at.since(self.now), replica, incarnation, Letter::Tell { generation, event });
+        self.send(at.since(self.now), replica, incarnation, Message::Notify { generation, event });
     }
 
     /// Something in the pool's database has changed.
@@ -224,8 +227,8 @@ impl World {
         for id in ids {
             let Some(link) = self.pool_sessions.get_mut(&id) else { continue };
             if link.is_up && !std::mem::replace(&mut link.is_show_due, true) {
-                let delay = self.dice.network.millis(1, 300);
-                self.later(delay, Happening::Pool(PoolNews::Show(id)));
+                let delay = self.rng.network.millis(1, 300);
+                self.later(delay, SimEvent::Pool(PoolEvent::Show(id)));
             }
         }
     }
@@ -234,7 +237,7 @@ impl World {
         let Some(link) = self.pool_sessions.get_mut(&id).filter(|link| link.is_up) else { return };
         let side = &self.sides[link.side];
         if !side.answers() {
-            return self.later(Duration::from_millis(200), Happening::Pool(PoolNews::Show(id)));
+            return self.later(Duration::from_millis(200), SimEvent::Pool(PoolEvent::Show(id)));
         }
         link.is_show_due = false;
         let (replica, generation, pool) = (link.replica, link.generation, link.pool);
@@ -258,8 +261,8 @@ impl World {
             let (replica, generation, pool) = (link.replica, link.generation, link.pool);
             let event = Event::PoolLost { pool, why: "the connection was closed".into() };
             self.inform_of_pool(id, replica, generation, event);
-            let delay = self.dice.network.millis(100, 1_500);
-            self.later(delay, Happening::Pool(PoolNews::Dial(id)));
+            let delay = self.rng.network.millis(100, 1_500);
+            self.later(delay, SimEvent::Pool(PoolEvent::Dial(id)));
         }
     }
 
@@ -352,8 +355,8 @@ impl World {
         }
         set_enabled(it, uuid, false);
         self.pool_changed(side);
-        let delay = self.dice.network.millis(500, 6_000);
-        self.later(delay, Happening::Pool(PoolNews::Enables(machine)));
+        let delay = self.rng.network.millis(500, 6_000);
+        self.later(delay, SimEvent::Pool(PoolEvent::Enables(machine)));
     }
 
     pub fn enable_in_pool(&mut self, machine: usize) {

@@ -16,8 +16,8 @@ use super::{
     Breakage,
     clocks::Timekeeping,
     consensus::Answer,
-    office::Office,
-    world::{Happening, World},
+    leader_state::LeaderState,
+    world::{SimEvent, World},
 };
 
 /// One controller.
@@ -41,26 +41,26 @@ pub struct Replica {
     pub applied: usize,
     pub state: Arc<NetworkState>,
     snapshot: (usize, Vec<u8>),
-    pub office: Office,
+    pub leader_state: LeaderState,
     /// Proposals to answer when their entry is applied here.
     pub waiting: BTreeMap<usize, u64>,
     is_apply_due: bool,
     /// What arrived while it was paused.
-    deferred: Vec<Letter>,
+    deferred: Vec<Message>,
 }
 
 /// Something for a replica's process.
 #[derive(Debug, Clone)]
-pub enum Letter {
+pub enum Message {
     Apply,
     /// It was elected.
-    TakeOffice,
+    StartLeading,
     /// Somebody knows a later term than this one.
     Deposed {
         term: u64,
     },
     /// The leader's loop hears of it.
-    LeaveOffice {
+    StopLeading {
         generation: u64,
     },
     ClaimAnswered(Answer),
@@ -74,7 +74,7 @@ pub enum Letter {
         generation: u64,
     },
     /// An event of a host or a pool.
-    Tell {
+    Notify {
         generation: u64,
         event: Event,
     },
@@ -99,7 +99,7 @@ impl Replica {
             applied: 0,
             snapshot: (0, encode_state(&state)),
             state,
-            office: Office::Idle,
+            leader_state: LeaderState::Idle,
             waiting: BTreeMap::new(),
             is_apply_due: false,
             deferred: Vec::new(),
@@ -121,31 +121,31 @@ impl Replica {
 
 impl World {
     /// Sends something to a replica's process.
-    pub fn send(&mut self, delay: Duration, replica: usize, incarnation: u64, letter: Letter) {
-        self.later(delay, Happening::Letter { replica, incarnation, letter });
+    pub fn send(&mut self, delay: Duration, replica: usize, incarnation: u64, message: Message) {
+        self.later(delay, SimEvent::Message { replica, incarnation, message });
     }
 
-    pub fn deliver(&mut self, replica: usize, incarnation: u64, letter: Letter) {
+    pub fn deliver(&mut self, replica: usize, incarnation: u64, message: Message) {
         let it = &mut self.replicas[replica];
         if it.incarnation != incarnation || !it.is_alive() {
             return;
         }
         if !it.is_running() {
-            it.deferred.push(letter);
+            it.deferred.push(message);
             return;
         }
-        match letter {
-            Letter::Apply => self.apply_some(replica),
-            Letter::TakeOffice => self.take_office(replica),
-            Letter::Deposed { term } => self.hear_of_deposition(replica, term),
-            Letter::LeaveOffice { generation } => self.leave_office(replica, generation),
-            Letter::ClaimAnswered(answer) => self.take_claim(replica, answer),
-            Letter::ProposalAnswered { generation, operation, answer } => {
+        match message {
+            Message::Apply => self.apply_some(replica),
+            Message::StartLeading => self.start_leading(replica),
+            Message::Deposed { term } => self.notice_deposition(replica, term),
+            Message::StopLeading { generation } => self.stop_leading(replica, generation),
+            Message::ClaimAnswered(answer) => self.take_claim(replica, answer),
+            Message::ProposalAnswered { generation, operation, answer } => {
                 self.take_proposal(replica, generation, operation, answer)
             }
-            Letter::ShowState { generation } => self.show_state(replica, generation),
-            Letter::Tell { generation, event } => self.tell(replica, generation, event),
-            Letter::Wake { generation } => self.wake(replica, generation),
+            Message::ShowState { generation } => self.show_state(replica, generation),
+            Message::Notify { generation, event } => self.notify(replica, generation, event),
+            Message::Wake { generation } => self.wake(replica, generation),
         }
     }
 
@@ -153,37 +153,37 @@ impl World {
     pub fn apply_soon(&mut self, replica: usize) {
         let it = &self.replicas[replica];
         let lags = it.applied < self.consensus.entries.len() && !it.is_apply_due && it.is_alive();
-        if !lags || !self.hears_the_log(replica) {
+        if !lags || !self.receives_log(replica) {
             return;
         }
         let delay = match (self.consensus.leader == Some(replica), it.slowed.is_empty()) {
-            (_, false) => self.dice.consensus.millis(50, 3_000),
-            (true, true) => self.dice.consensus.micros(50, 1_000),
-            (false, true) => self.dice.consensus.micros(500, 20_000),
+            (_, false) => self.rng.consensus.millis(50, 3_000),
+            (true, true) => self.rng.consensus.micros(50, 1_000),
+            (false, true) => self.rng.consensus.micros(500, 20_000),
         };
         let it = &mut self.replicas[replica];
         it.is_apply_due = true;
         let incarnation = it.incarnation;
-        self.send(delay, replica, incarnation, Letter::Apply);
+        self.send(delay, replica, incarnation, Message::Apply);
     }
 
-    fn hears_the_log(&self, replica: usize) -> bool {
+    fn receives_log(&self, replica: usize) -> bool {
         self.consensus.leader.is_none_or(|leader| self.is_linked(leader, replica))
     }
 
     /// Applies a piece of the log.
     fn apply_some(&mut self, replica: usize) {
         self.replicas[replica].is_apply_due = false;
-        if !self.hears_the_log(replica) {
+        if !self.receives_log(replica) {
             return;
         }
         let end = self.consensus.entries.len();
         let lag = end - self.replicas[replica].applied;
-        if lag > 60 && self.dice.consensus.chance(50) {
+        if lag > 60 && self.rng.consensus.chance(50) {
             self.install_snapshot(replica);
         }
         let leads = self.consensus.leader == Some(replica);
-        let piece = if leads { end } else { self.dice.consensus.index(12) + 1 };
+        let piece = if leads { end } else { self.rng.consensus.index(12) + 1 };
         let upto = end.min(self.replicas[replica].applied + piece);
         while self.replicas[replica].applied < upto {
             self.apply_next(replica);
@@ -269,12 +269,12 @@ impl World {
     /// The process ends. What it sent stays on its way.
     pub fn kill_replica(&mut self, replica: usize) {
         self.drop_unanswered(replica);
-        self.close_office(replica);
+        self.end_leadership(replica);
         let it = &mut self.replicas[replica];
         it.incarnation += 1;
         it.timekeeping = Timekeeping::default();
         it.leads = None;
-        it.office = Office::Idle;
+        it.leader_state = LeaderState::Idle;
         it.waiting.clear();
         it.deferred.clear();
         it.is_apply_due = false;
@@ -286,7 +286,7 @@ impl World {
         let (index, bytes) = self.replicas[replica].snapshot.clone();
         self.restore(replica, index, bytes);
         // What it knew to be committed it may apply at once; some of it it has to be told again.
-        let known = had.saturating_sub(self.dice.consensus.index(4)).max(index);
+        let known = had.saturating_sub(self.rng.consensus.index(4)).max(index);
         while self.replicas[replica].applied < known && !self.is_over() {
             let place = self.replicas[replica].applied;
             let stored = encode_command(&self.consensus.entries[place].command);
@@ -304,22 +304,22 @@ impl World {
     pub fn resume_replica(&mut self, replica: usize) {
         let incarnation = self.replicas[replica].incarnation;
         let mut told = Vec::new();
-        for letter in std::mem::take(&mut self.replicas[replica].deferred) {
-            if matches!(letter, Letter::Tell { .. }) {
-                told.push(letter);
+        for message in std::mem::take(&mut self.replicas[replica].deferred) {
+            if matches!(message, Message::Notify { .. }) {
+                told.push(message);
             } else {
-                let comes_first = self.dice.consensus.chance(50);
-                let delay = if comes_first { Duration::ZERO } else { self.dice.consensus.micros(50, 10_000) };
-                self.send(delay, replica, incarnation, letter);
+                let comes_first = self.rng.consensus.chance(50);
+                let delay = if comes_first { Duration::ZERO } else { self.rng.consensus.micros(50, 10_000) };
+                self.send(delay, replica, incarnation, message);
             }
         }
-        for letter in told {
-            self.send(Duration::ZERO, replica, incarnation, letter);
+        for message in told {
+            self.send(Duration::ZERO, replica, incarnation, message);
         }
     }
 
     /// The replica hears of a later term.
-    fn hear_of_deposition(&mut self, replica: usize, term: u64) {
+    fn notice_deposition(&mut self, replica: usize, term: u64) {
         let it = &mut self.replicas[replica];
         it.knows_term = it.knows_term.max(term + 1);
         if it.leads != Some(term) {
@@ -329,13 +329,13 @@ impl World {
         let incarnation = it.incarnation;
         self.trace.note(self.now, format_args!("c{} leads term {term} no longer", replica + 1));
         self.drop_unanswered(replica);
-        let Office::Leading(leading) = &self.replicas[replica].office else { return };
+        let LeaderState::Leading(leading) = &self.replicas[replica].leader_state else { return };
         let generation = leading.generation;
         let delay = if self.slow_news.is_empty() {
-            self.dice.consensus.micros(50, 3_000)
+            self.rng.consensus.micros(50, 3_000)
         } else {
-            self.dice.consensus.millis(200, 8_000)
+            self.rng.consensus.millis(200, 8_000)
         };
-        self.send(delay, replica, incarnation, Letter::LeaveOffice { generation });
+        self.send(delay, replica, incarnation, Message::StopLeading { generation });
     }
 }

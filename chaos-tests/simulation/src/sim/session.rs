@@ -11,8 +11,8 @@ use asterism_planner::{Event, reconciler::ClaimOutcome};
 
 use super::{
     Breakage, Time,
-    replica::Letter,
-    world::{Happening, World},
+    replica::Message,
+    world::{SimEvent, World},
 };
 
 /// How long an order may be unanswered, as in the product's session.
@@ -86,8 +86,8 @@ impl World {
         if let Some(leading) = self.leading(replica, generation) {
             leading.sessions.insert(host, id);
         }
-        let delay = self.dice.network.micros(300, 20_000);
-        self.later(delay, Happening::Dial(id));
+        let delay = self.rng.network.micros(300, 20_000);
+        self.later(delay, SimEvent::Dial(id));
     }
 
     pub fn disconnect(&mut self, replica: usize, generation: u64, host: HostId) {
@@ -115,12 +115,12 @@ impl World {
     pub fn dial(&mut self, id: u64) {
         let Some(session) = self.sessions.get(&id) else { return };
         if !self.replicas[session.replica].is_running() {
-            return self.later(Duration::from_millis(20), Happening::Dial(id));
+            return self.later(Duration::from_millis(20), SimEvent::Dial(id));
         }
         let answers = session.machine.is_some_and(|machine| {
             self.reaches(session.replica, machine) && self.machines[machine].serves() && self.listens(machine)
         });
-        let delay = self.dice.network.micros(200, 4_000);
+        let delay = self.rng.network.micros(200, 4_000);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         if answers {
             session.is_up = true;
@@ -129,16 +129,16 @@ impl World {
             session.is_show_due = true;
             session.was_shown = false;
             self.tally.count("sessions made");
-            return self.later(delay, Happening::Show(id));
+            return self.later(delay, SimEvent::Show(id));
         }
         session.failures = (session.failures + 1).min(6);
         let pause = Duration::from_millis(100 << session.failures);
-        let news = self.dice.network.millis(1, 1_500);
-        self.tell_lost(id, "does not answer");
-        self.later(news + pause, Happening::Dial(id));
+        let news = self.rng.network.millis(1, 1_500);
+        self.notify_lost(id, "does not answer");
+        self.later(news + pause, SimEvent::Dial(id));
     }
 
-    fn tell_lost(&mut self, id: u64, why: &str) {
+    fn notify_lost(&mut self, id: u64, why: &str) {
         let Some(session) = self.sessions.get(&id) else { return };
         let (replica, generation, host) = (session.replica, session.generation, session.host);
         let event = Event::SessionLost { host, why: why.into() };
@@ -147,7 +147,7 @@ impl World {
 
     /// Tells a leader what its session has to say, in order.
     fn inform(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
-        let delay = self.dice.network.micros(20, 400);
+        let delay = self.rng.network.micros(20, 400);
         let at = self.now + delay;
         let at = match self.sessions.get_mut(&id) {
             Some(session) => {
@@ -158,11 +158,11 @@ impl World {
         };
         let incarnation = self.replicas[replica].incarnation;
         let span = at.since(self.now);
-        if !self.twice.is_empty() && self.dice.network.chance(30) {
+        if !self.twice.is_empty() && self.rng.network.chance(30) {
             self.tally.count("events told twice");
-            self.send(span, replica, incarnation, Letter::Tell { generation, event: event.clone() });
+            self.send(span, replica, incarnation, Message::Notify { generation, event: event.clone() });
         }
-        self.send(span, replica, incarnation, Letter::Tell { generation, event });
+        self.send(span, replica, incarnation, Message::Notify { generation, event });
     }
 
     /// Ends a connection: what was sent is unknown, and another one is tried.
@@ -189,9 +189,9 @@ impl World {
                 self.inform(id, replica, generation, event);
             }
         }
-        self.tell_lost(id, why);
-        let delay = self.dice.network.millis(50, 300);
-        self.later(delay, Happening::Dial(id));
+        self.notify_lost(id, why);
+        let delay = self.rng.network.millis(50, 300);
+        self.later(delay, SimEvent::Dial(id));
     }
 
     /// The sessions to a machine.
@@ -213,8 +213,8 @@ impl World {
         for id in self.sessions_to(machine) {
             let Some(session) = self.sessions.get(&id).filter(|session| session.is_up) else { continue };
             let connection = session.connection;
-            let delay = SILENCE + self.dice.network.millis(0, 1_000);
-            self.later(delay, Happening::Silence { session: id, connection });
+            let delay = SILENCE + self.rng.network.millis(0, 1_000);
+            self.later(delay, SimEvent::Silence { session: id, connection });
         }
     }
 
@@ -231,7 +231,9 @@ impl World {
 
     /// Sends something to a host over the session that is there; without one nothing is sent.
     pub fn order(&mut self, replica: usize, host: HostId, work: Work) {
-        let super::office::Office::Leading(leading) = &self.replicas[replica].office else { return };
+        let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
+            return;
+        };
         let generation = leading.generation;
         let Some(id) = leading.sessions.get(&host).copied() else { return };
         let Some(session) = self.sessions.get_mut(&id) else { return };
@@ -267,15 +269,15 @@ impl World {
         self.last_order += 1;
         let number = self.last_order;
         self.orders.insert(number, order);
-        self.later(at.since(self.now), Happening::Executes(number));
-        self.later(ORDER_DEADLINE, Happening::OrderOverdue(number));
+        self.later(at.since(self.now), SimEvent::Executes(number));
+        self.later(ORDER_DEADLINE, SimEvent::OrderOverdue(number));
     }
 
     fn slowness(&mut self, machine: usize) -> Duration {
         if self.machines[machine].slowed.is_empty() {
-            self.dice.network.micros(150, 6_000)
+            self.rng.network.micros(150, 6_000)
         } else {
-            self.dice.network.millis(20, 6_500)
+            self.rng.network.millis(20, 6_500)
         }
     }
 
@@ -300,16 +302,16 @@ impl World {
                 .get(&order.session)
                 .is_some_and(|session| session.is_up && session.connection == order.connection);
             if is_alive {
-                return self.later(Duration::from_millis(200), Happening::Executes(number));
+                return self.later(Duration::from_millis(200), SimEvent::Executes(number));
             }
-            if self.dice.network.chance(70) {
+            if self.rng.network.chance(70) {
                 self.orders.remove(&number);
                 return;
             }
         }
         self.tally.count(if order.is_awaited { "orders carried out" } else { "orders carried out late" });
         let outcome = self.execute(&order);
-        let breaks = !self.machines[machine].resets.is_empty() && self.dice.network.chance(40);
+        let breaks = !self.machines[machine].resets.is_empty() && self.rng.network.chance(40);
         if breaks {
             self.tally.count("answers lost");
             self.lose_session(order.session, "the connection broke");
@@ -317,7 +319,7 @@ impl World {
             return;
         }
         let delay = self.slowness(machine) / 2;
-        self.later(delay, Happening::Answers(number, outcome));
+        self.later(delay, SimEvent::Answers(number, outcome));
     }
 
     /// The host's answer has arrived.
@@ -345,7 +347,7 @@ impl World {
         self.inform(id, replica, generation, event);
         if let Some(session) = self.sessions.get_mut(&id).filter(|session| session.is_up) {
             session.late.insert(number);
-            self.tell_lost(id, "an answer is overdue");
+            self.notify_lost(id, "an answer is overdue");
         }
     }
 
@@ -372,11 +374,11 @@ impl World {
         session.is_show_due = true;
         let Some(machine) = session.machine else { return };
         let delay = if self.machines[machine].slowed.is_empty() {
-            self.dice.network.micros(100, 3_000)
+            self.rng.network.micros(100, 3_000)
         } else {
-            self.dice.network.millis(5, 2_000)
+            self.rng.network.millis(5, 2_000)
         };
-        self.later(delay, Happening::Show(id));
+        self.later(delay, SimEvent::Show(id));
     }
 
     /// Shows a picture, unless nothing gets through: then as soon as something does.
@@ -387,10 +389,10 @@ impl World {
         };
         let Some(machine) = session.machine else { return };
         if !self.reaches(session.replica, machine) || !self.machines[machine].serves() {
-            return self.later(Duration::from_millis(150), Happening::Show(id));
+            return self.later(Duration::from_millis(150), SimEvent::Show(id));
         }
         if !session.late.is_empty() {
-            return self.later(Duration::from_millis(150), Happening::Show(id));
+            return self.later(Duration::from_millis(150), SimEvent::Show(id));
         }
         let (replica, generation, host) = (session.replica, session.generation, session.host);
         let Some(session) = self.sessions.get_mut(&id) else { return };

@@ -14,14 +14,14 @@ use asterism_model::{
 use asterism_planner::Event;
 
 use super::{
-    Breakage, Dice, Fault, Options, Tally, Time, Violation,
+    Breakage, Fault, Options, Rng, Tally, Time, Violation,
     consensus::Consensus,
     fabric::{Fabric, Place},
     machine::Machine,
-    operator::{Operator, OperatorNews, name},
-    pools::{PoolLink, PoolNews, XapiSide},
+    operator::{Operator, OperatorEvent, name},
+    pools::{PoolEvent, PoolLink, XapiSide},
     queue::Queue,
-    replica::{Letter, Replica},
+    replica::{Message, Replica},
     session::{Order, Session},
     trace::Trace,
 };
@@ -37,9 +37,9 @@ const MOST_EVENTS: u64 = 400_000;
 /// Everything.
 pub struct World {
     pub now: Time,
-    queue: Queue<Happening>,
+    queue: Queue<SimEvent>,
     pub trace: Trace,
-    pub dice: Streams,
+    pub rng: Streams,
     pub broken: Option<Breakage>,
     pub consensus: Consensus,
     pub replicas: Vec<Replica>,
@@ -74,14 +74,14 @@ pub struct World {
 
 /// The dice of those who share none.
 pub struct Streams {
-    pub consensus: Dice,
-    pub network: Dice,
-    pub vms: Dice,
+    pub consensus: Rng,
+    pub network: Rng,
+    pub vms: Rng,
 }
 
 /// Something that is going to happen.
 #[derive(Debug)]
-pub enum Happening {
+pub enum SimEvent {
     FaultBegins(usize),
     FaultEnds(usize),
     /// The first phase is over: everything is mended.
@@ -91,10 +91,10 @@ pub enum Happening {
     RaftTick,
     Replicated(u64),
     Overdue(u64),
-    Letter {
+    Message {
         replica: usize,
         incarnation: u64,
-        letter: Letter,
+        message: Message,
     },
     Dial(u64),
     Silence {
@@ -106,8 +106,8 @@ pub enum Happening {
     Answers(u64, Event),
     OrderOverdue(u64),
     BfdTurns(Place, u64),
-    Pool(PoolNews),
-    Operator(usize, OperatorNews),
+    Pool(PoolEvent),
+    Operator(usize, OperatorEvent),
     Vms,
 }
 
@@ -119,17 +119,17 @@ pub fn transport() -> TransportName {
 impl World {
     /// A cluster that was initialised, with its pools, and nobody leads yet.
     pub fn new(seed: u64, options: &Options, plan: Vec<Fault>) -> Self {
-        let mut dice = Dice::of(seed, "layout");
-        let replicas = options.replicas.unwrap_or_else(|| if dice.chance(80) { 3 } else { 5 });
-        let pools = options.pools.unwrap_or_else(|| dice.choose(&[(3, 1), (5, 2), (3, 3)]));
+        let mut rng = Rng::of(seed, "layout");
+        let replicas = options.replicas.unwrap_or_else(|| if rng.chance(80) { 3 } else { 5 });
+        let pools = options.pools.unwrap_or_else(|| rng.choose(&[(3, 1), (5, 2), (3, 3)]));
         let mut world = Self {
             now: Time(0),
             queue: Queue::default(),
             trace: Trace::new(options.is_traced),
-            dice: Streams {
-                consensus: Dice::of(seed, "consensus"),
-                network: Dice::of(seed, "network"),
-                vms: Dice::of(seed, "vms"),
+            rng: Streams {
+                consensus: Rng::of(seed, "consensus"),
+                network: Rng::of(seed, "network"),
+                vms: Rng::of(seed, "vms"),
             },
             broken: options.broken,
             consensus: Consensus::default(),
@@ -142,7 +142,7 @@ impl World {
             fabric: Fabric::default(),
             addresses: BTreeMap::new(),
             sides: Vec::new(),
-            operators: (1..=dice.between(1, 3))
+            operators: (1..=rng.between(1, 3))
                 .map(|number| Operator::new(usize::try_from(number).unwrap_or(1) - 1, seed))
                 .collect(),
             sessions: BTreeMap::new(),
@@ -162,18 +162,18 @@ impl World {
             events: 0,
             is_over: false,
         };
-        world.found(&mut dice, pools, options.hosts);
+        world.bootstrap(&mut rng, pools, options.hosts);
         world
     }
 
     /// What operators did long ago.
-    fn found(&mut self, dice: &mut Dice, pools: usize, hosts: Option<usize>) {
+    fn bootstrap(&mut self, rng: &mut Rng, pools: usize, hosts: Option<usize>) {
         self.commit_at_start(Operation::InitCluster { cluster: CLUSTER, name: name("lab") });
         self.commit_at_start(Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
         for pool in 0..pools {
             let label = name(&format!("p{}", pool + 1));
             let first = self.machines.len();
-            for host in 0..hosts.unwrap_or_else(|| dice.choose(&[(2, 1), (4, 2), (4, 3), (1, 4)])) {
+            for host in 0..hosts.unwrap_or_else(|| rng.choose(&[(2, 1), (4, 2), (4, 3), (1, 4)])) {
                 let label = HostRef { pool: label.clone(), host: name(&format!("h{}", host + 1)) };
                 let part = |number: usize| u8::try_from(number + 1).unwrap_or(u8::MAX);
                 let address = Ipv4Addr::new(10, 0, part(pool), part(host));
@@ -181,7 +181,7 @@ impl World {
                 self.machines.push(Machine::new(number, label, pool, address));
                 self.addresses.insert(address.into(), number);
             }
-            if dice.chance(35) {
+            if rng.chance(35) {
                 self.add_xapi_pool(label, pool, first);
             } else {
                 self.commit_at_start(Operation::AddPool { name: label });
@@ -192,11 +192,11 @@ impl World {
             }
         }
         for fault in 0..self.plan.len() {
-            self.queue.put(self.plan[fault].at, Happening::FaultBegins(fault));
+            self.queue.put(self.plan[fault].at, SimEvent::FaultBegins(fault));
         }
-        self.queue.put(FIRST_PHASE, Happening::Heals);
-        self.queue.put(Time(1), Happening::RaftTick);
-        self.queue.put(Time::millis(800), Happening::Vms);
+        self.queue.put(FIRST_PHASE, SimEvent::Heals);
+        self.queue.put(Time(1), SimEvent::RaftTick);
+        self.queue.put(Time::millis(800), SimEvent::Vms);
         for operator in 0..self.operators.len() {
             self.act_later(operator);
         }
@@ -224,7 +224,7 @@ impl World {
         self.commit(Command { request: None, caller: None, at: Timestamp(1), operation }, None);
     }
 
-    pub fn later(&mut self, delay: Duration, what: Happening) {
+    pub fn later(&mut self, delay: Duration, what: SimEvent) {
         self.queue.put(self.now + delay, what);
     }
 
@@ -239,30 +239,32 @@ impl World {
             if self.events > MOST_EVENTS {
                 return self.judge("convergence", Err(format!("{MOST_EVENTS} events, and no end")));
             }
-            self.happen(what);
+            self.dispatch(what);
         }
     }
 
-    fn happen(&mut self, what: Happening) {
+    fn dispatch(&mut self, what: SimEvent) {
         match what {
-            Happening::FaultBegins(fault) => self.begin_fault(fault),
-            Happening::FaultEnds(fault) => self.end_fault(fault),
-            Happening::Heals => self.heal(),
-            Happening::Examines => self.examine(),
-            Happening::RaftTick => self.raft_tick(),
-            Happening::Replicated(id) => self.replicated(id),
-            Happening::Overdue(id) => self.overdue(id),
-            Happening::Letter { replica, incarnation, letter } => self.deliver(replica, incarnation, letter),
-            Happening::Dial(session) => self.dial(session),
-            Happening::Silence { session, connection } => self.silence(session, connection),
-            Happening::Show(session) => self.show(session),
-            Happening::Executes(order) => self.executes(order),
-            Happening::Answers(order, event) => self.answers(order, event),
-            Happening::OrderOverdue(order) => self.order_overdue(order),
-            Happening::BfdTurns(place, turn) => self.bfd_turns(place, turn),
-            Happening::Pool(news) => self.pool_news(news),
-            Happening::Operator(operator, news) => self.operator_news(operator, news),
-            Happening::Vms => self.move_vms(),
+            SimEvent::FaultBegins(fault) => self.begin_fault(fault),
+            SimEvent::FaultEnds(fault) => self.end_fault(fault),
+            SimEvent::Heals => self.heal(),
+            SimEvent::Examines => self.examine(),
+            SimEvent::RaftTick => self.raft_tick(),
+            SimEvent::Replicated(id) => self.replicated(id),
+            SimEvent::Overdue(id) => self.overdue(id),
+            SimEvent::Message { replica, incarnation, message } => {
+                self.deliver(replica, incarnation, message)
+            }
+            SimEvent::Dial(session) => self.dial(session),
+            SimEvent::Silence { session, connection } => self.silence(session, connection),
+            SimEvent::Show(session) => self.show(session),
+            SimEvent::Executes(order) => self.executes(order),
+            SimEvent::Answers(order, event) => self.answers(order, event),
+            SimEvent::OrderOverdue(order) => self.order_overdue(order),
+            SimEvent::BfdTurns(place, turn) => self.bfd_turns(place, turn),
+            SimEvent::Pool(news) => self.pool_event(news),
+            SimEvent::Operator(operator, news) => self.operator_event(operator, news),
+            SimEvent::Vms => self.move_vms(),
         }
     }
 
@@ -271,11 +273,11 @@ impl World {
         if self.healing.is_some() {
             return;
         }
-        let (machine, place) = (self.dice.vms.index(self.machines.len()), self.dice.vms.index(8));
-        let comes = self.dice.vms.chance(60);
+        let (machine, place) = (self.rng.vms.index(self.machines.len()), self.rng.vms.index(8));
+        let comes = self.rng.vms.chance(60);
         self.plug(machine, place, comes);
-        let delay = self.dice.vms.millis(300, 5_000);
-        self.later(delay, Happening::Vms);
+        let delay = self.rng.vms.millis(300, 5_000);
+        self.later(delay, SimEvent::Vms);
     }
 
     /// Takes an oracle's verdict: the first promise that is broken ends the run.
@@ -319,7 +321,7 @@ mod tests {
     fn a_replica_that_goes_on_hears_old_news_before_new() {
         let mut world = World::new(1, &Options::default(), Vec::new());
         let incarnation = world.replicas[0].incarnation;
-        let news = |number| Letter::Tell { generation: number, event: Event::Wake };
+        let news = |number| Message::Notify { generation: number, event: Event::Wake };
         world.replicas[0].paused.insert(0);
         for number in 0..20 {
             world.deliver(0, incarnation, news(number));
@@ -329,7 +331,7 @@ mod tests {
         world.send(Duration::from_micros(20), 0, incarnation, news(20));
         let mut heard = Vec::new();
         while let Some((_, what)) = world.queue.take() {
-            if let Happening::Letter { letter: Letter::Tell { generation, .. }, .. } = what {
+            if let SimEvent::Message { message: Message::Notify { generation, .. }, .. } = what {
                 heard.push(generation);
             }
         }

@@ -16,7 +16,7 @@ use fuser::{
 
 use super::{
     Shared,
-    platter::{Directory, File, Node, Platter},
+    storage::{Directory, File, Node, Storage},
 };
 
 /// How long the kernel may believe an answer.
@@ -30,29 +30,29 @@ pub(super) struct Driver(pub Arc<Shared>);
 
 impl Driver {
     fn add(&self, parent: INodeNo, name: &OsStr, node: Node) -> Result<FileAttr, Errno> {
-        if self.0.mood().is_full {
+        if self.0.behavior().is_full {
             return Err(Errno::ENOSPC);
         }
-        let mut platter = self.0.platter();
-        let number = platter.add(parent.0, &text(name), node).ok_or(Errno::ENOENT)?;
-        attributes(&platter, number)
+        let mut storage = self.0.storage();
+        let number = storage.add(parent.0, &text(name), node).ok_or(Errno::ENOENT)?;
+        attributes(&storage, number)
     }
 
     fn remove(&self, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        match self.0.platter().remove(parent.0, &text(name)) {
+        match self.0.storage().remove(parent.0, &text(name)) {
             Some(_) => reply.ok(),
             None => reply.error(Errno::ENOENT),
         }
     }
 
     fn sync(&self, number: u64, reply: ReplyEmpty) {
-        let mood = self.0.mood();
-        thread::sleep(mood.sync_takes);
-        if mood.fails_to_sync {
+        let behavior = self.0.behavior();
+        thread::sleep(behavior.sync_takes);
+        if behavior.fails_to_sync {
             return reply.error(Errno::EIO);
         }
-        if !mood.lies {
-            self.0.platter().sync(number);
+        if !behavior.lies {
+            self.0.storage().sync(number);
         }
         reply.ok();
     }
@@ -66,8 +66,8 @@ fn size(size: u64) -> usize {
     usize::try_from(size).unwrap_or(usize::MAX)
 }
 
-fn attributes(platter: &Platter, number: u64) -> Result<FileAttr, Errno> {
-    let (kind, perm, size) = match platter.node(number).ok_or(Errno::ENOENT)? {
+fn attributes(storage: &Storage, number: u64) -> Result<FileAttr, Errno> {
+    let (kind, perm, size) = match storage.node(number).ok_or(Errno::ENOENT)? {
         Node::File(file) => (FileType::RegularFile, 0o600, file.seen.len() as u64),
         Node::Directory(_) => (FileType::Directory, 0o700, 0),
     };
@@ -92,16 +92,16 @@ fn attributes(platter: &Platter, number: u64) -> Result<FileAttr, Errno> {
 
 impl Filesystem for Driver {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let platter = self.0.platter();
-        let found = platter.child(parent.0, &text(name)).ok_or(Errno::ENOENT);
-        match found.and_then(|number| attributes(&platter, number)) {
+        let storage = self.0.storage();
+        let found = storage.child(parent.0, &text(name)).ok_or(Errno::ENOENT);
+        match found.and_then(|number| attributes(&storage, number)) {
             Ok(found) => reply.entry(&AT_ONCE, &found, FIRST),
             Err(error) => reply.error(error),
         }
     }
 
     fn getattr(&self, _: &Request, number: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        match attributes(&self.0.platter(), number.0) {
+        match attributes(&self.0.storage(), number.0) {
             Ok(found) => reply.attr(&AT_ONCE, &found),
             Err(error) => reply.error(error),
         }
@@ -126,11 +126,11 @@ impl Filesystem for Driver {
         _kill_suid_gid: bool,
         reply: ReplyAttr,
     ) {
-        let mut platter = self.0.platter();
+        let mut storage = self.0.storage();
         if let Some(new_size) = new_size {
-            platter.resize(number.0, size(new_size));
+            storage.resize(number.0, size(new_size));
         }
-        match attributes(&platter, number.0) {
+        match attributes(&storage, number.0) {
             Ok(found) => reply.attr(&AT_ONCE, &found),
             Err(error) => reply.error(error),
         }
@@ -166,7 +166,7 @@ impl Filesystem for Driver {
     ) {
         match self.add(parent, name, Node::File(File::default())) {
             Ok(made) => {
-                self.0.platter().opened(made.ino.0);
+                self.0.storage().opened(made.ino.0);
                 reply.created(&AT_ONCE, &made, FIRST, FileHandle(0), FopenFlags::empty());
             }
             Err(error) => reply.error(error),
@@ -179,8 +179,8 @@ impl Filesystem for Driver {
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
         let is_empty = {
-            let platter = self.0.platter();
-            let found = platter.child(parent.0, &text(name)).and_then(|number| platter.directory(number));
+            let storage = self.0.storage();
+            let found = storage.child(parent.0, &text(name)).and_then(|number| storage.directory(number));
             found.is_none_or(|directory| directory.seen.is_empty())
         };
         if is_empty { self.remove(parent, name, reply) } else { reply.error(Errno::ENOTEMPTY) }
@@ -198,14 +198,14 @@ impl Filesystem for Driver {
         reply: ReplyEmpty,
     ) {
         let (from, to) = (text(name), text(new_name));
-        match self.0.platter().rename((parent.0, &from), (new_parent.0, &to)) {
+        match self.0.storage().rename((parent.0, &from), (new_parent.0, &to)) {
             Some(()) => reply.ok(),
             None => reply.error(Errno::ENOENT),
         }
     }
 
     fn open(&self, _: &Request, number: INodeNo, _: OpenFlags, _kill_suid_gid: bool, reply: ReplyOpen) {
-        self.0.platter().opened(number.0);
+        self.0.storage().opened(number.0);
         reply.opened(FileHandle(0), FopenFlags::empty());
     }
 
@@ -219,7 +219,7 @@ impl Filesystem for Driver {
         _flush: bool,
         reply: ReplyEmpty,
     ) {
-        self.0.platter().closed(number.0);
+        self.0.storage().closed(number.0);
         reply.ok();
     }
 
@@ -234,8 +234,8 @@ impl Filesystem for Driver {
         _: Option<LockOwner>,
         reply: ReplyData,
     ) {
-        let platter = self.0.platter();
-        let Some(file) = platter.file(number.0) else { return reply.error(Errno::ENOENT) };
+        let storage = self.0.storage();
+        let Some(file) = storage.file(number.0) else { return reply.error(Errno::ENOENT) };
         let begin = size(offset).min(file.seen.len());
         let end = (begin + size(length.into())).min(file.seen.len());
         reply.data(&file.seen[begin..end]);
@@ -253,13 +253,13 @@ impl Filesystem for Driver {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        let mood = self.0.mood();
-        let mut platter = self.0.platter();
-        let Some(file) = platter.file(number.0) else { return reply.error(Errno::ENOENT) };
-        if mood.is_full && size(offset) + data.len() > file.seen.len() {
+        let behavior = self.0.behavior();
+        let mut storage = self.0.storage();
+        let Some(file) = storage.file(number.0) else { return reply.error(Errno::ENOENT) };
+        if behavior.is_full && size(offset) + data.len() > file.seen.len() {
             return reply.error(Errno::ENOSPC);
         }
-        platter.write(number.0, size(offset), data);
+        storage.write(number.0, size(offset), data);
         reply.written(u32::try_from(data.len()).unwrap_or(u32::MAX));
     }
 
@@ -277,13 +277,13 @@ impl Filesystem for Driver {
     }
 
     fn readdir(&self, _: &Request, number: INodeNo, _: FileHandle, offset: u64, mut reply: ReplyDirectory) {
-        let platter = self.0.platter();
-        let Some(directory) = platter.directory(number.0) else { return reply.error(Errno::ENOTDIR) };
+        let storage = self.0.storage();
+        let Some(directory) = storage.directory(number.0) else { return reply.error(Errno::ENOTDIR) };
         let own = [(".", number.0), ("..", number.0)];
         let names =
             own.into_iter().chain(directory.seen.iter().map(|(name, number)| (name.as_str(), *number)));
         for (next, (name, number)) in (1..).zip(names).skip(size(offset)) {
-            let kind = match platter.node(number) {
+            let kind = match storage.node(number) {
                 Some(Node::File(_)) => FileType::RegularFile,
                 Some(Node::Directory(_)) | None => FileType::Directory,
             };
@@ -295,8 +295,8 @@ impl Filesystem for Driver {
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
-        let used = self.0.platter().used().div_ceil(BLOCK.into());
-        let free = if self.0.mood().is_full { 0 } else { BLOCKS.saturating_sub(used) };
+        let used = self.0.storage().used().div_ceil(BLOCK.into());
+        let free = if self.0.behavior().is_full { 0 } else { BLOCKS.saturating_sub(used) };
         reply.statfs(BLOCKS, free, free, 0, 0, BLOCK, 255, BLOCK);
     }
 }

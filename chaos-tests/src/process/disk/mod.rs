@@ -5,7 +5,7 @@
 //! platter's affair).
 
 mod driver;
-mod platter;
+mod storage;
 
 use std::{
     io,
@@ -16,16 +16,16 @@ use std::{
 
 use fuser::{BackgroundSession, Config, MountOption};
 
-use crate::sim::Dice;
+use crate::sim::Rng;
 use driver::Driver;
-use platter::Platter;
+use storage::Storage;
 
 /// Where the kernel takes file systems from programs.
 const FUSE: &str = "/dev/fuse";
 
 /// How a disk behaves at the moment.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Mood {
+pub struct Behavior {
     /// Nothing grows, and nothing new fits.
     pub is_full: bool,
     /// How long it takes to sync; all else waits meanwhile, as with a device that hangs.
@@ -39,8 +39,8 @@ pub struct Mood {
 /// What the driver and the harness share.
 #[derive(Debug, Default)]
 struct Shared {
-    platter: Mutex<Platter>,
-    mood: Mutex<Mood>,
+    storage: Mutex<Storage>,
+    behavior: Mutex<Behavior>,
 }
 
 /// A mounted disk, until it is dropped.
@@ -73,29 +73,29 @@ impl Disk {
     }
 
     /// The power goes. Whoever used the disk must be dead.
-    pub fn lose_power(&self, dice: &mut Dice) {
-        self.shared.platter().lose_power(dice);
+    pub fn lose_power(&self, rng: &mut Rng) {
+        self.shared.storage().lose_power(rng);
     }
 
     /// Flips a bit of some file whose path `which` chooses, and tells which.
-    pub fn damage(&self, dice: &mut Dice, which: impl Fn(&str) -> bool) -> Option<String> {
-        let mut platter = self.shared.platter();
-        let paths: Vec<(String, u64)> = platter.paths().into_iter().filter(|(path, _)| which(path)).collect();
-        let (path, number) = paths.get(dice.index(paths.len()))?.clone();
-        platter.damage(number, dice.index(usize::MAX)).then_some(path)
+    pub fn damage(&self, rng: &mut Rng, which: impl Fn(&str) -> bool) -> Option<String> {
+        let mut storage = self.shared.storage();
+        let paths: Vec<(String, u64)> = storage.paths().into_iter().filter(|(path, _)| which(path)).collect();
+        let (path, number) = paths.get(rng.index(paths.len()))?.clone();
+        storage.damage(number, rng.index(usize::MAX)).then_some(path)
     }
 
-    pub fn set(&self, mood: Mood) {
-        *self.shared.mood.lock().unwrap_or_else(PoisonError::into_inner) = mood;
+    pub fn set(&self, behavior: Behavior) {
+        *self.shared.behavior.lock().unwrap_or_else(PoisonError::into_inner) = behavior;
     }
 }
 
 impl Shared {
-    fn platter(&self) -> MutexGuard<'_, Platter> {
-        self.platter.lock().unwrap_or_else(PoisonError::into_inner)
+    fn storage(&self) -> MutexGuard<'_, Storage> {
+        self.storage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn mood(&self) -> Mood {
-        *self.mood.lock().unwrap_or_else(PoisonError::into_inner)
+    fn behavior(&self) -> Behavior {
+        *self.behavior.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

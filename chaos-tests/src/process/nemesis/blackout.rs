@@ -9,7 +9,7 @@ use super::{
     super::{disk::Disk, world::World},
     Injected, Installed, Nemesis, target,
 };
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const POWER: Nemesis = Nemesis {
     name: "power",
@@ -34,21 +34,21 @@ pub(super) fn has_disks(_: &World) -> Result<(), String> {
     Disk::available()
 }
 
-fn one(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn one(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let what = format!("{} lost its power", world.title(node));
-    cut(world, node, dice)?;
+    cut(world, node, rng)?;
     Ok(Installed::of_controller(node, what, move |world| world.start(node)))
 }
 
-fn all(world: &mut World, dice: &mut Dice) -> Result<Injected> {
+fn all(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let nodes = target!(world.pick_all());
     // Nobody has the time to hear of another's end.
     for node in &nodes {
         world.lab.controller_mut(*node)?.pause()?;
     }
     for node in &nodes {
-        cut(world, *node, dice)?;
+        cut(world, *node, rng)?;
     }
     let what = format!("{} controllers lost their power at once", nodes.len());
     let (controllers, hosts) = (nodes.clone(), BTreeSet::new());
@@ -56,8 +56,8 @@ fn all(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     Ok(Injected::Installed(Installed { what, controllers, hosts, heal: Box::new(heal) }))
 }
 
-fn cut(world: &mut World, node: u8, dice: &mut Dice) -> Result<()> {
+fn cut(world: &mut World, node: u8, rng: &mut Rng) -> Result<()> {
     world.lab.controller_mut(node)?.kill()?;
-    world.disk(node)?.lose_power(dice);
+    world.disk(node)?.lose_power(rng);
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::fs;
 use asterism_lab::{Lab, LabError, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const CERTIFICATE: Nemesis = Nemesis {
     name: "certificate",
@@ -16,10 +16,10 @@ pub(super) const CERTIFICATE: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let title = world.title(node);
-    if dice.chance(50) {
+    if rng.chance(50) {
         renew(&world.lab, node)?;
         return Ok(Injected::Installed(Installed::passed(format!("{title} is given another certificate"))));
     }

@@ -8,7 +8,7 @@ use std::{fs, path::Path};
 use asterism_lab::{Lab, LabError, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const JUMP: Nemesis = Nemesis {
     name: "clock",
@@ -46,10 +46,10 @@ pub(in super::super) fn prepare(lab: &mut Lab, node: u8) -> Result<()> {
     Ok(())
 }
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
-    let seconds = i64::try_from(dice.between(1, 600)).unwrap_or(600);
-    let seconds = if dice.chance(50) { seconds } else { -seconds };
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
+    let seconds = i64::try_from(rng.between(1, 600)).unwrap_or(600);
+    let seconds = if rng.chance(50) { seconds } else { -seconds };
     let what = format!("{}'s clock is {seconds:+} s off", world.title(node));
     set(&mut world.lab, node, seconds)?;
     Ok(Installed::of_controller(node, what, move |world| set(&mut world.lab, node, 0)))

@@ -4,7 +4,7 @@
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, blackout::has_disks, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const DAMAGE: Nemesis = Nemesis {
     name: "damage",
@@ -23,20 +23,20 @@ pub(super) fn can_replace(world: &World) -> Result<(), String> {
     has_disks(world)
 }
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if world.spares.len() <= world.lost.len() || !world.lost.is_empty() {
         return Ok(Injected::Skipped("one more could not be replaced".into()));
     }
-    let node = target!(world.pick_follower(dice));
+    let node = target!(world.pick_follower(rng));
     world.lab.controller_mut(node)?.kill()?;
     let is_data =
         |path: &str| path.ends_with(".log") || path.ends_with(".sst") || path.starts_with("/snapshots/");
     let disk = world.disk(node)?;
-    let what = match disk.damage(dice, is_data) {
+    let what = match disk.damage(rng, is_data) {
         Some(path) => format!("a bit of c{node}'s {path} flipped"),
         None => format!("c{node} killed, with nothing to damage"),
     };
-    world.hurt.insert(node);
+    world.damaged.insert(node);
     world.lost.insert(node);
     Ok(Installed::of_controller(node, what, move |world| world.start(node)))
 }

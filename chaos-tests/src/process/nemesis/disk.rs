@@ -6,12 +6,12 @@ use std::time::Duration;
 use asterism_lab::Result;
 
 use super::{
-    super::{disk::Mood, world::World},
+    super::{disk::Behavior, world::World},
     Injected, Installed, Nemesis,
     blackout::has_disks,
     target,
 };
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const FULL: Nemesis = Nemesis {
     name: "disk-full",
@@ -40,30 +40,30 @@ pub(super) const BROKEN: Nemesis = Nemesis {
     inject: fail,
 };
 
-fn fill(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    trouble(world, dice, "has a full disk", Mood { is_full: true, ..Mood::default() })
+fn fill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    trouble(world, rng, "has a full disk", Behavior { is_full: true, ..Behavior::default() })
 }
 
-fn slow(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let sync_takes = dice.millis(50, 2_000);
+fn slow(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let sync_takes = rng.millis(50, 2_000);
     let what = format!("takes {} ms for each sync", sync_takes.as_millis());
-    trouble(world, dice, &what, Mood { sync_takes, ..Mood::default() })
+    trouble(world, rng, &what, Behavior { sync_takes, ..Behavior::default() })
 }
 
-fn fail(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    trouble(world, dice, "fails to sync its disk", Mood { fails_to_sync: true, ..Mood::default() })
+fn fail(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    trouble(world, rng, "fails to sync its disk", Behavior { fails_to_sync: true, ..Behavior::default() })
 }
 
-fn trouble(world: &mut World, dice: &mut Dice, what: &str, mood: Mood) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn trouble(world: &mut World, rng: &mut Rng, what: &str, behavior: Behavior) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let what = format!("{} {what}", world.title(node));
-    world.disk(node)?.set(mood);
-    let may_end = mood.sync_takes == Duration::ZERO;
+    world.disk(node)?.set(behavior);
+    let may_end = behavior.sync_takes == Duration::ZERO;
     if may_end {
-        world.hurt.insert(node);
+        world.damaged.insert(node);
     }
     let heal = move |world: &mut World| {
-        world.disk(node)?.set(Mood::default());
+        world.disk(node)?.set(Behavior::default());
         world.start(node)
     };
     Ok(Installed::of_controller(node, what, heal))

@@ -3,7 +3,7 @@
 use asterism_lab::{Daemons, HostName, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const DEATH: Nemesis = Nemesis {
     name: "host-death",
@@ -41,8 +41,8 @@ pub(super) const HANG: Nemesis = Nemesis {
     inject: hang,
 };
 
-fn kill(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let host = target!(world.pick_host(dice));
+fn kill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(world.pick_host(rng));
     world.keep_journal(host)?;
     world.absent(host);
     world.lab.kill_host(host)?;
@@ -53,8 +53,8 @@ fn kill(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     Ok(Installed::of_host(host, format!("{host} died"), heal))
 }
 
-fn reboot(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let host = target!(world.pick_host(dice));
+fn reboot(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(world.pick_host(rng));
     world.keep_journal(host)?;
     world.absent(host);
     world.lab.reboot_host(host)?;
@@ -62,8 +62,8 @@ fn reboot(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     Ok(Injected::Installed(Installed::passed(format!("{host} rebooted"))))
 }
 
-fn freeze(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let host = target!(world.pick_host(dice));
+fn freeze(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(world.pick_host(rng));
     world.absent(host);
     world.lab.freeze(host, Daemons::Both)?;
     let heal = move |world: &mut World| {
@@ -74,8 +74,8 @@ fn freeze(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     Ok(Installed::of_host(host, format!("{host} hangs"), heal))
 }
 
-fn hang(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let host = target!(world.pick_host(dice));
+fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(world.pick_host(rng));
     world.lab.freeze(host, Daemons::Ovsdb)?;
     Ok(Installed::of_host(host, format!("{host}'s database hangs"), move |world| world.lab.thaw(host)))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const KILL: Nemesis = Nemesis {
     name: "kill",
@@ -25,14 +25,14 @@ pub(super) const KILL_ALL: Nemesis = Nemesis {
     inject: kill_all,
 };
 
-fn kill(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn kill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let what = format!("{} killed", world.title(node));
     world.lab.controller_mut(node)?.kill()?;
     Ok(Installed::of_controller(node, what, move |world| world.start(node)))
 }
 
-fn kill_all(world: &mut World, _: &mut Dice) -> Result<Injected> {
+fn kill_all(world: &mut World, _: &mut Rng) -> Result<Injected> {
     let nodes = target!(world.pick_all());
     for node in &nodes {
         world.lab.controller_mut(*node)?.kill()?;

@@ -3,7 +3,7 @@
 use asterism_lab::{Loss, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const LOSSY: Nemesis = Nemesis {
     name: "lossy",
@@ -14,9 +14,9 @@ pub(super) const LOSSY: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
-    let percent = u8::try_from(dice.between(2, 50)).unwrap_or(50);
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
+    let percent = u8::try_from(rng.between(2, 50)).unwrap_or(50);
     let what = format!("{percent} % of what {} sends is lost", world.title(node));
     let loss = Loss::Some { node: format!("c{node}"), underlay: Underlay::Management, percent };
     world.lab.lose(loss.clone())?;

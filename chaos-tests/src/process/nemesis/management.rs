@@ -3,7 +3,7 @@
 use asterism_lab::{Loss, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const CUT: Nemesis = Nemesis {
     name: "management",
@@ -23,16 +23,16 @@ pub(super) const HOLD_BACK: Nemesis = Nemesis {
     inject: hold_back,
 };
 
-fn cut(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let host = target!(world.pick_host(dice));
+fn cut(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(world.pick_host(rng));
     let silence = Loss::To { node: host.flat(), underlay: Underlay::Management };
     world.lab.lose(silence.clone())?;
     let heal = move |world: &mut World| world.lab.end_losses(|loss| *loss == silence);
     Ok(Installed::of_host(host, format!("controllers don't reach {host}"), heal))
 }
 
-fn hold_back(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn hold_back(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let what = format!("what {} sends to hosts is held back", world.title(node));
     world.lab.hold_back_writes(node)?;
     Ok(Installed::of_controller(node, what, move |world| world.lab.release_writes(node)))

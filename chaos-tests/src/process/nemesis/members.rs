@@ -7,7 +7,7 @@ use asterism_api::v1::{
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// How often the cluster is asked whether a replacement was taken up, some seconds each time.
 const ASKED_MOST: usize = 5;
@@ -27,12 +27,12 @@ pub(super) const REPLACE: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     // The last one is kept for a controller whose data is lost.
     if world.spares.len() < 2 {
         return Ok(Injected::Skipped("there is no new controller left".into()));
     }
-    let old = target!(world.pick_controller(dice));
+    let old = target!(world.pick_controller(rng));
     let new = world.spares.remove(0);
     let title = world.title(old);
     world.start(new)?;

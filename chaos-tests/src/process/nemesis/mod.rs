@@ -9,6 +9,7 @@ mod disk;
 mod host;
 mod kill;
 mod lossy;
+mod maintenance;
 mod management;
 mod members;
 mod partition;
@@ -22,14 +23,13 @@ mod slow;
 mod snapshot;
 mod starve;
 mod transfer;
-mod upkeep;
 
 use std::{collections::BTreeSet, fmt};
 
 use asterism_lab::{HostName, Result};
 
 use super::world::World;
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// One kind of fault.
 pub struct Nemesis {
@@ -42,7 +42,7 @@ pub struct Nemesis {
     pub lasts_ms: (u64, u64),
     /// Why it can't happen here, if it can't.
     pub(super) available: fn(&World) -> Result<(), String>,
-    pub(super) inject: fn(&mut World, &mut Dice) -> Result<Injected>,
+    pub(super) inject: fn(&mut World, &mut Rng) -> Result<Injected>,
 }
 
 /// What came of an injection.
@@ -103,12 +103,12 @@ pub const ALL: &[&Nemesis] = &[
     &pool::HANG,
     &pool::AWAY,
     &pool::MASTER,
-    &upkeep::RESTORE,
-    &upkeep::BOND,
-    &upkeep::DISABLE,
-    &upkeep::HA,
-    &upkeep::RESTART,
-    &upkeep::FORGETS,
+    &maintenance::RESTORE,
+    &maintenance::BOND,
+    &maintenance::DISABLE,
+    &maintenance::HA,
+    &maintenance::RESTART,
+    &maintenance::FORGETS,
 ];
 
 /// # Errors
@@ -147,7 +147,7 @@ impl Installed {
     }
 
     /// Something that takes no controller and no host away.
-    fn of_nobody(what: String, heal: impl FnOnce(&mut World) -> Result<()> + 'static) -> Injected {
+    fn without_target(what: String, heal: impl FnOnce(&mut World) -> Result<()> + 'static) -> Injected {
         Injected::Installed(Self { heal: Box::new(heal), ..Self::passed(what) })
     }
 

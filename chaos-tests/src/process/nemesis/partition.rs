@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use asterism_lab::{Loss, Result, Underlay, controller_address};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const PARTITION: Nemesis = Nemesis {
     name: "partition",
@@ -23,7 +23,7 @@ pub(super) const ONE_WAY: Nemesis = Nemesis {
     weight: 5,
     lasts_ms: (300, 12_000),
     available: always,
-    inject: part_one_way,
+    inject: partition_one_way,
 };
 
 pub(super) const BRIDGE: Nemesis = Nemesis {
@@ -32,20 +32,20 @@ pub(super) const BRIDGE: Nemesis = Nemesis {
     weight: 4,
     lasts_ms: (300, 12_000),
     available: always,
-    inject: part_but_for_one,
+    inject: partition_with_bridge,
 };
 
-fn part(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn part(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let what = format!("{} and the others don't hear one another", world.title(node));
     let losses = from(world, node).into_iter().chain(to(world, node)).collect();
     lose(world, node, what, losses)
 }
 
-fn part_one_way(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn partition_one_way(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let title = world.title(node);
-    if dice.chance(50) {
+    if rng.chance(50) {
         let losses = from(world, node);
         return lose(world, node, format!("{title} is not heard by the others"), losses);
     }
@@ -53,8 +53,8 @@ fn part_one_way(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     lose(world, node, format!("{title} does not hear the others"), losses)
 }
 
-fn part_but_for_one(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let bridge = target!(world.pick_controller(dice));
+fn partition_with_bridge(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let bridge = target!(world.pick_controller(rng));
     let others: Vec<u8> = world.free_controllers().into_iter().filter(|node| *node != bridge).collect();
     let (near, far) = others.split_at(others.len() / 2);
     if near.is_empty() {
@@ -95,7 +95,7 @@ fn to(world: &World, node: u8) -> Vec<Loss> {
 }
 
 fn others(world: &World, node: u8) -> impl Iterator<Item = u8> + '_ {
-    world.desk.nodes().iter().copied().filter(move |other| *other != node)
+    world.client_pool.nodes().iter().copied().filter(move |other| *other != node)
 }
 
 fn way(from: u8, to: u8) -> Loss {

@@ -3,7 +3,7 @@
 use asterism_lab::{HostName, Loss, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const PATH: Nemesis = Nemesis {
     name: "path",
@@ -14,10 +14,10 @@ pub(super) const PATH: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let one = target!(world.pick_host(dice));
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let one = target!(world.pick_host(rng));
     let others: Vec<HostName> = world.free_hosts().into_iter().filter(|host| *host != one).collect();
-    let other = target!(dice.pick(&others).ok_or_else(|| format!("all others than {one} are befallen")));
+    let other = target!(rng.pick(&others).ok_or_else(|| format!("all others than {one} are befallen")));
     let way = |from: HostName, to: HostName| Loss::Between {
         node: from.flat(),
         underlay: Underlay::Transport,

@@ -4,7 +4,7 @@
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const PAUSE: Nemesis = Nemesis {
     name: "pause",
@@ -15,8 +15,8 @@ pub(super) const PAUSE: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let what = format!("{} stands still", world.title(node));
     world.lab.controller_mut(node)?.pause()?;
     Ok(Installed::of_controller(node, what, move |world| world.lab.controller_mut(node)?.resume()))

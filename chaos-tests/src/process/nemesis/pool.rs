@@ -3,7 +3,7 @@
 use asterism_lab::{HostName, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const HANG: Nemesis = Nemesis {
     name: "xapi-hang",
@@ -40,8 +40,8 @@ pub(super) fn has_xapi(world: &World) -> Result<(), String> {
     }
 }
 
-fn hang(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let master = target!(master(world, dice)?);
+fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let master = target!(master(world, rng)?);
     world.lab.xapi(master.pool)?.simulator().freeze_host(&master.host_name());
     Ok(Installed::of_host(master, format!("the XAPI of p{} hangs", master.pool), move |world| {
         world.lab.xapi(master.pool)?.simulator().thaw_host(&master.host_name());
@@ -49,8 +49,8 @@ fn hang(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     }))
 }
 
-fn leave(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let master = target!(master(world, dice)?);
+fn leave(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let master = target!(master(world, rng)?);
     world.lab.xapi(master.pool)?.simulator().stop_toolstack(&master.host_name());
     Ok(Installed::of_host(master, format!("the XAPI of p{} is away", master.pool), move |world| {
         world.lab.xapi(master.pool)?.simulator().start_toolstack(&master.host_name());
@@ -58,10 +58,10 @@ fn leave(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     }))
 }
 
-fn change_master(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let pool = pick(world, dice);
+fn change_master(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let pool = pick(world, rng);
     let free: Vec<HostName> = world.free_hosts().into_iter().filter(|host| host.pool == pool).collect();
-    let Some(next) = dice.pick(&free) else {
+    let Some(next) = rng.pick(&free) else {
         return Ok(Injected::Skipped(format!("nobody in p{pool} can be master")));
     };
     world.lab.xapi(pool)?.simulator().hand_over_mastership(&next.host_name());
@@ -69,8 +69,8 @@ fn change_master(world: &mut World, dice: &mut Dice) -> Result<Injected> {
 }
 
 /// The master of a pool that has a XAPI, if nothing befalls it.
-fn master(world: &World, dice: &mut Dice) -> Result<Result<HostName, String>> {
-    let pool = pick(world, dice);
+fn master(world: &World, rng: &mut Rng) -> Result<Result<HostName, String>> {
+    let pool = pick(world, rng);
     let database = world.lab.xapi(pool)?.simulator().database();
     let name = database.text("host", &database.master(), "name_label").to_owned();
     let master: HostName = format!("p{pool}/{name}").parse()?;
@@ -78,6 +78,6 @@ fn master(world: &World, dice: &mut Dice) -> Result<Result<HostName, String>> {
     Ok(if is_free { Ok(master) } else { Err(format!("the master of p{pool} is befallen already")) })
 }
 
-pub(super) fn pick(world: &World, dice: &mut Dice) -> u8 {
-    u8::try_from(dice.between(1, world.options.xapi_pools.into())).unwrap_or(1)
+pub(super) fn pick(world: &World, rng: &mut Rng) -> u8 {
+    u8::try_from(rng.between(1, world.options.xapi_pools.into())).unwrap_or(1)
 }

@@ -8,7 +8,7 @@ use asterism_api::v1::{GetClusterStatusRequest, replica};
 use asterism_lab::{Loss, Result, Underlay, wait};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const RESET: Nemesis = Nemesis {
     name: "reset",
@@ -24,17 +24,17 @@ pub(super) const RESET: Nemesis = Nemesis {
 const HANGS_MS: (u64, u64) = (3_500, 5_000);
 /// From its start until it has all that the others had; a debug build on a busy machine takes its time.
 const FOLLOWS: Duration = Duration::from_secs(30);
-const LOOK_AGAIN: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Entries that may be on their way while all are asked.
 const LAG: u64 = 20;
 /// For one question.
 const ANSWER: Duration = Duration::from_secs(3);
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let what = format!("the machine of {} hangs and is reset", world.title(node));
     world.lab.controller_mut(node)?.pause()?;
-    wait::pause(dice.millis(HANGS_MS.0, HANGS_MS.1));
+    wait::pause(rng.millis(HANGS_MS.0, HANGS_MS.1));
     // The kernel would tell the others that the process is gone.
     let silence = [
         Loss::From { node: format!("c{node}"), underlay: Underlay::Management },
@@ -55,20 +55,22 @@ fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
 
 /// Waits until a controller that was started again counts and has what the others have. With others in
 /// trouble it need not.
-pub(super) fn judge_return(world: &mut World, node: u8, befallen: &str) {
+pub(super) fn judge_return(world: &mut World, node: u8, fault_records: &str) {
     if world.free_controllers().len() + 1 < world.members().len() {
         return;
     }
-    let followed = wait::until_every("it follows again", FOLLOWS, LOOK_AGAIN, || follows(world, node));
-    let verdict = followed.map_err(|error| format!("c{node} {befallen}: {}", error.chain()));
+    let followed = wait::until_every("it follows again", FOLLOWS, POLL_INTERVAL, || follows(world, node));
+    let verdict = followed.map_err(|error| format!("c{node} {fault_records}: {}", error.chain()));
     world.record.judge("follows again", verdict);
 }
 
 /// Whether a controller counts, and has applied what the others have.
 fn follows(world: &World, node: u8) -> std::result::Result<(), String> {
     let request = GetClusterStatusRequest { local: false };
-    let status =
-        world.desk.ask(world.record.leader(), request, ANSWER).map_err(|failure| failure.to_string())?;
+    let status = world
+        .client_pool
+        .ask(world.record.leader(), request, ANSWER)
+        .map_err(|failure| failure.to_string())?;
     let applied = |is_it: bool| {
         let of = status.replicas.iter().filter(move |replica| (replica.node == u64::from(node)) == is_it);
         let reached = of.filter_map(|replica| match &replica.status {

@@ -5,7 +5,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const RESTART: Nemesis = Nemesis {
     name: "restart",
@@ -20,8 +20,8 @@ pub(super) const RESTART: Nemesis = Nemesis {
 /// then.
 const SIGTERM: i32 = 15;
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let title = world.title(node);
     let status = world.lab.controller_mut(node)?.stop()?;
     let what = format!("{title} stopped in good order");

@@ -7,7 +7,7 @@ use std::{fs, io, path::Path};
 use asterism_lab::{LabError, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, reset::judge_return, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const REVERT: Nemesis = Nemesis {
     name: "revert",
@@ -28,15 +28,15 @@ pub(super) const WIPE: Nemesis = Nemesis {
 };
 
 /// Two of three that lost data at once are a matter for an operator.
-fn others_are_in_trouble(world: &World) -> bool {
+fn others_are_faulted(world: &World) -> bool {
     world.free_controllers().len() < world.members().len()
 }
 
-fn revert(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    if others_are_in_trouble(world) {
+fn revert(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    if others_are_faulted(world) {
         return Ok(Injected::Skipped("another controller is in trouble".into()));
     }
-    let node = target!(world.pick_follower(dice));
+    let node = target!(world.pick_follower(rng));
     let controller = world.lab.controller_mut(node)?;
     let (data, saved) = (controller.data_dir(), controller.dir().join("saved"));
     controller.kill()?;
@@ -58,11 +58,11 @@ fn revert(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     Ok(Installed::of_controller(node, format!("c{node} is to be reverted to what it has now"), heal))
 }
 
-fn wipe(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    if others_are_in_trouble(world) {
+fn wipe(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    if others_are_faulted(world) {
         return Ok(Injected::Skipped("another controller is in trouble".into()));
     }
-    let node = target!(world.pick_follower(dice));
+    let node = target!(world.pick_follower(rng));
     let controller = world.lab.controller_mut(node)?;
     let data = controller.data_dir();
     controller.kill()?;
@@ -78,7 +78,7 @@ fn wipe(world: &mut World, dice: &mut Dice) -> Result<Injected> {
 
 /// It will say so, and begin in an earlier term.
 fn loses_data(world: &mut World, node: u8) {
-    world.hurt.insert(node);
+    world.damaged.insert(node);
     world.record.seen().lost_data.insert(node);
 }
 

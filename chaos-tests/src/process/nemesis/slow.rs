@@ -3,7 +3,7 @@
 use asterism_lab::{Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const SLOW: Nemesis = Nemesis {
     name: "slow",
@@ -14,9 +14,9 @@ pub(super) const SLOW: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
-    let rate = u32::try_from(dice.between(64, 1_000)).unwrap_or(64);
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
+    let rate = u32::try_from(rng.between(64, 1_000)).unwrap_or(64);
     let what = format!("{} hears the others at {rate} kbit/s", world.title(node));
     let name = format!("c{node}");
     // A kernel without the queue says so here: whether it has it can't be seen from outside.

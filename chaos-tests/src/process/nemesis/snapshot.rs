@@ -6,7 +6,7 @@ use asterism_lab::Result;
 use asterism_model::backup::Backup;
 
 use super::{super::world::World, Injected, Installed, Nemesis, always};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const SNAPSHOT: Nemesis = Nemesis {
     name: "snapshot",
@@ -17,7 +17,7 @@ pub(super) const SNAPSHOT: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, _: &mut Dice) -> Result<Injected> {
+fn inject(world: &mut World, _: &mut Rng) -> Result<Injected> {
     let file = match world.ask(SaveSnapshotRequest { consistency: Consistency::Linearizable.into() }) {
         Ok(file) => file,
         Err((_, why)) => return Ok(Injected::Skipped(why)),

@@ -4,7 +4,7 @@
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const STARVE: Nemesis = Nemesis {
     name: "starve",
@@ -15,13 +15,13 @@ pub(super) const STARVE: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
-    let share = u32::try_from(dice.between(10, 50)).unwrap_or(10);
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
+    let share = u32::try_from(rng.between(10, 50)).unwrap_or(10);
     let what = format!("{} runs for {share} % of the time", world.title(node));
-    let ration = world.lab.controller_mut(node)?.ration(share)?;
+    let cpu_quota = world.lab.controller_mut(node)?.cpu_quota(share)?;
     let heal = move |_: &mut World| {
-        drop(ration);
+        drop(cpu_quota);
         Ok(())
     };
     Ok(Installed::of_controller(node, what, heal))

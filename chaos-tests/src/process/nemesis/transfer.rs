@@ -4,7 +4,7 @@ use asterism_api::v1::TransferLeadershipRequest;
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, always};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const TRANSFER: Nemesis = Nemesis {
     name: "transfer",
@@ -15,13 +15,13 @@ pub(super) const TRANSFER: Nemesis = Nemesis {
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if world.record.leader().is_none() {
         return Ok(Injected::Skipped("nobody leads".into()));
     }
     // To whomever, dead or alive; or to the one that is caught up best.
     let members: Vec<u8> = world.members().iter().copied().collect();
-    let to = dice.chance(60).then(|| dice.pick(&members)).flatten();
+    let to = rng.chance(60).then(|| rng.pick(&members)).flatten();
     let whom = to.map_or_else(|| "anybody".to_owned(), |node| format!("c{node}"));
     Ok(match world.ask(TransferLeadershipRequest { to: to.map(u64::from) }) {
         Ok(taken) => {

@@ -2,7 +2,7 @@
 
 use asterism_lab::{Lab, Result};
 
-use super::super::{stage, world::World};
+use super::super::{setup, world::World};
 
 pub(super) fn judge(world: &World) -> Result<Result<(), String>> {
     let found = guests_keep_interfaces(world)?.and_then(|()| vms_keep_interfaces(&world.lab));
@@ -46,7 +46,7 @@ fn networks_are_whole(lab: &Lab) -> Result<(), String> {
     for pool in pools {
         let Ok(xapi) = lab.xapi(pool) else { continue };
         let database = xapi.simulator().database();
-        for label in [stage::MAIN, stage::OTHER] {
+        for label in [setup::MAIN, setup::OTHER] {
             let network = database.find_by_name("network", label);
             let network = network.ok_or_else(|| format!("p{pool} has no network {label}"))?;
             let pifs = database.texts("network", &network, "PIFs");

@@ -20,7 +20,7 @@ pub(super) fn judge(world: &World) -> Result<Result<(), String>> {
         }
         let text = fs::read(&file);
         let text = text.map_err(|source| LabError::io(format!("reading {}", file.display()), source))?;
-        let may_err = world.hurt.contains(&node);
+        let may_err = world.damaged.contains(&node);
         let is_bad = |line: &str| {
             let is_error = line.contains(ERROR) && !line.contains(OF_LIBRARY);
             line.contains(PANIC) || (is_error && !may_err)

@@ -17,7 +17,7 @@ use asterism_lab::{AllRows, Result, probe::Gap, scenario::Tally};
 
 use super::{
     record::{Seen, Violation},
-    story::{Promise, Silence},
+    run_report::{Promise, Silence},
     world::World,
 };
 
@@ -118,7 +118,7 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
         ("stays up", format!("{controllers} controllers")),
         ("ends in good order", format!("{controllers} controllers")),
         ("follows again", "machines that were reset".into()),
-        ("logs", format!("{} logs", world.desk.nodes().len())),
+        ("logs", format!("{} logs", world.client_pool.nodes().len())),
         ("bounds", format!("{controllers} controllers")),
         ("records", format!("{records} leaderships decided again")),
         ("backups", "those that were taken".into()),

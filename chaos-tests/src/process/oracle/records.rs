@@ -9,7 +9,7 @@ use std::{
 
 use asterism_lab::{LabError, Result};
 
-use super::super::{stage::RECORDS, world::World};
+use super::super::{setup::RECORDS, world::World};
 
 /// How many leaderships were decided again, and what is wrong with the first where something is.
 pub(super) fn judge(world: &World) -> Result<(usize, Result<(), String>)> {

@@ -3,28 +3,28 @@
 use std::collections::BTreeSet;
 
 use super::super::{
-    record::Told,
-    world::{Spell, World},
+    record::CallOutcome,
+    world::{FaultWindow, World},
 };
 
 /// How long a majority must have been well: an election, clients that look for the leader, and a machine with
 /// better things to do.
 const SETTLED_MS: u64 = 8_000;
 /// The longest time without a write that is accepted, then. Operators pause for a third of a second at most.
-const PATIENCE_MS: u64 = 5_000;
+const TIMEOUT_MS: u64 = 5_000;
 
 /// When and for how long nobody could write though he should.
 pub(super) fn judge(world: &World, (from, until): (u64, u64)) -> Result<(), (u64, String)> {
     let seen = world.record.seen();
     let is_write = |what: &str| ["add ", "remove ", "set "].iter().any(|verb| what.starts_with(verb));
-    let done = seen.calls.iter().filter(|call| call.outcome == Told::Done && is_write(&call.what));
+    let done = seen.calls.iter().filter(|call| call.outcome == CallOutcome::Done && is_write(&call.what));
     let mut done: Vec<u64> = done.map(|call| call.ended_ms).collect();
     done.sort_unstable();
-    judge_times(&world.spells, &world.rosters, &done, (from, until))
+    judge_times(&world.fault_windows, &world.rosters, &done, (from, until))
 }
 
 fn judge_times(
-    spells: &[Spell],
+    fault_windows: &[FaultWindow],
     rosters: &[(u64, BTreeSet<u8>)],
     done: &[u64],
     (from, until): (u64, u64),
@@ -33,15 +33,15 @@ fn judge_times(
     let mut last = from;
     for next in ends {
         // Moments at which nothing had been accepted for too long.
-        let mut at = last + PATIENCE_MS;
+        let mut at = last + TIMEOUT_MS;
         while at < next.min(until) {
-            if is_well(spells, rosters, at) {
+            if is_healthy(fault_windows, rosters, at) {
                 return Err((
                     last,
                     format!("no write was accepted for {} ms, with a majority well", next - last),
                 ));
             }
-            at += PATIENCE_MS / 5;
+            at += TIMEOUT_MS / 5;
         }
         last = next;
     }
@@ -49,13 +49,13 @@ fn judge_times(
 }
 
 /// Whether a majority has had nothing to suffer for long enough at some moment.
-fn is_well(spells: &[Spell], rosters: &[(u64, BTreeSet<u8>)], at: u64) -> bool {
+fn is_healthy(fault_windows: &[FaultWindow], rosters: &[(u64, BTreeSet<u8>)], at: u64) -> bool {
     let Some((_, members)) = rosters.iter().rfind(|(since, _)| *since <= at) else { return false };
     let is_ill = |node: &u8| {
-        spells.iter().any(|spell| {
-            spell.node == *node
-                && spell.from_ms <= at
-                && spell.until_ms.is_none_or(|until| until + SETTLED_MS > at)
+        fault_windows.iter().any(|fault_window| {
+            fault_window.node == *node
+                && fault_window.from_ms <= at
+                && fault_window.until_ms.is_none_or(|until| until + SETTLED_MS > at)
         })
     };
     2 * members.iter().filter(|node| is_ill(node)).count() < members.len()
@@ -65,8 +65,8 @@ fn is_well(spells: &[Spell], rosters: &[(u64, BTreeSet<u8>)], at: u64) -> bool {
 mod tests {
     use super::*;
 
-    fn spell(node: u8, from_ms: u64, until_ms: u64) -> Spell {
-        Spell { node, from_ms, until_ms: Some(until_ms) }
+    fn fault_window(node: u8, from_ms: u64, until_ms: u64) -> FaultWindow {
+        FaultWindow { node, from_ms, until_ms: Some(until_ms) }
     }
 
     #[test]
@@ -77,9 +77,9 @@ mod tests {
         let broken: Vec<u64> = often.iter().copied().filter(|at| !(10_000..20_000).contains(at)).collect();
         assert_eq!(judge_times(&[], &first, &often, all), Ok(()));
         assert_eq!(judge_times(&[], &first, &broken, all).unwrap_err().0, 9_000);
-        let one = [spell(1, 9_000, 14_000)];
+        let one = [fault_window(1, 9_000, 14_000)];
         assert!(judge_times(&one, &first, &broken, all).is_err(), "two of three are a majority");
-        let two = [spell(1, 9_000, 14_000), spell(2, 8_000, 14_000)];
+        let two = [fault_window(1, 9_000, 14_000), fault_window(2, 8_000, 14_000)];
         assert_eq!(judge_times(&two, &first, &broken, all), Ok(()));
         let others = [(0, [1, 2, 3].into()), (5_000, [3, 4, 5].into())];
         assert!(judge_times(&two, &others, &broken, all).is_err(), "neither is a member any more");

@@ -8,8 +8,8 @@ use asterism_lab::{HostName, probe::Gap};
 
 use super::{
     super::{
-        story::Silence,
-        world::{Absence, World},
+        run_report::Silence,
+        world::{HostOutage, World},
     },
     Evidence,
     delays::Delay,
@@ -41,8 +41,8 @@ pub(super) fn judge(world: &World, evidence: &Evidence<'_>, delays: &[Delay]) ->
         let from_ms = evidence.probed_from_ms + u64::try_from(gap.after.as_millis()).unwrap_or(u64::MAX);
         let until_ms = from_ms + u64::try_from(gap.length.as_millis()).unwrap_or(u64::MAX);
         let hosts = [host(&gap.from), host(&gap.to)];
-        let stall_ms = stall_ms.max(longest(delays, &world.absences, from_ms, until_ms));
-        let allowed = allowed(&world.absences, hosts, from_ms, until_ms).max(starved(stall_ms));
+        let stall_ms = stall_ms.max(longest(delays, &world.outages, from_ms, until_ms));
+        let allowed = allowed(&world.outages, hosts, from_ms, until_ms).max(starved(stall_ms));
         let pair = format!("{} - {}", gap.from, gap.to);
         Silence { pair, from_ms, until_ms, is_too_long: until_ms - from_ms > allowed }
     };
@@ -56,31 +56,32 @@ fn starved(stall_ms: u64) -> u64 {
 
 /// The longest time for which a switch did not run as a silence began or went on, though nothing befell its
 /// host.
-fn longest(delays: &[Delay], absences: &[Absence], from_ms: u64, until_ms: u64) -> u64 {
+fn longest(delays: &[Delay], outages: &[HostOutage], from_ms: u64, until_ms: u64) -> u64 {
     let around = |delay: &&Delay| {
         delay.until_ms + STARVED_MS >= from_ms && delay.until_ms.saturating_sub(delay.length_ms) <= until_ms
     };
     let is_befallen = |delay: &Delay| {
         let began = delay.until_ms.saturating_sub(delay.length_ms);
-        absences.iter().filter(|absence| absence.host == delay.host).any(|absence| {
-            absence.from_ms <= delay.until_ms && absence.until_ms.is_none_or(|end| end >= began)
-        })
+        outages
+            .iter()
+            .filter(|outage| outage.host == delay.host)
+            .any(|outage| outage.from_ms <= delay.until_ms && outage.until_ms.is_none_or(|end| end >= began))
     };
     let of_machine = delays.iter().filter(around).filter(|delay| !is_befallen(delay));
     of_machine.map(|delay| delay.length_ms).max().unwrap_or(0)
 }
 
 /// For how long two VMs may be silent, by what befell hosts around that time.
-fn allowed(absences: &[Absence], own: [Option<HostName>; 2], from_ms: u64, until_ms: u64) -> u64 {
-    let around = |absence: &&Absence, after: u64| {
-        absence.from_ms <= until_ms && absence.until_ms.is_none_or(|end| end + after >= from_ms)
+fn allowed(outages: &[HostOutage], own: [Option<HostName>; 2], from_ms: u64, until_ms: u64) -> u64 {
+    let around = |outage: &&HostOutage, after: u64| {
+        outage.from_ms <= until_ms && outage.until_ms.is_none_or(|end| end + after >= from_ms)
     };
-    let mut of_own = absences.iter().filter(|absence| own.contains(&Some(absence.host)));
-    let until_back = of_own.rfind(|absence| around(absence, RETURN_MS)).map_or(0, |last| {
+    let mut of_own = outages.iter().filter(|outage| own.contains(&Some(outage.host)));
+    let until_back = of_own.rfind(|outage| around(outage, RETURN_MS)).map_or(0, |last| {
         let end = last.until_ms.map_or(until_ms, |end| end + RETURN_MS);
         end.saturating_sub(from_ms)
     });
-    let until_others_carry = match absences.iter().filter(|absence| around(absence, ALONE_MS)).count() {
+    let until_others_carry = match outages.iter().filter(|outage| around(outage, ALONE_MS)).count() {
         0 => CALM_MS,
         1 => TURN_MS,
         _ => ELECT_MS,
@@ -92,24 +93,24 @@ fn allowed(absences: &[Absence], own: [Option<HostName>; 2], from_ms: u64, until
 mod tests {
     use super::*;
 
-    fn absence(host: u8, from_ms: u64, until_ms: u64) -> Absence {
-        Absence { host: HostName::new(1, host), from_ms, until_ms: Some(until_ms) }
+    fn outage(host: u8, from_ms: u64, until_ms: u64) -> HostOutage {
+        HostOutage { host: HostName::new(1, host), from_ms, until_ms: Some(until_ms) }
     }
 
-    fn allowed_between(absences: &[Absence], from_ms: u64, until_ms: u64) -> u64 {
-        allowed(absences, [Some(HostName::new(1, 1)), Some(HostName::new(1, 2))], from_ms, until_ms)
+    fn allowed_between(outages: &[HostOutage], from_ms: u64, until_ms: u64) -> u64 {
+        allowed(outages, [Some(HostName::new(1, 1)), Some(HostName::new(1, 2))], from_ms, until_ms)
     }
 
     #[test]
     fn a_silence_is_explained_by_its_own_host_by_one_other_or_by_several() {
         assert_eq!(allowed_between(&[], 5_000, 5_300), CALM_MS);
-        assert_eq!(allowed_between(&[absence(3, 5_000, 9_000)], 5_100, 5_500), TURN_MS);
-        let two = [absence(3, 5_000, 9_000), absence(4, 6_000, 9_000)];
+        assert_eq!(allowed_between(&[outage(3, 5_000, 9_000)], 5_100, 5_500), TURN_MS);
+        let two = [outage(3, 5_000, 9_000), outage(4, 6_000, 9_000)];
         assert_eq!(allowed_between(&two, 6_100, 9_500), ELECT_MS);
-        let own = [absence(1, 5_000, 9_000)];
+        let own = [outage(1, 5_000, 9_000)];
         assert_eq!(allowed_between(&own, 5_000, 10_000), 4_000 + RETURN_MS);
         assert_eq!(allowed_between(&own, 40_000, 41_000), CALM_MS, "that was long ago");
-        let before = [absence(1, 5_000, 9_000), absence(3, 28_000, 31_000), absence(4, 28_000, 31_000)];
+        let before = [outage(1, 5_000, 9_000), outage(3, 28_000, 31_000), outage(4, 28_000, 31_000)];
         assert_eq!(allowed_between(&before, 28_500, 32_000), ELECT_MS, "it is not what cuts it off now");
     }
 
@@ -123,6 +124,6 @@ mod tests {
         let delay = Delay { host: HostName::new(1, 3), until_ms: 5_400, length_ms: 400 };
         assert_eq!(longest(&[delay], &[], 5_300, 7_000), 400);
         assert_eq!(longest(&[delay], &[], 8_000, 9_000), 0, "that was before");
-        assert_eq!(longest(&[delay], &[absence(3, 5_000, 5_400)], 5_300, 7_000), 0);
+        assert_eq!(longest(&[delay], &[outage(3, 5_000, 5_400)], 5_300, 7_000), 0);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::{Befallen, Outcome, Silence, Story, Told, plan::seconds};
+use super::super::{CallOutcome, FaultRecord, Outcome, RunReport, Silence, plan::seconds};
 
 /// One bar.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,24 +43,24 @@ const PAIRS: usize = 12;
 const PARTS: u64 = 240;
 
 impl Lanes {
-    pub fn of(story: &Story) -> Self {
-        let (from_ms, until_ms) = (0, story.ended_ms.max(1));
+    pub fn of(run_report: &RunReport) -> Self {
+        let (from_ms, until_ms) = (0, run_report.ended_ms.max(1));
         let groups = vec![
-            Group { title: "What befell them", lanes: faults(story) },
-            Group { title: "Controllers: who led, and in which term", lanes: controllers(story) },
-            Group { title: "Writes of operators", lanes: vec![writes(story, until_ms)] },
-            Group { title: "VMs that did not reach one another", lanes: silences(&story.silences) },
+            Group { title: "What befell them", lanes: faults(run_report) },
+            Group { title: "Controllers: who led, and in which term", lanes: controllers(run_report) },
+            Group { title: "Writes of operators", lanes: vec![writes(run_report, until_ms)] },
+            Group { title: "VMs that did not reach one another", lanes: silences(&run_report.silences) },
         ];
-        Self { groups, from_ms, until_ms, healed_ms: story.healed_ms }
+        Self { groups, from_ms, until_ms, healed_ms: run_report.healed_ms }
     }
 }
 
 /// Faults below one another where they overlap.
-fn faults(story: &Story) -> Vec<Lane> {
+fn faults(run_report: &RunReport) -> Vec<Lane> {
     let mut lanes: Vec<Lane> = Vec::new();
-    for fault in story.faults.iter().filter(|fault| fault.outcome != Outcome::Skipped) {
+    for fault in run_report.faults.iter().filter(|fault| fault.outcome != Outcome::Skipped) {
         // A fault that was over at once still wants to be seen, and its name to be read.
-        let width = story.ended_ms / 200;
+        let width = run_report.ended_ms / 200;
         let is_free =
             |lane: &&mut Lane| lane.bars.last().is_none_or(|last| last.until_ms + width < fault.from_ms);
         let bar = bar(fault, width);
@@ -72,7 +72,7 @@ fn faults(story: &Story) -> Vec<Lane> {
     lanes
 }
 
-fn bar(fault: &Befallen, least: u64) -> Bar {
+fn bar(fault: &FaultRecord, least: u64) -> Bar {
     let class = match fault.fault.as_str() {
         "partition" | "one-way" | "lossy" | "slow" | "management" | "late-writes" | "path" => "network",
         "host-death" | "host-reboot" | "host-freeze" | "ovsdb-hang" => "hosts",
@@ -89,10 +89,10 @@ fn bar(fault: &Befallen, least: u64) -> Bar {
     }
 }
 
-fn controllers(story: &Story) -> Vec<Lane> {
-    let nodes: BTreeSet<u8> = story.sightings.iter().map(|sighting| sighting.node).collect();
+fn controllers(run_report: &RunReport) -> Vec<Lane> {
+    let nodes: BTreeSet<u8> = run_report.sightings.iter().map(|sighting| sighting.node).collect();
     let lane = |node: u8| {
-        let own = story.sightings.iter().filter(|sighting| sighting.node == node);
+        let own = run_report.sightings.iter().filter(|sighting| sighting.node == node);
         let bars = own.map(|sighting| {
             let class = match sighting.role.as_str() {
                 "leader" => "leader",
@@ -117,16 +117,18 @@ fn controllers(story: &Story) -> Vec<Lane> {
 }
 
 /// For each part of the time whether writes were accepted in it, or only failed.
-fn writes(story: &Story, until_ms: u64) -> Lane {
+fn writes(run_report: &RunReport, until_ms: u64) -> Lane {
     let part = (until_ms / PARTS).max(1);
     let mut counts: BTreeMap<u64, (usize, usize)> = BTreeMap::new();
-    for call in
-        story.calls.iter().filter(|call| !call.what.starts_with("list") && !call.what.starts_with("read"))
+    for call in run_report
+        .calls
+        .iter()
+        .filter(|call| !call.what.starts_with("list") && !call.what.starts_with("read"))
     {
         let count = counts.entry(call.ended_ms / part).or_default();
         match call.outcome {
-            Told::Done | Told::Refused => count.0 += 1,
-            Told::Unavailable | Told::Unknown => count.1 += 1,
+            CallOutcome::Done | CallOutcome::Refused => count.0 += 1,
+            CallOutcome::Unavailable | CallOutcome::Unknown => count.1 += 1,
         }
     }
     let bars = counts.into_iter().map(|(number, (accepted, failed))| Bar {

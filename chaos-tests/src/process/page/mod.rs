@@ -7,31 +7,34 @@ mod lanes;
 
 use std::fmt::Write as _;
 
-use super::{Outcome, Story, Waited, plan::seconds};
+use super::{Outcome, RunReport, Waited, plan::seconds};
 use lanes::Lanes;
 
 const STYLE: &str = include_str!("style.css");
 
 /// The whole page.
-pub(super) fn draw(story: &Story) -> String {
-    let (verdict, class) =
-        if story.has_kept_all() { ("every promise kept", "good") } else { ("a promise was broken", "bad") };
+pub(super) fn draw(run_report: &RunReport) -> String {
+    let (verdict, class) = if run_report.has_kept_all() {
+        ("every promise kept", "good")
+    } else {
+        ("a promise was broken", "bad")
+    };
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width\"><title>Chaos, seed {seed}: {verdict}</title>\
          <style>{STYLE}</style></head><body>\n\
          <h1>Seed {seed}: <span class=\"{class}\">{verdict}</span></h1>\n",
-        seed = story.options.seed
+        seed = run_report.options.seed
     );
-    put(&mut page, format_args!("<p><code>{}</code></p>", escape(&story.options.to_string())));
-    put(&mut page, format_args!("<p>0 s is {} UTC in the logs.</p>", time_of_day(story.began_unix_ms)));
-    put(&mut page, format_args!("<dl class=\"figures\">{}</dl>", figures(story)));
-    put(&mut page, format_args!("{}", chart::draw(&Lanes::of(story))));
-    put(&mut page, format_args!("<h2>Promises</h2>\n<table>{}</table>", promises(story)));
-    put(&mut page, format_args!("<h2>Faults</h2>\n<table>{}</table>", faults(story)));
+    put(&mut page, format_args!("<p><code>{}</code></p>", escape(&run_report.options.to_string())));
+    put(&mut page, format_args!("<p>0 s is {} UTC in the logs.</p>", time_of_day(run_report.began_unix_ms)));
+    put(&mut page, format_args!("<dl class=\"figures\">{}</dl>", figures(run_report)));
+    put(&mut page, format_args!("{}", chart::draw(&Lanes::of(run_report))));
+    put(&mut page, format_args!("<h2>Promises</h2>\n<table>{}</table>", promises(run_report)));
+    put(&mut page, format_args!("<h2>Faults</h2>\n<table>{}</table>", faults(run_report)));
     put(
         &mut page,
-        format_args!("<h2>Waited for, once all was healed</h2>\n<table>{}</table>", waited(story)),
+        format_args!("<h2>Waited for, once all was healed</h2>\n<table>{}</table>", waited(run_report)),
     );
     page.push_str("</body></html>\n");
     page
@@ -42,25 +45,26 @@ fn time_of_day(unix_ms: u64) -> String {
     format!("{:02}:{:02}:{:02}.{ms:03}", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
 }
 
-fn figures(story: &Story) -> String {
-    let longest = story.silences.iter().map(|silence| silence.until_ms - silence.from_ms).max().unwrap_or(0);
-    let accepted = story.calls.iter().filter(|call| call.outcome == super::Told::Done).count();
+fn figures(run_report: &RunReport) -> String {
+    let longest =
+        run_report.silences.iter().map(|silence| silence.until_ms - silence.from_ms).max().unwrap_or(0);
+    let accepted = run_report.calls.iter().filter(|call| call.outcome == super::CallOutcome::Done).count();
     let figures = [
-        ("faults", story.count(Outcome::Installed).to_string()),
-        ("terms led", story.elections().to_string()),
-        ("calls answered", format!("{accepted} of {}", story.calls.len())),
+        ("faults", run_report.count(Outcome::Installed).to_string()),
+        ("terms led", run_report.elections().to_string()),
+        ("calls answered", format!("{accepted} of {}", run_report.calls.len())),
         ("longest silence of two VMs", format!("{:.1} s", seconds(longest))),
         (
             "all well after healing",
-            format!("{:.1} s", seconds(story.ended_ms.saturating_sub(story.healed_ms))),
+            format!("{:.1} s", seconds(run_report.ended_ms.saturating_sub(run_report.healed_ms))),
         ),
     ];
     figures.iter().map(|(name, value)| format!("<div><dt>{name}</dt><dd>{value}</dd></div>")).collect()
 }
 
-fn promises(story: &Story) -> String {
+fn promises(run_report: &RunReport) -> String {
     let mut rows = String::from("<tr><th>Promise</th><th></th><th>Tried out with</th></tr>");
-    for promise in &story.promises {
+    for promise in &run_report.promises {
         let (verdict, class) = if promise.broken.is_empty() { ("kept", "good") } else { ("broken", "bad") };
         let broken = promise.broken.iter().take(5).map(|violation| {
             format!(
@@ -82,9 +86,9 @@ fn promises(story: &Story) -> String {
     rows
 }
 
-fn faults(story: &Story) -> String {
+fn faults(run_report: &RunReport) -> String {
     let mut rows = String::from("<tr><th>From</th><th>Until</th><th>Fault</th><th></th></tr>");
-    for fault in &story.faults {
+    for fault in &run_report.faults {
         let class = if fault.outcome == Outcome::Skipped { " class=\"quiet\"" } else { "" };
         let why = match fault.outcome {
             Outcome::Installed => "",
@@ -105,11 +109,11 @@ fn faults(story: &Story) -> String {
     rows
 }
 
-fn waited(story: &Story) -> String {
+fn waited(run_report: &RunReport) -> String {
     let row = |waited: &Waited| {
         format!("<tr><td>{:.1} s</td><td>{}</td></tr>\n", seconds(waited.from_ms), escape(&waited.what))
     };
-    story.waited.iter().map(row).collect()
+    run_report.waited.iter().map(row).collect()
 }
 
 /// Writing to a string does not fail.
@@ -123,13 +127,13 @@ fn escape(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Befallen, Options, Promise, Sighting, Violation};
+    use super::super::{FaultRecord, Options, Promise, RoleSpan, Violation};
     use super::*;
 
     #[test]
     fn a_page_stands_alone_and_shows_what_was_broken() {
         let violation = Violation { oracle: "fences".into(), at_ms: 1_500, what: "it fell <down>".into() };
-        let story = Story {
+        let run_report = RunReport {
             options: Options { seed: 42, ..Options::default() },
             version: "0".into(),
             began_unix_ms: 3_723_004,
@@ -137,7 +141,7 @@ mod tests {
             faults_from_ms: 0,
             healed_ms: 8_000,
             ended_ms: 10_000,
-            faults: vec![Befallen {
+            faults: vec![FaultRecord {
                 place: 0,
                 fault: "kill".into(),
                 outcome: Outcome::Installed,
@@ -146,12 +150,12 @@ mod tests {
                 until_ms: 4_000,
             }],
             waited: Vec::new(),
-            sightings: vec![Sighting { node: 1, from_ms: 0, until_ms: 900, role: "leader".into(), term: 7 }],
+            sightings: vec![RoleSpan { node: 1, from_ms: 0, until_ms: 900, role: "leader".into(), term: 7 }],
             calls: Vec::new(),
             silences: Vec::new(),
             promises: vec![Promise { name: "fences".into(), of: "9 writes".into(), broken: vec![violation] }],
         };
-        let page = draw(&story);
+        let page = draw(&run_report);
         for part in [
             "Seed 42: <span class=\"bad\">a promise was broken",
             "it fell &lt;down&gt;",

@@ -17,19 +17,19 @@ use asterism_api::{
 use asterism_model::Effect;
 
 use super::super::{
-    desk::Desk,
-    record::{Call, Record, Told, to_ms},
+    client_pool::ClientPool,
+    record::{Call, CallOutcome, Record, to_ms},
 };
-use crate::{history::Moment, sim::Dice};
+use crate::{history::Moment, sim::Rng};
 
 /// How long an operator waits for one answer.
-const PATIENCE: Duration = Duration::from_secs(4);
+const TIMEOUT: Duration = Duration::from_secs(4);
 /// How often a write is sent again under its identity before nobody wants to know any more.
 const TRIES: u32 = 4;
 
 pub(super) struct Caller {
     client: Client,
-    desk: Desk,
+    client_pool: ClientPool,
     pub record: Arc<Record>,
     name: String,
     ending: Arc<AtomicBool>,
@@ -48,9 +48,14 @@ pub(super) enum Written {
 }
 
 impl Caller {
-    pub fn new(desk: &Desk, record: &Arc<Record>, name: String, ending: Arc<AtomicBool>) -> Self {
-        let client = desk.client(desk.nodes(), PATIENCE);
-        Self { client, desk: desk.clone(), record: Arc::clone(record), name, ending }
+    pub fn new(
+        client_pool: &ClientPool,
+        record: &Arc<Record>,
+        name: String,
+        ending: Arc<AtomicBool>,
+    ) -> Self {
+        let client = client_pool.client(client_pool.nodes(), TIMEOUT);
+        Self { client, client_pool: client_pool.clone(), record: Arc::clone(record), name, ending }
     }
 
     pub fn is_ending(&self) -> bool {
@@ -73,10 +78,10 @@ impl Caller {
         &mut self,
         what: String,
         operation: v1::write_request::Operation,
-        dice: &mut Dice,
+        rng: &mut Rng,
     ) -> (Written, Moment) {
         let begun = self.record.now();
-        let (written, told) = self.try_to_write(&operation, dice).await;
+        let (written, told) = self.try_to_write(&operation, rng).await;
         self.note(what, begun, told);
         (written, begun)
     }
@@ -84,10 +89,12 @@ impl Caller {
     async fn try_to_write(
         &mut self,
         operation: &v1::write_request::Operation,
-        dice: &mut Dice,
-    ) -> (Written, Told) {
+        rng: &mut Rng,
+    ) -> (Written, CallOutcome) {
         // Without a session nothing of the write itself was sent.
-        let Ok(id) = self.client.next_request_id().await else { return (Written::Not, Told::Unavailable) };
+        let Ok(id) = self.client.next_request_id().await else {
+            return (Written::Not, CallOutcome::Unavailable);
+        };
         let mut may_have_happened = false;
         for _ in 0..TRIES {
             let request = v1::WriteRequest {
@@ -97,24 +104,24 @@ impl Caller {
             let failure = match self.client.call_as(id, request).await {
                 Ok(receipt) => {
                     let effect = effect_of(&receipt);
-                    return (Written::Done { index: receipt.index, effect }, Told::Done);
+                    return (Written::Done { index: receipt.index, effect }, CallOutcome::Done);
                 }
                 Err(failure) => failure,
             };
             match failure.class {
                 // Said by the state itself, which remembers what it answered to this identity.
-                Class::Refused | Class::NotFound => return (Written::Not, Told::Refused),
-                Class::Unavailable if !may_have_happened => return (Written::Not, Told::Unavailable),
+                Class::Refused | Class::NotFound => return (Written::Not, CallOutcome::Refused),
+                Class::Unavailable if !may_have_happened => return (Written::Not, CallOutcome::Unavailable),
                 Class::Unavailable | Class::OutcomeUnknown => may_have_happened = true,
                 Class::NotPermitted | Class::Internal => {
                     let problem = format!("{}: {failure}", self.name);
                     self.record.judge("answers", Err(problem));
-                    return (Written::Unknown, Told::Unknown);
+                    return (Written::Unknown, CallOutcome::Unknown);
                 }
             }
-            tokio::time::sleep(dice.millis(10, 500)).await;
+            tokio::time::sleep(rng.millis(10, 500)).await;
         }
-        (Written::Unknown, Told::Unknown)
+        (Written::Unknown, CallOutcome::Unknown)
     }
 
     /// Reads; nothing where nobody could answer.
@@ -122,18 +129,22 @@ impl Caller {
         let begun = self.record.now();
         let answer = self.client.call(request).await;
         let ended = self.record.now();
-        self.note(what.into(), begun, if answer.is_ok() { Told::Done } else { Told::Unavailable });
+        self.note(
+            what.into(),
+            begun,
+            if answer.is_ok() { CallOutcome::Done } else { CallOutcome::Unavailable },
+        );
         Some((answer.ok()?, begun, ended))
     }
 
     /// The same of one replica alone.
     pub async fn read_of<R: Unary>(&self, node: u8, request: R) -> Option<(R::Answer, Moment, Moment)> {
         let begun = self.record.now();
-        let answer = self.desk.client(&[node], PATIENCE).call(request).await.ok()?;
+        let answer = self.client_pool.client(&[node], TIMEOUT).call(request).await.ok()?;
         Some((answer, begun, self.record.now()))
     }
 
-    fn note(&self, what: String, begun: Moment, outcome: Told) {
+    fn note(&self, what: String, begun: Moment, outcome: CallOutcome) {
         let mut seen = self.record.seen();
         let ended_ms = self.record.now_ms();
         seen.calls.push(Call { who: self.name.clone(), what, begun_ms: to_ms(begun), ended_ms, outcome });

@@ -14,12 +14,12 @@ use asterism_api::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::super::{desk::Desk, record::Record};
+use super::super::{client_pool::ClientPool, record::Record};
 
 /// How long it listens before it looks whether it is to end.
 const EACH: Duration = Duration::from_millis(200);
 /// For finding a replica that answers.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Listener {
     client: Client,
@@ -31,8 +31,13 @@ pub(super) struct Listener {
 
 impl Listener {
     /// `nodes` are asked in this order.
-    pub fn new(desk: &Desk, nodes: &[u8], record: &Arc<Record>, ending: Arc<AtomicBool>) -> Self {
-        Self { client: desk.client(nodes, PATIENCE), record: Arc::clone(record), ending, last: 0 }
+    pub fn new(
+        client_pool: &ClientPool,
+        nodes: &[u8],
+        record: &Arc<Record>,
+        ending: Arc<AtomicBool>,
+    ) -> Self {
+        Self { client: client_pool.client(nodes, TIMEOUT), record: Arc::clone(record), ending, last: 0 }
     }
 
     pub async fn work(mut self) {
@@ -46,7 +51,7 @@ impl Listener {
             while !self.ending.load(Ordering::SeqCst) {
                 match timeout(EACH, events.next()).await {
                     Ok(Ok(Some(event))) => {
-                        self.record.told_of(self.last, event.sequence, event.text);
+                        self.record.record_event(self.last, event.sequence, event.text);
                         self.last = event.sequence;
                     }
                     // The end, or nobody answers: begun again behind the last one.

@@ -18,8 +18,8 @@ use std::{
 use asterism_lab::{LabError, Result};
 use tokio::task::{JoinSet, LocalSet};
 
-use super::{desk::Desk, record::Record};
-use crate::sim::Dice;
+use super::{client_pool::ClientPool, record::Record};
+use crate::sim::Rng;
 use caller::Caller;
 use listener::Listener;
 use networks::NetworkOperator;
@@ -43,13 +43,13 @@ pub(super) struct Site {
 /// Operators and watchers, until told to stop.
 #[derive(Debug)]
 pub(super) struct Traffic {
-    work: Crew,
-    watch: Crew,
+    work: Workers,
+    watch: Workers,
 }
 
 /// Some tasks on a thread.
 #[derive(Debug)]
-struct Crew {
+struct Workers {
     ending: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
@@ -60,19 +60,25 @@ impl Traffic {
     ///
     /// # Errors
     /// When no thread can be started.
-    pub fn start(desk: &Desk, record: &Arc<Record>, site: Site, seed: u64, stale: Vec<u8>) -> Result<Self> {
-        let (at, seen) = (desk.clone(), Arc::clone(record));
-        let work = Crew::start("operators", desk, move |ending, tasks| {
+    pub fn start(
+        client_pool: &ClientPool,
+        record: &Arc<Record>,
+        site: Site,
+        seed: u64,
+        stale: Vec<u8>,
+    ) -> Result<Self> {
+        let (at, seen) = (client_pool.clone(), Arc::clone(record));
+        let work = Workers::start("operators", client_pool, move |ending, tasks| {
             for number in 1..=OPERATORS {
                 let caller = Caller::new(&at, &seen, format!("op{number}"), Arc::clone(ending));
-                let dice = Dice::of(seed, &format!("operator {number}"));
-                tasks.spawn_local(Operator::new(caller, number, dice, stale.clone()).work());
+                let rng = Rng::of(seed, &format!("operator {number}"));
+                tasks.spawn_local(Operator::new(caller, number, rng, stale.clone()).work());
             }
             let caller = Caller::new(&at, &seen, "networks".into(), Arc::clone(ending));
-            tasks.spawn_local(NetworkOperator::new(caller, site, Dice::of(seed, "networks")).work());
+            tasks.spawn_local(NetworkOperator::new(caller, site, Rng::of(seed, "networks")).work());
         })?;
-        let (at, seen) = (desk.clone(), Arc::clone(record));
-        let watch = Crew::start("watchers", desk, move |ending, tasks| {
+        let (at, seen) = (client_pool.clone(), Arc::clone(record));
+        let watch = Workers::start("watchers", client_pool, move |ending, tasks| {
             for node in at.nodes() {
                 tasks.spawn_local(Watcher::new(&at, &seen, *node, Arc::clone(ending)).work());
             }
@@ -96,16 +102,16 @@ impl Traffic {
     }
 }
 
-impl Crew {
+impl Workers {
     fn start(
         name: &str,
-        desk: &Desk,
+        client_pool: &ClientPool,
         hire: impl FnOnce(&Arc<AtomicBool>, &mut JoinSet<()>) + Send + 'static,
     ) -> Result<Self> {
         let ending = Arc::new(AtomicBool::new(false));
-        let (desk, end) = (desk.clone(), Arc::clone(&ending));
+        let (client_pool, end) = (client_pool.clone(), Arc::clone(&ending));
         let work = move || {
-            let done = desk.work(async || {
+            let done = client_pool.work(async || {
                 let crew = async {
                     let mut tasks = JoinSet::new();
                     hire(&end, &mut tasks);
@@ -128,7 +134,7 @@ impl Crew {
     }
 }
 
-impl Drop for Crew {
+impl Drop for Workers {
     fn drop(&mut self) {
         self.ending.store(true, Ordering::SeqCst);
     }

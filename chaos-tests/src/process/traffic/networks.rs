@@ -7,26 +7,26 @@ use super::{
     Site,
     caller::{Caller, Written},
 };
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) struct NetworkOperator {
     caller: Caller,
     site: Site,
-    dice: Dice,
+    rng: Rng,
     own: Vec<String>,
     named: u32,
 }
 
 impl NetworkOperator {
-    pub fn new(caller: Caller, site: Site, dice: Dice) -> Self {
-        Self { caller, site, dice, own: Vec::new(), named: 0 }
+    pub fn new(caller: Caller, site: Site, rng: Rng) -> Self {
+        Self { caller, site, rng, own: Vec::new(), named: 0 }
     }
 
     pub async fn work(mut self) {
         while !self.caller.is_ending() {
-            let pause = self.dice.millis(1_500, 6_000);
+            let pause = self.rng.millis(1_500, 6_000);
             self.caller.pause(pause).await;
-            match self.dice.below(10) {
+            match self.rng.below(10) {
                 0..4 if self.own.len() < 2 => self.create().await,
                 0..7 => self.delete().await,
                 _ => self.move_center().await,
@@ -43,7 +43,7 @@ impl NetworkOperator {
         let pools = pools.map(|(pool, transport)| (pool.clone(), attachment(transport))).collect();
         let network = v1::CreateNetwork { name: name.clone(), pools, ..v1::CreateNetwork::default() };
         let operation = Operation::CreateNetwork(network);
-        match self.caller.write(format!("create {name}"), operation, &mut self.dice).await.0 {
+        match self.caller.write(format!("create {name}"), operation, &mut self.rng).await.0 {
             Written::Done { .. } => {
                 self.caller.record.seen().networks.acknowledged(name.clone());
                 self.own.push(name);
@@ -57,7 +57,7 @@ impl NetworkOperator {
         let Some(name) = self.own.pop() else { return };
         self.caller.record.seen().networks.doubted(&name);
         let operation = Operation::DeleteNetwork(v1::DeleteNetwork { network: name.clone() });
-        match self.caller.write(format!("delete {name}"), operation, &mut self.dice).await.0 {
+        match self.caller.write(format!("delete {name}"), operation, &mut self.rng).await.0 {
             Written::Done { .. } => self.caller.record.seen().networks.refused(name),
             Written::Not => {
                 self.caller.record.seen().networks.acknowledged(name.clone());
@@ -69,10 +69,10 @@ impl NetworkOperator {
 
     /// Refused where that host is dead, or the network moves already.
     async fn move_center(&mut self) {
-        let host = self.site.hosts[self.dice.index(self.site.hosts.len())].clone();
+        let host = self.site.hosts[self.rng.index(self.site.hosts.len())].clone();
         let network = self.site.network.clone();
         let what = format!("move the center of {network} to {host}");
         let operation = Operation::MoveCenter(v1::MoveCenter { network, host });
-        self.caller.write(what, operation, &mut self.dice).await;
+        self.caller.write(what, operation, &mut self.rng).await;
     }
 }

@@ -11,7 +11,7 @@ use asterism_model::{ClusterSettings, Effect};
 use super::caller::{Caller, Written};
 use crate::{
     history::{Done, Moment},
-    sim::Dice,
+    sim::Rng,
 };
 
 /// Pools that one operator has at a time: a cluster holds 256.
@@ -22,7 +22,7 @@ static NEXT_BUDGET: AtomicU32 = AtomicU32::new(ClusterSettings::BFD_BUDGET.1 / 2
 pub(super) struct Operator {
     caller: Caller,
     number: u8,
-    dice: Dice,
+    rng: Rng,
     /// Whom to ask in the place of the leader, where the harness breaks that; else empty.
     stale: Vec<u8>,
     /// Pools that he was told are there.
@@ -31,13 +31,13 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    pub fn new(caller: Caller, number: u8, dice: Dice, stale: Vec<u8>) -> Self {
-        Self { caller, number, dice, stale, own: VecDeque::new(), named: 0 }
+    pub fn new(caller: Caller, number: u8, rng: Rng, stale: Vec<u8>) -> Self {
+        Self { caller, number, rng, stale, own: VecDeque::new(), named: 0 }
     }
 
     pub async fn work(mut self) {
         while !self.caller.is_ending() {
-            match self.dice.below(12) {
+            match self.rng.below(12) {
                 0..3 if self.own.len() < OWN_MOST => self.add().await,
                 0..4 => self.remove().await,
                 4..7 => {
@@ -50,7 +50,7 @@ impl Operator {
                 7..9 => self.read_budget().await,
                 _ => self.read_pools().await,
             }
-            let pause = self.dice.millis(30, 300);
+            let pause = self.rng.millis(30, 300);
             self.caller.pause(pause).await;
         }
     }
@@ -59,7 +59,7 @@ impl Operator {
         self.named += 1;
         let name = format!("pool-{}-{}", self.number, self.named);
         let operation = Operation::AddPool(v1::AddPool { name: name.clone() });
-        let (written, begun) = self.caller.write(format!("add {name}"), operation, &mut self.dice).await;
+        let (written, begun) = self.caller.write(format!("add {name}"), operation, &mut self.rng).await;
         match written {
             Written::Done { index, effect } => {
                 // Nobody else has the name: it was taken by a try of his own that was not known for one.
@@ -79,7 +79,7 @@ impl Operator {
         let Some(name) = self.own.pop_front() else { return };
         self.caller.record.seen().history.pools.doubted(&name);
         let operation = Operation::RemovePool(v1::RemovePool { pool: name.clone(), force: false });
-        let (written, begun) = self.caller.write(format!("remove {name}"), operation, &mut self.dice).await;
+        let (written, begun) = self.caller.write(format!("remove {name}"), operation, &mut self.rng).await;
         match written {
             Written::Done { index, .. } => {
                 self.done(begun, index);
@@ -97,7 +97,7 @@ impl Operator {
         let budget = NEXT_BUDGET.fetch_add(1, Ordering::SeqCst);
         let change = v1::ChangeSettings { bfd_budget: Some(budget), mode: 0 };
         let operation = Operation::ChangeSettings(change);
-        let (written, begun) = self.caller.write(format!("set {budget}"), operation, &mut self.dice).await;
+        let (written, begun) = self.caller.write(format!("set {budget}"), operation, &mut self.rng).await;
         let ended = match written {
             Written::Done { index, .. } => Some(self.done(begun, index)),
             Written::Not => return,
@@ -108,7 +108,7 @@ impl Operator {
 
     async fn read_budget(&mut self) {
         let request = |consistency: Consistency| v1::GetSettingsRequest { consistency: consistency.into() };
-        let read = match self.dice.pick(&self.stale) {
+        let read = match self.rng.pick(&self.stale) {
             Some(node) => self.caller.read_of(node, request(Consistency::Stale)).await,
             None => self.caller.read("read the setting", request(Consistency::Linearizable)).await,
         };

@@ -13,11 +13,11 @@ use asterism_api::{
     v1::{GetClusterStatusRequest, ReplicaStatus, Role, replica},
 };
 
-use super::super::{desk::Desk, record::Record};
+use super::super::{client_pool::ClientPool, record::Record};
 
 const EACH: Duration = Duration::from_millis(200);
 /// A replica that takes longer is not seen this time.
-const PATIENCE: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(super) struct Watcher {
     client: Client,
@@ -33,9 +33,9 @@ const MEMORY_MAX: u64 = 512 << 20;
 const FILES_MAX: u32 = 1024;
 
 impl Watcher {
-    pub fn new(desk: &Desk, record: &Arc<Record>, node: u8, ending: Arc<AtomicBool>) -> Self {
+    pub fn new(client_pool: &ClientPool, record: &Arc<Record>, node: u8, ending: Arc<AtomicBool>) -> Self {
         Self {
-            client: desk.client(&[node], PATIENCE),
+            client: client_pool.client(&[node], TIMEOUT),
             record: Arc::clone(record),
             node,
             ending,
@@ -66,7 +66,7 @@ impl Watcher {
             Role::Unspecified => "unknown",
         };
         let mut seen = self.record.seen();
-        seen.sight(self.node, at_ms, role, status.term);
+        seen.record_role(self.node, at_ms, role, status.term);
         let (before, applied) = (self.last, status.applied_index);
         self.last = (status.started_at_ms, applied);
         if before.0 == status.started_at_ms && applied < before.1 {

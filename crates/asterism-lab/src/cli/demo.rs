@@ -31,7 +31,7 @@ impl Demo {
         );
         ensure!(controllers >= 3, "the story kills the leader: it needs 3 controllers, not {controllers}");
         sandbox::enter()?;
-        let held = crate::demo::tell(self.size.builder(1), self.keep)?;
+        let held = crate::demo::run(self.size.builder(1), self.keep)?;
         Ok(if held { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 }

@@ -22,7 +22,7 @@ use super::wire::{self, Answer, Location, Request};
   asterism-lab exec fabric -- bridge fdb
   asterism-lab exec p2/h1                             a shell")]
 pub(crate) struct Exec {
-    /// A host (p1/h2), a VM, a controller (c1), `operator`, `outsider` or `fabric`
+    /// A host (p1/h2), a VM, a controller (c1), `operator`, `intruder` or `fabric`
     node: String,
     /// The command; a shell when there is none
     #[arg(last = true)]

@@ -71,7 +71,7 @@ enum Command {
     Up(up::Up),
     /// Show hosts, VMs and controllers
     Status,
-    /// Run a command inside a host, VM, controller, `operator`, `outsider` or `fabric`
+    /// Run a command inside a host, VM, controller, `operator`, `intruder` or `fabric`
     Exec(exec::Exec),
     /// Run asterctl on the operator's machine of the laboratory
     Ctl(exec::Ctl),
@@ -124,7 +124,7 @@ pub(crate) fn run() -> Result<ExitCode> {
     if let Some(dir) =
         cli.open_vswitch.filter(|dir| std::env::var_os(OPEN_VSWITCH).as_deref() != Some(dir.as_os_str()))
     {
-        return again_with(&dir);
+        return reexec_with(&dir);
     }
     let lab = cli.lab.as_str();
     let request = match cli.command {
@@ -157,7 +157,7 @@ pub(crate) fn run() -> Result<ExitCode> {
 
 /// Becomes this program once more with the directory in its environment, which sandboxes and runs of
 /// scenarios inherit.
-fn again_with(open_vswitch: &Path) -> Result<ExitCode> {
+fn reexec_with(open_vswitch: &Path) -> Result<ExitCode> {
     let own = std::env::current_exe().context("finding the own executable")?;
     let mut again = std::process::Command::new(own);
     again.args(std::env::args_os().skip(1)).env(OPEN_VSWITCH, open_vswitch);

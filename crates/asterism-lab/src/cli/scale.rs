@@ -41,7 +41,7 @@ impl Scale {
             self.hosts
         );
         sandbox::enter()?;
-        let hosts = if self.real { Hosts::Real } else { Hosts::OnPaper };
+        let hosts = if self.real { Hosts::Real } else { Hosts::XapiOnly };
         let steady = Duration::from_secs(self.steady);
         scale::measure(self.pools, self.hosts, hosts, steady, self.keep.as_deref())?;
         Ok(ExitCode::SUCCESS)

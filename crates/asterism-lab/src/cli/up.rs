@@ -30,7 +30,7 @@ impl Up {
         let start = Instant::now();
         let lab = self.size.builder(0).build()?;
         if self.size.controllers > 0 && !self.bare {
-            lab.found_cluster().inspect_err(|_| show_logs(&lab))?;
+            lab.bootstrap_cluster().inspect_err(|_| show_logs(&lab))?;
         }
         self.greet(name, &lab.attachment(1), start);
         Server::new(lab, inside.init_pid_outside).serve(&listener)?;

@@ -24,7 +24,7 @@ impl Upgrade {
     pub(super) fn run(self) -> Result<ExitCode> {
         let older = self.from.canonicalize().with_context(|| format!("--from {}", self.from.display()))?;
         sandbox::enter()?;
-        let held = crate::demo::upgrade::tell(&older, self.keep)?;
+        let held = crate::demo::upgrade::run(&older, self.keep)?;
         Ok(if held { ExitCode::SUCCESS } else { ExitCode::FAILURE })
     }
 }

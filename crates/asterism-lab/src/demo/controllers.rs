@@ -4,82 +4,80 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::report::Chapter;
-use super::stage::{Before, PATIENCE, Stage};
+use super::report::StepResult;
+use super::testbed::{Baseline, TIMEOUT, Testbed};
 
 /// How soon a new leader must accept writes.
 const WRITES_WITHIN: Duration = Duration::from_secs(1);
 
 /// `kill -9` of the leader; a write is asked for at once.
-pub(super) fn kill_leader(stage: &mut Stage) -> Result<Chapter> {
-    let leader = stage.lab.wait_for_leader(PATIENCE)?;
-    let fences = stage.lab.fences()?;
-    let before = stage.before()?;
-    stage.lab.controller_mut(leader)?.kill()?;
-    let writable = time_to_write(stage, "spare-a")?;
-    stage.lab.wait_for_new_epoch(&fences, PATIENCE)?;
-    let chapter = untouched(stage, &before)?;
-    stage.lab.controller_mut(leader)?.start()?;
-    stage.lab.wait_for_all_replicas(PATIENCE)?;
-    Ok(chapter
-        .took("writes accepted", writable, Some(WRITES_WITHIN))
-        .note(format!("the leader was c{leader}")))
+pub(super) fn kill_leader(testbed: &mut Testbed) -> Result<StepResult> {
+    let leader = testbed.lab.wait_for_leader(TIMEOUT)?;
+    let fences = testbed.lab.fences()?;
+    let before = testbed.before()?;
+    testbed.lab.controller_mut(leader)?.kill()?;
+    let writable = time_to_write(testbed, "spare-a")?;
+    testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
+    let step = untouched(testbed, &before)?;
+    testbed.lab.controller_mut(leader)?.start()?;
+    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    Ok(step.took("writes accepted", writable, Some(WRITES_WITHIN)).note(format!("the leader was c{leader}")))
 }
 
 /// All replicas are killed; the networks go on alone; the replicas come back.
-pub(super) fn kill_all(stage: &mut Stage) -> Result<Chapter> {
-    let nodes: Vec<u8> = stage.lab.controllers().map(asterism_lab::Controller::node).collect();
-    let fences = stage.lab.fences()?;
-    let before = stage.before()?;
+pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
+    let nodes: Vec<u8> = testbed.lab.controllers().map(asterism_lab::Controller::node).collect();
+    let fences = testbed.lab.fences()?;
+    let before = testbed.before()?;
     for node in &nodes {
-        stage.lab.controller_mut(*node)?.kill()?;
+        testbed.lab.controller_mut(*node)?.kill()?;
     }
-    stage.wait_until_calm(&before)?; // nobody leads: the networks forward
+    testbed.wait_until_calm(&before)?; // nobody leads: the networks forward
     let start = Instant::now();
     for node in &nodes {
-        stage.lab.controller_mut(*node)?.start()?;
+        testbed.lab.controller_mut(*node)?.start()?;
     }
-    stage.lab.wait_for_leader(PATIENCE)?;
+    testbed.lab.wait_for_leader(TIMEOUT)?;
     let led = start.elapsed();
-    stage.lab.wait_for_new_epoch(&fences, PATIENCE)?;
-    stage.lab.wait_for_all_replicas(PATIENCE)?;
-    Ok(untouched(stage, &before)?.took("a leader again", led, None))
+    testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
+    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    Ok(untouched(testbed, &before)?.took("a leader again", led, None))
 }
 
 /// The leader stands still until another one leads, and wakes up believing that it leads still.
-pub(super) fn pause_leader(stage: &mut Stage) -> Result<Chapter> {
-    let old = stage.lab.wait_for_leader(PATIENCE)?;
-    let fences = stage.lab.fences()?;
-    let before = stage.before()?;
-    stage.lab.controller_mut(old)?.pause()?;
-    let writable = time_to_write(stage, "spare-b")?;
-    stage.lab.wait_for_new_epoch(&fences, PATIENCE)?;
-    let claimed = stage.lab.fences()?;
-    stage.lab.controller_mut(old)?.resume()?;
-    stage.lab.wait_for_all_replicas(PATIENCE)?;
-    let chapter = untouched(stage, &before)?;
-    let after = stage.lab.fences()?;
+pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
+    let old = testbed.lab.wait_for_leader(TIMEOUT)?;
+    let fences = testbed.lab.fences()?;
+    let before = testbed.before()?;
+    testbed.lab.controller_mut(old)?.pause()?;
+    let writable = time_to_write(testbed, "spare-b")?;
+    testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
+    let claimed = testbed.lab.fences()?;
+    testbed.lab.controller_mut(old)?.resume()?;
+    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    let step = untouched(testbed, &before)?;
+    let after = testbed.lab.fences()?;
     let backward =
         claimed.iter().filter(|(host, fence)| after.get(host).is_none_or(|now| now.epoch < fence.epoch));
     let backward: Vec<String> = backward.map(|(host, _)| host.to_string()).collect();
-    Ok(chapter
+    Ok(step
         .promise(backward.is_empty(), || format!("the fence went backward on {}", backward.join(", ")))
         .took("writes accepted", writable, None)
-        .note(format!("c{old} was paused; now c{} leads", stage.lab.wait_for_leader(PATIENCE)?)))
+        .note(format!("c{old} was paused; now c{} leads", testbed.lab.wait_for_leader(TIMEOUT)?)))
 }
 
 /// Time until a write is answered as committed. The write concerns no host.
-fn time_to_write(stage: &Stage, pool: &str) -> Result<Duration> {
+fn time_to_write(testbed: &Testbed, pool: &str) -> Result<Duration> {
     let start = Instant::now();
-    stage.lab.asterctl_ok(&["pool", "add", pool, "--wait", "committed"])?;
+    testbed.lab.asterctl_ok(&["pool", "add", pool, "--wait", "committed"])?;
     let took = start.elapsed();
-    stage.lab.asterctl_ok(&["pool", "remove", pool, "--wait", "committed"])?;
+    testbed.lab.asterctl_ok(&["pool", "remove", pool, "--wait", "committed"])?;
     Ok(took)
 }
 
 /// The two zeros: nothing lost, nothing written.
-fn untouched(stage: &Stage, before: &Before) -> Result<Chapter> {
-    stage.wait_until_calm(before)?;
-    let written = stage.written_since(before)?;
-    Ok(Chapter::new(&stage.probes_since(before)?).nothing_lost().no_row_changed(&written))
+fn untouched(testbed: &Testbed, before: &Baseline) -> Result<StepResult> {
+    testbed.wait_until_calm(before)?;
+    let written = testbed.written_since(before)?;
+    Ok(StepResult::new(&testbed.probes_since(before)?).nothing_lost().no_row_changed(&written))
 }

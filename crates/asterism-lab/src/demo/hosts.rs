@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use asterism_lab::{Daemons, HostName, wait};
 
-use super::report::Chapter;
-use super::stage::{BLUE, GREEN_POOL, PATIENCE, Stage};
+use super::report::StepResult;
+use super::testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed};
 
 /// A network that comes and goes, to see that hosts are programmed.
 const RED: &str = "red";
@@ -20,57 +20,57 @@ const BRIDGE_GAP: Duration = Duration::from_millis(100);
 
 /// A host whose OVSDB accepts connections and never answers is registered; everybody else is programmed all
 /// the same.
-pub(super) fn mute(stage: &mut Stage) -> Result<Chapter> {
-    let before = stage.before()?;
-    let name = stage.lab.add_mute_host(STATIC_POOL)?.name();
-    stage.lab.register_host(name)?;
-    let took = create_and_see(stage, RED, STATIC_POOL, &[name])?;
-    remove_and_see(stage, RED, &[name])?;
-    stage.lab.asterctl_ok(&["host", "remove", &name.to_string(), "--force", "--wait", "committed"])?;
-    stage.wait_until_calm(&before)?;
-    let probes = stage.probes_since(&before)?;
-    Ok(Chapter::new(&probes).no_gap_above(BRIDGE_GAP).took("the others programmed", took, None))
+pub(super) fn mute(testbed: &mut Testbed) -> Result<StepResult> {
+    let before = testbed.before()?;
+    let name = testbed.lab.add_mute_host(STATIC_POOL)?.name();
+    testbed.lab.register_host(name)?;
+    let took = create_and_see(testbed, RED, STATIC_POOL, &[name])?;
+    remove_and_see(testbed, RED, &[name])?;
+    testbed.lab.asterctl_ok(&["host", "remove", &name.to_string(), "--force", "--wait", "committed"])?;
+    testbed.wait_until_calm(&before)?;
+    let probes = testbed.probes_since(&before)?;
+    Ok(StepResult::new(&probes).no_gap_above(BRIDGE_GAP).took("the others programmed", took, None))
 }
 
 /// A host's database is stopped; the others are programmed; it is brought to target when it goes on.
-pub(super) fn frozen(stage: &mut Stage) -> Result<Chapter> {
-    let name = leaf(stage, STATIC_POOL)?;
-    let before = stage.before()?;
-    stage.lab.freeze(name, Daemons::Ovsdb)?;
-    create_and_see(stage, RED, STATIC_POOL, &[name])?;
+pub(super) fn frozen(testbed: &mut Testbed) -> Result<StepResult> {
+    let name = leaf(testbed, STATIC_POOL)?;
+    let before = testbed.before()?;
+    testbed.lab.freeze(name, Daemons::Ovsdb)?;
+    create_and_see(testbed, RED, STATIC_POOL, &[name])?;
     let thawed = Instant::now();
-    stage.lab.thaw(name)?;
-    let id = stage.lab.network(RED)?.id;
+    testbed.lab.thaw(name)?;
+    let id = testbed.lab.network(RED)?.id;
     let bridge = asterism_lab::BridgeRef::OfNetwork(id);
-    stage.lab.host(name)?.vsctl().wait_for_bridge(&bridge, PATIENCE)?;
+    testbed.lab.host(name)?.vsctl().wait_for_bridge(&bridge, TIMEOUT)?;
     let took = thawed.elapsed();
-    remove_and_see(stage, RED, &[])?;
-    stage.wait_until_calm(&before)?;
-    let probes = stage.probes_since(&before)?;
-    Ok(Chapter::new(&probes)
+    remove_and_see(testbed, RED, &[])?;
+    testbed.wait_until_calm(&before)?;
+    let probes = testbed.probes_since(&before)?;
+    Ok(StepResult::new(&probes)
         .no_gap_above(BRIDGE_GAP)
         .took("brought to target", took, None)
         .note(format!("{name} was frozen")))
 }
 
 /// A host is added to a pool of the network and gets a VM.
-pub(super) fn add(stage: &mut Stage) -> Result<Chapter> {
-    let before = stage.before()?;
+pub(super) fn add(testbed: &mut Testbed) -> Result<StepResult> {
+    let before = testbed.before()?;
     let start = Instant::now();
-    let name = stage.lab.add_host(STATIC_POOL)?;
-    stage.lab.register_host(name)?;
-    stage.add_vm(&format!("blue-{}", name.flat()), BLUE, name, 100)?;
-    let any = stage.lab.vms().find(|vm| vm.host().pool == 1).context("pool 1 has no VM")?.name().to_owned();
-    stage.lab.wait_for_ping(&format!("blue-{}", name.flat()), &any, PATIENCE)?;
+    let name = testbed.lab.add_host(STATIC_POOL)?;
+    testbed.lab.register_host(name)?;
+    testbed.add_vm(&format!("blue-{}", name.flat()), BLUE, name, 100)?;
+    let any = testbed.lab.vms().find(|vm| vm.host().pool == 1).context("pool 1 has no VM")?.name().to_owned();
+    testbed.lab.wait_for_ping(&format!("blue-{}", name.flat()), &any, TIMEOUT)?;
     let took = start.elapsed();
-    let probes = stage.probes_since(&before)?;
+    let probes = testbed.probes_since(&before)?;
     // Its center and its standby are its uplinks.
-    let heads = stage.lab.heads(BLUE)?;
-    let is_above = |host: HostName| host.pool == name.pool && heads.contains(&host);
-    let (needed, needless) = stage.rows_since(&before, is_above)?;
-    stage.probe_all()?;
-    stage.wait_until_calm_since(stage.probe()?.mark())?;
-    Ok(Chapter::new(&probes)
+    let role_holders = testbed.lab.role_holders(BLUE)?;
+    let is_above = |host: HostName| host.pool == name.pool && role_holders.contains(&host);
+    let (needed, needless) = testbed.rows_since(&before, is_above)?;
+    testbed.probe_all()?;
+    testbed.wait_until_calm_since(testbed.probe()?.mark())?;
+    Ok(StepResult::new(&probes)
         .nothing_lost()
         .no_row_changed(&needless)
         .rows_needed(needed)
@@ -79,20 +79,20 @@ pub(super) fn add(stage: &mut Stage) -> Result<Chapter> {
 }
 
 /// A leaf reboots: its OVSDB comes back empty, it is programmed again, its VMs are plugged in again.
-pub(super) fn reboot(stage: &mut Stage) -> Result<Chapter> {
-    let name = leaf(stage, 1)?;
-    let before = stage.before()?;
-    stage.lab.reboot_host(name)?;
+pub(super) fn reboot(testbed: &mut Testbed) -> Result<StepResult> {
+    let name = leaf(testbed, 1)?;
+    let before = testbed.before()?;
+    testbed.lab.reboot_host(name)?;
     let back = Instant::now();
-    stage.lab.replug_vms(name)?;
-    stage.wait_until_calm(&before)?;
+    testbed.lab.replug_vms(name)?;
+    testbed.wait_until_calm(&before)?;
     let own: Vec<String> =
-        stage.lab.vms().filter(|vm| vm.host() == name).map(|vm| vm.name().to_owned()).collect();
+        testbed.lab.vms().filter(|vm| vm.host() == name).map(|vm| vm.name().to_owned()).collect();
     let of_others = |from: &str, to: &str| !own.iter().any(|vm| vm == from || vm == to);
-    let probes = stage.probes_of(&before, |flow| of_others(&flow.from, &flow.to))?;
-    let (needed, needless) = stage.rows_since(&before, |host| host == name)?;
-    let took = back.elapsed().saturating_sub(super::stage::CALM);
-    Ok(Chapter::new(&probes)
+    let probes = testbed.probes_of(&before, |flow| of_others(&flow.from, &flow.to))?;
+    let (needed, needless) = testbed.rows_since(&before, |host| host == name)?;
+    let took = back.elapsed().saturating_sub(super::testbed::CALM);
+    Ok(StepResult::new(&probes)
         .nothing_lost()
         .no_row_changed(&needless)
         .rows_needed(needed)
@@ -101,41 +101,42 @@ pub(super) fn reboot(stage: &mut Stage) -> Result<Chapter> {
 }
 
 /// A running host of this pool that is nobody's center; nobody's standby either, if there is one.
-pub(super) fn leaf(stage: &Stage, pool: u8) -> Result<HostName> {
-    let mut centers: Vec<HostName> = stage.lab.star_centers(BLUE)?.into_values().collect();
-    centers.extend(stage.lab.star_centers(super::stage::GREEN)?.into_values());
-    let heads = &stage.lab.heads(BLUE)? | &stage.lab.heads(super::stage::GREEN)?;
-    let hosts = stage.lab.hosts().map(asterism_lab::Host::name);
+pub(super) fn leaf(testbed: &Testbed, pool: u8) -> Result<HostName> {
+    let mut centers: Vec<HostName> = testbed.lab.star_centers(BLUE)?.into_values().collect();
+    centers.extend(testbed.lab.star_centers(super::testbed::GREEN)?.into_values());
+    let role_holders = &testbed.lab.role_holders(BLUE)? | &testbed.lab.role_holders(super::testbed::GREEN)?;
+    let hosts = testbed.lab.hosts().map(asterism_lab::Host::name);
     let hosts = hosts.filter(|host| host.pool == pool && !centers.contains(host));
-    let found = hosts.min_by_key(|host| (heads.contains(host), *host));
+    let found = hosts.min_by_key(|host| (role_holders.contains(host), *host));
     found.with_context(|| {
         format!("pool p{pool} has no host that is not a center (green lives in p{GREEN_POOL})")
     })
 }
 
 /// Creates a network over one pool and waits until every host of it but `except` has its bridge.
-fn create_and_see(stage: &Stage, network: &str, pool: u8, except: &[HostName]) -> Result<Duration> {
+fn create_and_see(testbed: &Testbed, network: &str, pool: u8, except: &[HostName]) -> Result<Duration> {
     let start = Instant::now();
-    let attached = stage.lab.attachment(pool);
-    stage.lab.asterctl_ok(&["network", "create", network, "--pool", &attached, "--wait", "committed"])?;
-    let bridge = asterism_lab::BridgeRef::OfNetwork(stage.lab.network(network)?.id);
-    for host in stage.lab.hosts().filter(|host| host.name().pool == pool && !except.contains(&host.name())) {
-        host.vsctl().wait_for_bridge(&bridge, PATIENCE)?;
+    let attached = testbed.lab.attachment(pool);
+    testbed.lab.asterctl_ok(&["network", "create", network, "--pool", &attached, "--wait", "committed"])?;
+    let bridge = asterism_lab::BridgeRef::OfNetwork(testbed.lab.network(network)?.id);
+    for host in testbed.lab.hosts().filter(|host| host.name().pool == pool && !except.contains(&host.name()))
+    {
+        host.vsctl().wait_for_bridge(&bridge, TIMEOUT)?;
     }
     Ok(start.elapsed())
 }
 
 /// Deletes it and waits until no host but `except` has its bridge.
-fn remove_and_see(stage: &Stage, network: &str, except: &[HostName]) -> Result<()> {
-    let id = stage.lab.network(network)?.id;
-    stage.lab.asterctl_ok(&["network", "delete", network, "--wait", "committed"])?;
-    for host in stage.lab.hosts().filter(|host| !except.contains(&host.name())) {
+fn remove_and_see(testbed: &Testbed, network: &str, except: &[HostName]) -> Result<()> {
+    let id = testbed.lab.network(network)?.id;
+    testbed.lab.asterctl_ok(&["network", "delete", network, "--wait", "committed"])?;
+    for host in testbed.lab.hosts().filter(|host| !except.contains(&host.name())) {
         let gone = || match host.vsctl().bridge_of(id) {
             Ok(None) => Ok(()),
             Ok(Some(bridge)) => Err(format!("{bridge} is there")),
             Err(error) => Err(error.chain()),
         };
-        wait::until(format!("the bridge of {network} leaves {}", host.name()), PATIENCE, gone)?;
+        wait::until(format!("the bridge of {network} leaves {}", host.name()), TIMEOUT, gone)?;
     }
     Ok(())
 }

@@ -1,16 +1,16 @@
 //! The demonstration: one story on real switches, each chapter a promise, told with figures.
 //!
 //! A chapter does something to the laboratory under constant probing and says what it saw
-//! ([`report::Chapter`]); whether a promise broke is decided there, from figures alone. The story stops at an
+//! ([`report::StepResult`]); whether a promise broke is decided there, from figures alone. The story stops at an
 //! error (something did not come at all), not at a broken promise.
 
 mod centers;
 mod controllers;
 mod hosts;
-mod opening;
 mod pools;
 mod report;
-mod stage;
+mod setup;
+mod testbed;
 pub(crate) mod upgrade;
 mod vms;
 
@@ -20,16 +20,16 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use asterism_lab::LabBuilder;
 
-use report::{Chapter, Report};
-use stage::Stage;
+use report::{Report, StepResult};
+use testbed::Testbed;
 
 /// What a chapter does.
-type Tell<'a> = &'a dyn Fn(&mut Stage) -> Result<Chapter>;
+type Step<'a> = &'a dyn Fn(&mut Testbed) -> Result<StepResult>;
 
 /// By their titles.
-const STORY: &[(&str, Tell)] = &[
-    ("networks created, all pairs pinged", &opening::create_networks),
-    ("broadcast, isolation, a stranger", &opening::isolation),
+const STEPS: &[(&str, Step)] = &[
+    ("networks created, all pairs pinged", &setup::create_networks),
+    ("broadcast, isolation, a stranger", &setup::isolation),
     ("leader killed (kill -9)", &controllers::kill_leader),
     ("all controllers killed, started again", &controllers::kill_all),
     ("leader paused, deposed, resumed", &controllers::pause_leader),
@@ -47,26 +47,31 @@ const STORY: &[(&str, Tell)] = &[
 
 /// Tells the story on a fresh laboratory (inside the sandbox). Gives whether every promise held. `keep` is
 /// where logs and databases are copied to in the end.
-pub(crate) fn tell(builder: LabBuilder, keep: Option<PathBuf>) -> Result<bool> {
+pub(crate) fn run(builder: LabBuilder, keep: Option<PathBuf>) -> Result<bool> {
     let start = Instant::now();
-    let stage = Stage::build(builder)?;
-    play(stage, STORY, start, keep)
+    let testbed = Testbed::build(builder)?;
+    run_steps(testbed, STEPS, start, keep)
 }
 
 /// One chapter after the other, and the table in the end.
-fn play(mut stage: Stage, story: &[(&str, Tell)], start: Instant, keep: Option<PathBuf>) -> Result<bool> {
-    stage::say(&format!("hosts and controllers run after {:.1} s", start.elapsed().as_secs_f64()));
+fn run_steps(
+    mut testbed: Testbed,
+    story: &[(&str, Step)],
+    start: Instant,
+    keep: Option<PathBuf>,
+) -> Result<bool> {
+    testbed::announce(&format!("hosts and controllers run after {:.1} s", start.elapsed().as_secs_f64()));
     let mut report = Report::default();
-    for (title, chapter) in story {
-        stage::say(&format!("\n== {title}"));
-        match chapter(&mut stage) {
-            Ok(chapter) => {
-                stage::say(&chapter.summary());
-                report.add(title, chapter);
+    for (title, step) in story {
+        testbed::announce(&format!("\n== {title}"));
+        match step(&mut testbed) {
+            Ok(step) => {
+                testbed::announce(&step.summary());
+                report.add(title, step);
             }
             Err(error) => {
-                stage::say(&format!("FAILED: {error:#}"));
-                stage.show_controller_logs();
+                testbed::announce(&format!("FAILED: {error:#}"));
+                testbed.show_controller_logs();
                 report.fail(title, &error);
                 break;
             }
@@ -75,7 +80,7 @@ fn play(mut stage: Stage, story: &[(&str, Tell)], start: Instant, keep: Option<P
     let untold = story.len() - report.len();
     report.print(untold, start.elapsed());
     if let Some(dir) = keep {
-        stage
+        testbed
             .keep_files(&dir)
             .with_context(|| format!("keeping the files of this run in {}", dir.display()))?;
     }

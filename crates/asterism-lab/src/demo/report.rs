@@ -12,7 +12,7 @@ const WORST_SHOWN: usize = 3;
 
 /// What one chapter saw.
 #[derive(Debug, Default)]
-pub(super) struct Chapter {
+pub(super) struct StepResult {
     /// Of the pairs of VMs that should have been spared, or that should heal.
     probes: ProbeTotals,
     /// Rows changed on hosts where none had to change.
@@ -26,7 +26,7 @@ pub(super) struct Chapter {
     notes: Vec<String>,
 }
 
-impl Chapter {
+impl StepResult {
     pub(super) fn new(probes: &ProbeReport) -> Self {
         let worst: Vec<String> = probes.worst(WORST_SHOWN).into_iter().map(ToString::to_string).collect();
         let notes = if worst.is_empty() { Vec::new() } else { vec![format!("worst: {}", worst.join("; "))] };
@@ -135,9 +135,9 @@ pub(super) struct Report {
 const HEAD: [&str; 7] = ["WHAT HAPPENED", "LOST/SENT", "LONGEST GAP", "ROWS", "TIME", "OF WHAT", "PROMISE"];
 
 impl Report {
-    pub(super) fn add(&mut self, title: &str, chapter: Chapter) {
-        self.rows.push((title.to_owned(), chapter.cells()));
-        self.broken.extend(chapter.broken.into_iter().map(|broken| format!("{title}: {broken}")));
+    pub(super) fn add(&mut self, title: &str, step: StepResult) {
+        self.rows.push((title.to_owned(), step.cells()));
+        self.broken.extend(step.broken.into_iter().map(|broken| format!("{title}: {broken}")));
     }
 
     pub(super) fn fail(&mut self, title: &str, error: &anyhow::Error) {
@@ -214,11 +214,11 @@ mod tests {
     #[test]
     fn a_broken_promise_is_told_and_fails_the_story() {
         let mut report = Report::default();
-        report.add("calm", Chapter::of_totals(probes(0)).nothing_lost().no_row_changed(&[]));
+        report.add("calm", StepResult::of_totals(probes(0)).nothing_lost().no_row_changed(&[]));
         assert!(report.all_held());
         let limit = Some(Duration::from_secs(1));
         let slow =
-            Chapter::of_totals(probes(3)).nothing_lost().took("healing", Duration::from_secs(2), limit);
+            StepResult::of_totals(probes(3)).nothing_lost().took("healing", Duration::from_secs(2), limit);
         report.add("storm", slow);
         assert!(!report.all_held());
         assert_eq!(

@@ -11,43 +11,43 @@ use anyhow::{Context, Result, ensure};
 use asterism_lab::{ControllerState, Host, HostName, Lab, find_program, wait};
 use asterism_model::FeatureLevel;
 
-use super::report::Chapter;
-use super::stage::{BLUE, PATIENCE, Stage, say};
-use super::{Tell, play};
+use super::report::StepResult;
+use super::testbed::{BLUE, TIMEOUT, Testbed, announce};
+use super::{Step, run_steps};
 
 /// Whose data an older program is started on when there is no way back any more.
 const LEFT_BEHIND: u8 = 3;
 
 /// Tells it on a fresh laboratory (inside the sandbox). Gives whether every promise held.
-pub(crate) fn tell(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
+pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
     let start = Instant::now();
     let newer = find_program("asterismd")?;
     let builder = Lab::builder().pools(2).hosts(2).controllers(3).asterismd(older.to_owned());
-    let stage = Stage::build(builder)?;
-    let knows_less = knows_less(&stage.lab)?;
-    let forward = |stage: &mut Stage| roll(stage, &newer, knows_less);
-    let back = |stage: &mut Stage| roll(stage, older, knows_less);
-    let left_behind = |stage: &mut Stage| start_left_behind(stage, older, &newer);
-    let mut story: Vec<(&str, Tell)> = vec![
+    let testbed = Testbed::build(builder)?;
+    let has_lower_level = has_lower_level(&testbed.lab)?;
+    let forward = |testbed: &mut Testbed| roll(testbed, &newer, has_lower_level);
+    let back = |testbed: &mut Testbed| roll(testbed, older, has_lower_level);
+    let left_behind = |testbed: &mut Testbed| start_left_behind(testbed, older, &newer);
+    let mut story: Vec<(&str, Step)> = vec![
         ("a network, made by the older version", &open),
         ("each controller gets the newer version", &forward),
         ("each goes back to the older one", &back),
         ("and forward again", &forward),
         ("the upgrade is finalized", &finalize),
     ];
-    if knows_less {
+    if has_lower_level {
         story.push(("the older version on what it can't read", &left_behind));
     } else {
-        say(
+        announce(
             "both versions know the same feature level: nothing waits for the end of the upgrade, and there is always a way back",
         );
     }
-    play(stage, &story, start, keep)
+    run_steps(testbed, &story, start, keep)
 }
 
 /// Whether the older version, which runs now, can't read all that this one may write. Only then has an
 /// upgrade to be finalized.
-fn knows_less(lab: &Lab) -> Result<bool> {
+fn has_lower_level(lab: &Lab) -> Result<bool> {
     let told = lab.asterctl_ok(&["upgrade", "status", "-o", "json"])?;
     let told: serde_json::Value =
         serde_json::from_str(&told).context("reading what `upgrade status` tells")?;
@@ -56,50 +56,50 @@ fn knows_less(lab: &Lab) -> Result<bool> {
     Ok(level < u64::from(FeatureLevel::HIGHEST.number()))
 }
 
-fn open(stage: &mut Stage) -> Result<Chapter> {
+fn open(testbed: &mut Testbed) -> Result<StepResult> {
     let words =
         ["network", "create", BLUE, "--pool", "p1:storage", "--pool", "p2:storage", "--wait", "verified"];
-    stage.lab.asterctl_ok(&words)?;
-    let hosts: Vec<HostName> = stage.lab.hosts().map(Host::name).collect();
+    testbed.lab.asterctl_ok(&words)?;
+    let hosts: Vec<HostName> = testbed.lab.hosts().map(Host::name).collect();
     for (number, host) in (1..).zip(hosts) {
-        stage.add_vm(&format!("blue-{}", host.flat()), BLUE, host, number)?;
+        testbed.add_vm(&format!("blue-{}", host.flat()), BLUE, host, number)?;
     }
-    stage.probe_all()?;
-    stage.wait_until_calm_since(stage.probe()?.mark())?;
-    let before = stage.before()?;
-    let versions = stage.lab.asterctl_ok(&["upgrade", "status"])?;
-    untouched(stage, &before).map(|chapter| chapter.note(versions.trim_end().replace('\n', "\n   ")))
+    testbed.probe_all()?;
+    testbed.wait_until_calm_since(testbed.probe()?.mark())?;
+    let before = testbed.before()?;
+    let versions = testbed.lab.asterctl_ok(&["upgrade", "status"])?;
+    untouched(testbed, &before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
 }
 
 /// One replica after the other is stopped, and started as that program. In each mixture a replica of either
 /// version leads once, takes a write, and all come to the same state.
-fn roll(stage: &mut Stage, program: &Path, is_finalizing_refused: bool) -> Result<Chapter> {
-    let before = stage.before()?;
+fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> Result<StepResult> {
+    let before = testbed.before()?;
     let start = Instant::now();
     let mut refused = 0;
     for node in 1..=3 {
-        let controller = stage.lab.controller_mut(node)?;
+        let controller = testbed.lab.controller_mut(node)?;
         controller.stop()?;
         controller.install(program.to_owned());
         controller.start()?;
-        stage.lab.wait_for_all_replicas(PATIENCE)?;
+        testbed.lab.wait_for_all_replicas(TIMEOUT)?;
         for leader in [node, node % 3 + 1] {
-            stage.lab.asterctl_ok(&["leader", "transfer", &leader.to_string()])?;
-            write(&stage.lab, &format!("led-by-{leader}"))?;
-            stage.lab.wait_for_all_replicas(PATIENCE)?;
+            testbed.lab.asterctl_ok(&["leader", "transfer", &leader.to_string()])?;
+            write(&testbed.lab, &format!("led-by-{leader}"))?;
+            testbed.lab.wait_for_all_replicas(TIMEOUT)?;
         }
         if node < 3 && is_finalizing_refused {
-            let answer = stage.lab.asterctl(&["upgrade", "finalize"])?;
+            let answer = testbed.lab.asterctl(&["upgrade", "finalize"])?;
             ensure!(!answer.status.success(), "finalized while replicas of two versions run");
             refused += 1;
         }
     }
     let took = start.elapsed();
-    let chapter = untouched(stage, &before)?.took("all three replaced", took, None);
+    let step = untouched(testbed, &before)?.took("all three replaced", took, None);
     Ok(if is_finalizing_refused {
-        chapter.note(format!("`upgrade finalize` was refused {refused} times"))
+        step.note(format!("`upgrade finalize` was refused {refused} times"))
     } else {
-        chapter
+        step
     })
 }
 
@@ -110,47 +110,47 @@ fn write(lab: &Lab, pool: &str) -> Result<()> {
     Ok(())
 }
 
-fn finalize(stage: &mut Stage) -> Result<Chapter> {
-    let before = stage.before()?;
-    let told = stage.lab.asterctl_ok(&["upgrade", "finalize"])?;
-    stage.lab.asterctl_ok(&["secrets", "rotate"])?;
-    stage.lab.wait_for_all_replicas(PATIENCE)?;
-    stage.wait_until_calm(&before)?;
+fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
+    let before = testbed.before()?;
+    let told = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
+    testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
+    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.wait_until_calm(&before)?;
     // From then on the tunnels' own BFD is told from that of guests.
-    let written = stage.written_since(&before)?.into_iter();
+    let written = testbed.written_since(&before)?.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| change.contains("bfd_remote_dst_mac"));
-    let chapter = Chapter::new(&stage.probes_since(&before)?).nothing_lost().no_row_changed(&others);
-    Ok(chapter.rows_needed(needed.len()).note(told.trim_end()))
+    let step = StepResult::new(&testbed.probes_since(&before)?).nothing_lost().no_row_changed(&others);
+    Ok(step.rows_needed(needed.len()).note(told.trim_end()))
 }
 
 /// Somebody puts the older program back all the same: it has to end by itself, and the newer one to go on
 /// from its data.
-fn start_left_behind(stage: &mut Stage, older: &Path, newer: &Path) -> Result<Chapter> {
-    let before = stage.before()?;
-    let controller = stage.lab.controller_mut(LEFT_BEHIND)?;
+fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Result<StepResult> {
+    let before = testbed.before()?;
+    let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.stop()?;
     controller.install(older.to_owned());
     controller.start()?;
-    wait::until("the older version ends by itself", PATIENCE, || {
-        let controller = stage.lab.controller_mut(LEFT_BEHIND).map_err(|error| error.chain())?;
+    wait::until("the older version ends by itself", TIMEOUT, || {
+        let controller = testbed.lab.controller_mut(LEFT_BEHIND).map_err(|error| error.chain())?;
         match controller.state() {
             ControllerState::Stopped => Ok(()),
             ControllerState::Running | ControllerState::Paused => Err("it runs".to_owned()),
         }
     })?;
-    let log = std::fs::read_to_string(stage.lab.controller_mut(LEFT_BEHIND)?.log())?;
+    let log = std::fs::read_to_string(testbed.lab.controller_mut(LEFT_BEHIND)?.log())?;
     let last = log.lines().last().context("it said nothing")?.to_owned();
-    let controller = stage.lab.controller_mut(LEFT_BEHIND)?;
+    let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.install(newer.to_owned());
     controller.start()?;
-    stage.lab.wait_for_all_replicas(PATIENCE)?;
-    untouched(stage, &before).map(|chapter| chapter.note(format!("it said: {last}")))
+    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    untouched(testbed, &before).map(|step| step.note(format!("it said: {last}")))
 }
 
 /// Nothing lost, no row written.
-fn untouched(stage: &Stage, before: &super::stage::Before) -> Result<Chapter> {
-    stage.wait_until_calm(before)?;
-    let written = stage.written_since(before)?;
-    Ok(Chapter::new(&stage.probes_since(before)?).nothing_lost().no_row_changed(&written))
+fn untouched(testbed: &Testbed, before: &super::testbed::Baseline) -> Result<StepResult> {
+    testbed.wait_until_calm(before)?;
+    let written = testbed.written_since(before)?;
+    Ok(StepResult::new(&testbed.probes_since(before)?).nothing_lost().no_row_changed(&written))
 }

@@ -5,21 +5,21 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 use super::hosts::leaf;
-use super::report::Chapter;
-use super::stage::{BLUE, Stage};
+use super::report::StepResult;
+use super::testbed::{BLUE, Testbed};
 
 /// The VM's own gap is that of being unplugged here and plugged in there; no row but its ports changes.
-pub(super) fn move_to_another_pool(stage: &mut Stage) -> Result<Chapter> {
-    let (from, to) = (leaf(stage, 1)?, leaf(stage, 3)?);
-    let vm = stage.lab.vms().find(|vm| vm.host() == from && vm.spec().network == BLUE);
+pub(super) fn move_to_another_pool(testbed: &mut Testbed) -> Result<StepResult> {
+    let (from, to) = (leaf(testbed, 1)?, leaf(testbed, 3)?);
+    let vm = testbed.lab.vms().find(|vm| vm.host() == from && vm.spec().network == BLUE);
     let name = vm.context("there is no VM to move")?.name().to_owned();
-    let before = stage.before()?;
-    stage.lab.move_vm(&name, to)?;
-    stage.wait_until_calm(&before)?;
-    let of_vm = stage.probes_of(&before, |flow| flow.from == name || flow.to == name)?;
-    let others = stage.probes_of(&before, |flow| flow.from != name && flow.to != name)?;
-    let (needed, needless) = stage.rows_since(&before, |host| host == from || host == to)?;
-    Ok(Chapter::new(&others)
+    let before = testbed.before()?;
+    testbed.lab.move_vm(&name, to)?;
+    testbed.wait_until_calm(&before)?;
+    let of_vm = testbed.probes_of(&before, |flow| flow.from == name || flow.to == name)?;
+    let others = testbed.probes_of(&before, |flow| flow.from != name && flow.to != name)?;
+    let (needed, needless) = testbed.rows_since(&before, |host| host == from || host == to)?;
+    Ok(StepResult::new(&others)
         .nothing_lost()
         .no_row_changed(&needless)
         .rows_needed(needed)

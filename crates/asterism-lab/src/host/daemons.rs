@@ -48,7 +48,7 @@ impl Host {
             OvsdbListen::Tls(tls) => {
                 command.arg(format!("--remote=pssl:{OVSDB_PORT}:{address}")).args(tls.server_options());
             }
-            OvsdbListen::AsToldByPool(tls) => {
+            OvsdbListen::ConfiguredByPool(tls) => {
                 command.args(tls.options_from_database());
             }
         }
@@ -95,7 +95,7 @@ impl Host {
         let addresses: String = self.addresses.iter().map(add).collect();
         let lines = format!("link set eth0 up\n{addresses}link set {TRANSPORT_BRIDGE} up\n");
         self.netns.ip("addressing the transport bridge", lines)?;
-        self.tell_neighbours()
+        self.install_neighbours()
     }
 
     fn wait_for_switch(&self, counter: i64) -> Result<()> {
@@ -130,7 +130,7 @@ impl Host {
         command
     }
 
-    pub(super) fn tell_neighbours(&self) -> Result<()> {
+    pub(super) fn install_neighbours(&self) -> Result<()> {
         const AGING: &str = "tnl/neigh/aging";
         const AGING_MAX_S: &str = "3600"; // the longest that it accepts; each use starts it anew
         let entry = |(address, peer): (&Ipv4Addr, &HostName)| {

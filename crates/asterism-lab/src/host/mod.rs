@@ -7,7 +7,7 @@
 
 mod daemons;
 mod mute;
-mod overheard;
+mod rpc_log;
 mod unixctl;
 mod vsctl;
 
@@ -44,7 +44,7 @@ pub enum OvsdbListen {
     Tls(OvsdbTls),
     /// Not at all until its pool's XAPI has an SDN controller introduced; then as the pool says, with these
     /// ciphers.
-    AsToldByPool(OvsdbTls),
+    ConfiguredByPool(OvsdbTls),
 }
 
 /// Which daemons of a host are meant.
@@ -136,7 +136,7 @@ impl Host {
     pub fn ovsdb_remote(&self) -> String {
         let scheme = match self.listen {
             OvsdbListen::Tcp => "tcp",
-            OvsdbListen::Tls(_) | OvsdbListen::AsToldByPool(_) => "ssl",
+            OvsdbListen::Tls(_) | OvsdbListen::ConfiguredByPool(_) => "ssl",
         };
         format!("{scheme}:{}:{OVSDB_PORT}", self.name.management())
     }
@@ -186,7 +186,7 @@ impl Host {
     pub(crate) fn meet(&mut self, neighbours: impl IntoIterator<Item = (Ipv4Addr, HostName)>) -> Result<()> {
         let own = self.name;
         self.neighbours.extend(neighbours.into_iter().filter(|(_, peer)| *peer != own));
-        if self.state == HostState::Running { self.tell_neighbours() } else { Ok(()) }
+        if self.state == HostState::Running { self.install_neighbours() } else { Ok(()) }
     }
 
     /// Gives it a transport address beside those that it has.
@@ -265,7 +265,7 @@ impl Host {
         };
         self.signal(which, Signal::SIGCONT)?;
         self.state = HostState::Running;
-        self.tell_neighbours() // of hosts that came meanwhile
+        self.install_neighbours() // of hosts that came meanwhile
     }
 
     /// Kills the switch and starts it again on the same database, as an upgrade of the package does.

@@ -138,7 +138,7 @@ impl Lab {
     ///
     /// # Errors
     /// When there is no such controller.
-    pub fn part_controller(&mut self, node: u8) -> Result<()> {
+    pub fn partition_controller(&mut self, node: u8) -> Result<()> {
         let parted = self.node(&controller_node(node))?;
         let others: Vec<u8> = self.controllers.keys().copied().filter(|other| *other != node).collect();
         for other in others {

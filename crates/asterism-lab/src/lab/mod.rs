@@ -18,9 +18,9 @@ use crate::controller::Controller;
 use crate::error::{LabError, Result};
 use crate::fabric::Fabric;
 use crate::host::{Host, MuteHost, OvsdbListen};
+use crate::intruder::Intruder;
 use crate::netns::Netns;
 use crate::operator::Operator;
-use crate::outsider::Outsider;
 use crate::pki::Authority;
 use crate::tool::{Output, Tool};
 use crate::vm::Vm;
@@ -44,7 +44,7 @@ pub struct Lab {
     /// Of the controllers and their operator.
     pub(crate) authority: Authority,
     pub(crate) operator: Operator,
-    pub(crate) outsider: Outsider,
+    pub(crate) intruder: Intruder,
 }
 
 /// How the OVSDBs of hosts listen.
@@ -83,8 +83,8 @@ impl Lab {
         &self.fabric
     }
 
-    pub fn outsider(&self) -> &Outsider {
-        &self.outsider
+    pub fn intruder(&self) -> &Intruder {
+        &self.intruder
     }
 
     // Hosts.
@@ -220,7 +220,7 @@ impl Lab {
 
     // Names.
 
-    /// Namespace of anything that has one: `p1/h1`, `c1`, `operator`, `outsider`, `fabric`, or a VM's name.
+    /// Namespace of anything that has one: `p1/h1`, `c1`, `operator`, `intruder`, `fabric`, or a VM's name.
     ///
     /// # Errors
     /// [`LabError::Unknown`] with all names.
@@ -235,7 +235,7 @@ impl Lab {
         };
         let of_other = || match node {
             "operator" => Some(self.operator.netns()),
-            "outsider" => Some(self.outsider.netns()),
+            "outsider" => Some(self.intruder.netns()),
             "fabric" => Some(self.fabric.netns()),
             _ => None,
         };
@@ -274,7 +274,7 @@ impl Listening {
     pub(crate) fn of(&self, name: HostName) -> Result<OvsdbListen> {
         let is_xapi = name.pool <= self.xapi_pools;
         match &self.authority {
-            Some(authority) if is_xapi => Ok(OvsdbListen::AsToldByPool(authority.issue(name)?)),
+            Some(authority) if is_xapi => Ok(OvsdbListen::ConfiguredByPool(authority.issue(name)?)),
             Some(authority) if self.is_tls => Ok(OvsdbListen::Tls(authority.issue(name)?)),
             Some(_) | None => Ok(OvsdbListen::Tcp),
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Lab;
 use crate::address::HostName;
-use crate::ears::Ears;
+use crate::broadcast_probe::BroadcastProbe;
 use crate::error::Result;
 use crate::host::HostState;
 use crate::probe::{Endpoint, Probe, ProbePlan};
@@ -47,8 +47,8 @@ impl Lab {
     ///
     /// # Errors
     /// When there is no such VM.
-    pub fn ears(&self, vms: &[&str]) -> Result<Ears> {
-        Ears::open(vms.iter().map(|name| self.vm(name)).collect::<Result<Vec<_>>>()?)
+    pub fn broadcast_probe(&self, vms: &[&str]) -> Result<BroadcastProbe> {
+        BroadcastProbe::open(vms.iter().map(|name| self.vm(name)).collect::<Result<Vec<_>>>()?)
     }
 
     /// Rows of all running hosts.

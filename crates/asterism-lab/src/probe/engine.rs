@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_is_ignored() {
+    fn a_foreign_packet_is_ignored() {
         assert_eq!(decode(b"hello"), None);
         assert_eq!(decode(b"ASTx00000000"), None);
     }

@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_is_told_from_a_write() {
+    fn a_claim_is_distinguished_from_a_write() {
         let claim = r#"{"_is_diff":true,"Open_vSwitch":{"r":{"external_ids":["map",[["asterism-fence","c:2:1"],["asterism-state","c:1"]]]}}}"#;
         let write = r#"{"_is_diff":true,"Open_vSwitch":{"r":{"external_ids":["map",[["asterism-fence","c:2:1"],["k","v"]]]}}}"#;
         let switch = r#"{"Open_vSwitch":{"r":{"cur_cfg":4}}}"#;

@@ -36,7 +36,7 @@ pub enum SandboxError {
     Tun { source: io::Error, remedy: &'static str },
 
     #[error("the process that started the sandbox is gone")]
-    WardenGone,
+    SupervisorGone,
 
     /// The socket through which others reach this laboratory cannot be had.
     #[error("{what}")]

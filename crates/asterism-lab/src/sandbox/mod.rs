@@ -78,7 +78,7 @@ pub fn enter_with(
         Ok("inside") => inside(),
         Ok(_) | Err(_) => {
             preflight::require_programs()?;
-            let status = become_warden(bind()?)?;
+            let status = become_supervisor(bind()?)?;
             std::process::exit(exit_code(status))
         }
     }
@@ -110,7 +110,7 @@ fn inside() -> Result<Inside, SandboxError> {
 }
 
 /// Makes the namespaces, starts pid 1 in them and waits for it.
-fn become_warden(control: Option<UnixListener>) -> Result<ExitStatus, SandboxError> {
+fn become_supervisor(control: Option<UnixListener>) -> Result<ExitStatus, SandboxError> {
     make_namespaces()?;
     let mask: SigSet =
         [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGCHLD].into_iter().collect();
@@ -162,16 +162,16 @@ fn make_namespaces() -> Result<(), SandboxError> {
 fn become_init() -> Result<ExitStatus, SandboxError> {
     set_pdeathsig(Signal::SIGKILL).map_err(SandboxError::sys("tying pid 1 to its warden"))?;
     // This /proc is still that of the machine: its numbers are the ones that hold outside.
-    let warden = std::env::var(OUTER_PID).unwrap_or_default();
-    if !Path::new("/proc").join(&warden).exists() {
-        return Err(SandboxError::WardenGone); // it died before the line above
+    let supervisor = std::env::var(OUTER_PID).unwrap_or_default();
+    if !Path::new("/proc").join(&supervisor).exists() {
+        return Err(SandboxError::SupervisorGone); // it died before the line above
     }
     let own = fs::read_link("/proc/self").map_err(SandboxError::io("reading /proc/self"))?;
     prepare_mounts()?;
     preflight::require_tun()?;
     let mut inside = again("inside");
     if let Some(other) = open_vswitch::OpenVswitch::named()? {
-        other.lend_to(&mut inside, &preflight::search_path())?;
+        other.apply_to(&mut inside, &preflight::search_path())?;
     }
     let child = inside
         .env(OUTER_PID, own)
@@ -208,13 +208,13 @@ fn reap_until(main: Pid) -> Result<ExitStatus, SandboxError> {
 }
 
 /// This very program once more, with the same arguments, as the given stage.
-fn again(stage: &str) -> Command {
+fn again(testbed: &str) -> Command {
     let mut args = std::env::args_os();
     // By its path, so that it keeps its name in lists of processes; a file that was rebuilt meanwhile has
     // none.
     let own = std::env::current_exe().ok().filter(|path| path.exists());
     let mut command = Command::new(own.unwrap_or_else(|| "/proc/self/exe".into()));
-    command.arg0(args.next().unwrap_or_default()).args(args).env(STAGE, stage);
+    command.arg0(args.next().unwrap_or_default()).args(args).env(STAGE, testbed);
     command.env("PATH", preflight::search_path());
     command
 }

@@ -61,12 +61,12 @@ impl OpenVswitch {
         let Some(schema) = schema.filter(|_| missing.is_empty()) else {
             return Err(format!("it lacks {}", missing.join(", ")));
         };
-        programs.iter().try_for_each(|(name, command)| try_out(name, command))?;
+        programs.iter().try_for_each(|(name, command)| check_runs(name, command))?;
         Ok(Self { programs, schema })
     }
 
     /// Makes the programs known to what `command` starts, inside of the sandbox.
-    pub(super) fn lend_to(&self, command: &mut Command, path: &OsString) -> Result<(), SandboxError> {
+    pub(super) fn apply_to(&self, command: &mut Command, path: &OsString) -> Result<(), SandboxError> {
         let doing = || SandboxError::io(format!("writing {LINKS}"));
         fs::create_dir_all(LINKS).map_err(doing())?;
         for (name, words) in &self.programs {
@@ -142,7 +142,7 @@ fn entries(dirs: &[PathBuf], is_wanted: impl Fn(&str) -> bool) -> Vec<PathBuf> {
     all.filter(is_wanted).map(|entry| entry.path()).collect()
 }
 
-fn try_out(name: &str, command: &[String]) -> Result<(), String> {
+fn check_runs(name: &str, command: &[String]) -> Result<(), String> {
     let output = Command::new(&command[0]).args(&command[1..]).arg("--version").output();
     let output = output.map_err(|error| format!("{name} does not start: {error}"))?;
     if output.status.success() {

@@ -1,7 +1,7 @@
 //! What many hosts and many pools behind a XAPI cost the controllers: time, CPU, memory, and calls to the
 //! pools.
 
-mod paper;
+mod xapi_only;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -13,7 +13,7 @@ use asterism_lab::{HostName, Lab, wait};
 use asterism_xapi_sim::Simulator;
 
 /// Longest that the pools may take until they have all objects.
-const PATIENCE: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 /// No call that writes for so long, and the pools count as having settled.
 const QUIET: Duration = Duration::from_secs(3);
 const NETWORK: &str = "blue";
@@ -26,7 +26,7 @@ pub(crate) enum Hosts {
     /// The laboratory's, with Open vSwitch.
     Real,
     /// None: the pools list hosts at whose addresses no OVSDB listens.
-    OnPaper,
+    XapiOnly,
 }
 
 /// Runs it all and prints what was seen. `keep` is where logs and databases are copied to, however it ends.
@@ -46,37 +46,37 @@ pub(crate) fn measure(
             let simulators = simulators?;
             (lab, simulators)
         }
-        Hosts::OnPaper => {
+        Hosts::XapiOnly => {
             // The CA that controllers install in pools belongs to OVSDB over TLS.
             let lab = builder.pools(0).ovsdb_tls().build()?;
-            let simulators = paper::start(&lab, pools, hosts)?;
+            let simulators = xapi_only::start(&lab, pools, hosts)?;
             (lab, simulators)
         }
     };
-    let scene = Scene { lab, pools, hosts };
+    let benchmark = Benchmark { lab, pools, hosts };
     say(&format!(
         "{} pools of {hosts} hosts ({}), three controllers",
-        scene.pools.len(),
+        benchmark.pools.len(),
         match kind {
             Hosts::Real => "real Open vSwitch",
-            Hosts::OnPaper => "XAPI alone",
+            Hosts::XapiOnly => "XAPI alone",
         }
     ));
-    let measured = scene.play(kind, steady);
+    let measured = benchmark.run_steps(kind, steady);
     if let Some(dir) = keep {
-        scene.lab.keep_files(dir)?;
+        benchmark.lab.keep_files(dir)?;
     }
     measured
 }
 
-struct Scene {
+struct Benchmark {
     lab: Lab,
     pools: Vec<Simulator>,
     hosts: u8,
 }
 
-impl Scene {
-    fn play(&self, kind: Hosts, steady: Duration) -> Result<()> {
+impl Benchmark {
+    fn run_steps(&self, kind: Hosts, steady: Duration) -> Result<()> {
         self.lab.init_cluster()?;
         self.step("all pools are added and their hosts listed", || self.add_pools())?;
         self.step("a network over all pools has all of its objects", || self.create_network())?;
@@ -101,11 +101,11 @@ impl Scene {
     /// Does a step, and prints what it cost.
     fn step(&self, what: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
         self.pools.iter().for_each(Simulator::clear_calls);
-        let (start, before) = (Instant::now(), self.processor_times());
+        let (start, before) = (Instant::now(), self.cpu_times());
         work().with_context(|| what.to_owned())?;
         let took = start.elapsed();
         let spent: Vec<f64> = self
-            .processor_times()
+            .cpu_times()
             .iter()
             .zip(&before)
             .map(|(now, before)| now.saturating_sub(*before).as_secs_f64())
@@ -134,14 +134,14 @@ impl Scene {
         Ok(())
     }
 
-    fn processor_times(&self) -> Vec<Duration> {
-        self.lab.controllers().map(|controller| controller.processor_time()).collect()
+    fn cpu_times(&self) -> Vec<Duration> {
+        self.lab.controllers().map(|controller| controller.cpu_time()).collect()
     }
 
     fn add_pools(&self) -> Result<()> {
         (1..).zip(&self.pools).try_for_each(|(number, _)| self.lab.register_xapi_pool(number))?;
         let listed = |count: usize| (count == self.pools.len() * usize::from(self.hosts)).then_some(());
-        wait::until("all hosts are listed", PATIENCE, || {
+        wait::until("all hosts are listed", TIMEOUT, || {
             let answer = self.lab.asterctl_ok(&["host", "list", "-o", "json"]);
             let answer = answer.map_err(|error| error.chain())?;
             let count = answer.matches("\"standing\"").count();
@@ -168,7 +168,7 @@ impl Scene {
     /// is written any more.
     fn wait_for_objects(&self, networks: usize) -> Result<()> {
         let wanted = networks * usize::from(self.hosts);
-        wait::until_every("every host has its tunnels' objects", PATIENCE, QUIET / 30, || {
+        wait::until_every("every host has its tunnels' objects", TIMEOUT, QUIET / 30, || {
             let plugged = |pool: &Simulator| {
                 let database = pool.database();
                 let tunnels = database.refs("tunnel");
@@ -193,7 +193,7 @@ impl Scene {
         let host = HostName::new(1, self.hosts);
         let address = Ipv4Addr::new(10, 20, 1, 255);
         pool.set_address(&host.host_name(), TRANSPORT_LABEL, Some((address.into(), 16)));
-        wait::until("the controllers know the new address", PATIENCE, || {
+        wait::until("the controllers know the new address", TIMEOUT, || {
             let shown = self.lab.asterctl_ok(&["host", "show", &host.to_string()]);
             let shown = shown.map_err(|error| error.chain())?;
             if shown.contains(&address.to_string()) { Ok(()) } else { Err(shown) }

@@ -5,7 +5,8 @@
 //! and a broadcast of every VM each 50 ms. [`Results`] holds all runs. `tests/scenarios.rs` runs each file
 //! once, `asterism-lab scenario` as often as asked.
 
-mod callers;
+mod ast;
+mod broadcasters;
 mod cursor;
 mod outcome;
 mod parse;
@@ -13,18 +14,17 @@ mod plot;
 mod results;
 mod roles;
 mod run;
-mod stage;
 mod steer;
 mod table;
 mod tally;
-mod words;
+mod testbed;
 
-pub use callers::Callers;
+pub use ast::Scenario;
+pub use broadcasters::Broadcasters;
 pub use outcome::Measured;
 pub use parse::parse;
 pub use plot::plots;
 pub use results::{Figure, Limits, Results, Series, Spread};
 pub use run::{RunOptions, run};
 pub use table::table;
-pub use tally::{Heard, Tally};
-pub use words::Scenario;
+pub use tally::{Received, Tally};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::tally::Heard;
-use super::words::{Measure, Place, Promise};
+use super::ast::{Measure, Place, Promise};
+use super::tally::Received;
 use crate::address::HostName;
 
 /// The figures of one event in one run.
@@ -29,7 +29,7 @@ pub struct Measured {
     pub answered_twice: u64,
     /// Which pairs lost most, in words.
     pub worst: Vec<String>,
-    pub broadcasts: Heard,
+    pub broadcasts: Received,
     /// Rows that are not as they were, by host.
     pub rows: BTreeMap<String, usize>,
     /// From the beginning of the event until all was settled; `None` where nobody waited.
@@ -107,7 +107,7 @@ fn first(rows: &[(HostName, String)], which: impl Fn(HostName) -> bool) -> Optio
     (!needless.is_empty()).then(|| format!("{} writes that need not be: {}", needless.len(), some.join("; ")))
 }
 
-fn broadcasts(heard: &Heard, answered_twice: u64) -> Option<String> {
+fn broadcasts(heard: &Received, answered_twice: u64) -> Option<String> {
     if heard.expected > 0 && heard.heard == 0 {
         return Some(format!("of {} broadcasts, none was heard", heard.expected));
     }
@@ -158,11 +158,11 @@ mod tests {
     #[test]
     fn silence_is_no_proof_that_broadcasts_come_once() {
         let promise = || Promise::BroadcastsOnce;
-        let seen = |heard: Heard| Measured { broadcasts: heard, ..Measured::default() };
-        let deaf = Heard { expected: 9, ..Heard::default() };
+        let seen = |heard: Received| Measured { broadcasts: heard, ..Measured::default() };
+        let deaf = Received { expected: 9, ..Received::default() };
         assert_eq!(judge(promise(), &seen(deaf), &Writes::default()), ["of 9 broadcasts, none was heard"]);
-        let fine = Heard { expected: 9, heard: 9, ..Heard::default() };
+        let fine = Received { expected: 9, heard: 9, ..Received::default() };
         assert!(judge(promise(), &seen(fine.clone()), &Writes::default()).is_empty());
-        assert_eq!(judge(promise(), &seen(Heard { twice: 2, ..fine }), &Writes::default()).len(), 1);
+        assert_eq!(judge(promise(), &seen(Received { twice: 2, ..fine }), &Writes::default()).len(), 1);
     }
 }

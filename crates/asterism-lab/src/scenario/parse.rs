@@ -18,11 +18,11 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::cursor::Cursor;
-use super::words::{
-    Cable, CableOf, HostVerb, LabSize, Measure, NetworkWords, Place, PoolWord, Power, Promise, Scenario,
-    Step, Verb, Who,
+use super::ast::{
+    Cable, CableOf, HostRef, HostVerb, LabSize, Measure, NetworkSpec, Place, PoolRef, Power, Promise,
+    Scenario, Step, Verb,
 };
+use super::cursor::Cursor;
 
 type Parsed<T> = Result<T, String>;
 
@@ -176,7 +176,7 @@ fn network(words: &mut Cursor<'_>) -> Parsed<Verb> {
     if pools.is_empty() || count == 0 {
         return Err("a network wants pools, as in `pools=1,2`, and a `count` of 1 at least".to_owned());
     }
-    Ok(Verb::Network(NetworkWords { name, pools, count, options: rest }))
+    Ok(Verb::Network(NetworkSpec { name, pools, count, options: rest }))
 }
 
 fn options(words: &mut Cursor<'_>, known: &[&str]) -> Parsed<Vec<(String, String)>> {
@@ -206,8 +206,8 @@ fn controllers(power: Power, words: &mut Cursor<'_>) -> Parsed<Verb> {
 
 fn grow(words: &mut Cursor<'_>) -> Parsed<Verb> {
     let pool = match pool(&words.next("a pool")?)? {
-        PoolWord::Number(pool) => pool,
-        PoolWord::Outer | PoolWord::Inner => return Err("a pool grows by its name: p1".to_owned()),
+        PoolRef::Number(pool) => pool,
+        PoolRef::Outer | PoolRef::Inner => return Err("a pool grows by its name: p1".to_owned()),
     };
     words.expect("to")?;
     Ok(Verb::Grow { pool, hosts: number(&words.next("a number of hosts")?)? })
@@ -268,18 +268,18 @@ fn places(words: &mut Cursor<'_>, names: &Names) -> Parsed<Vec<Place>> {
     if places.is_empty() { Err("expected pools or hosts after `rows only`".to_owned()) } else { Ok(places) }
 }
 
-fn who(words: &mut Cursor<'_>, names: &Names) -> Parsed<Who> {
+fn who(words: &mut Cursor<'_>, names: &Names) -> Parsed<HostRef> {
     let word = words.next("a host")?;
-    let role: fn(PoolWord) -> Who = match word.as_str() {
-        "root" => return Ok(Who::Root),
-        "root-standby" => return Ok(Who::RootStandby),
-        "center" => Who::Center,
-        "standby" => Who::Standby,
-        "leaf" => Who::Leaf,
+    let role: fn(PoolRef) -> HostRef = match word.as_str() {
+        "root" => return Ok(HostRef::Root),
+        "root-standby" => return Ok(HostRef::RootStandby),
+        "center" => HostRef::Center,
+        "standby" => HostRef::Standby,
+        "leaf" => HostRef::Leaf,
         word if word.contains('/') => {
-            return word.parse().map(Who::Host).map_err(|error: crate::LabError| error.to_string());
+            return word.parse().map(HostRef::Host).map_err(|error: crate::LabError| error.to_string());
         }
-        _ if names.contains(&word) => return Ok(Who::Named(word)),
+        _ if names.contains(&word) => return Ok(HostRef::Named(word)),
         _ => {
             return Err(format!(
                 "`{word}` is nobody: expected root, root-standby, center, standby, leaf, a host such as p1/h2, or a \
@@ -291,17 +291,17 @@ fn who(words: &mut Cursor<'_>, names: &Names) -> Parsed<Who> {
     if of.is_some() {
         words.after();
     }
-    Ok(role(of.unwrap_or(PoolWord::Outer)))
+    Ok(role(of.unwrap_or(PoolRef::Outer)))
 }
 
-fn pool(word: &str) -> Parsed<PoolWord> {
+fn pool(word: &str) -> Parsed<PoolRef> {
     match word {
-        "outer" => Ok(PoolWord::Outer),
-        "inner" => Ok(PoolWord::Inner),
+        "outer" => Ok(PoolRef::Outer),
+        "inner" => Ok(PoolRef::Inner),
         _ => {
             let digits = word.strip_prefix('p').and_then(|digits| digits.parse().ok());
             digits
-                .map(PoolWord::Number)
+                .map(PoolRef::Number)
                 .ok_or_else(|| format!("`{word}`: expected a pool: p1, outer or inner"))
         }
     }
@@ -354,20 +354,20 @@ promise settled within 10s
         assert!(!scenario.is_bench_only);
         let verbs: Vec<&Verb> = scenario.steps.iter().map(|step| &step.verb).collect();
         assert_eq!(verbs.len(), 5);
-        assert_eq!(verbs[2], &Verb::Let { name: "old".into(), who: Who::Center(PoolWord::Number(2)) });
+        assert_eq!(verbs[2], &Verb::Let { name: "old".into(), who: HostRef::Center(PoolRef::Number(2)) });
         let Verb::Measure(measure) = verbs[4] else { panic!("{verbs:?}") };
         assert_eq!((measure.title.as_str(), measure.at), ("a star-center dies", Some(4)));
-        assert_eq!(measure.steps[0].verb, Verb::Host(HostVerb::Kill, Who::Named("old".into())));
+        assert_eq!(measure.steps[0].verb, Verb::Host(HostVerb::Kill, HostRef::Named("old".into())));
         assert_eq!(
             measure.steps[1].verb,
             Verb::Sleep { short: Duration::from_secs(1), long: Duration::from_secs(60) }
         );
         assert_eq!(measure.promises[0], Promise::Gap { below: Duration::from_millis(500) });
         let places = vec![
-            Place::Pool(PoolWord::Number(2)),
-            Place::Host(Who::Root),
-            Place::Host(Who::RootStandby),
-            Place::Host(Who::Leaf(PoolWord::Number(1))),
+            Place::Pool(PoolRef::Number(2)),
+            Place::Host(HostRef::Root),
+            Place::Host(HostRef::RootStandby),
+            Place::Host(HostRef::Leaf(PoolRef::Number(1))),
         ];
         assert_eq!(measure.promises[1], Promise::RowsOnlyOf(places));
     }

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::ast::{Promise, Scenario};
 use super::outcome::Measured;
-use super::words::{Promise, Scenario};
 
 /// One event, in every run that came to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use super::words::{Place, PoolWord, Who};
+use super::ast::{HostRef, Place, PoolRef};
 use crate::address::HostName;
 
 /// A network of `asterctl topology -o json`, as far as it is read.
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Picture {
+pub(super) struct Topology {
     network: String,
     resilience: String,
     root: Option<String>,
@@ -48,7 +48,7 @@ struct Link {
     state: String,
 }
 
-impl Picture {
+impl Topology {
     /// The first thing that is not as it shall be at rest; `able` are the hosts that may hold an office,
     /// `living` those whose tunnels must be up.
     pub(super) fn unsettled(&self, able: &BTreeSet<HostName>, living: &BTreeSet<HostName>) -> Option<String> {
@@ -89,10 +89,10 @@ pub(super) struct Roles {
 }
 
 impl Roles {
-    pub(super) fn of(picture: &Picture) -> Self {
+    pub(super) fn of(topology: &Topology) -> Self {
         let mut roles =
-            Self { root: picture.root.as_deref().and_then(|root| root.parse().ok()), ..Self::default() };
-        for star in &picture.stars {
+            Self { root: topology.root.as_deref().and_then(|root| root.parse().ok()), ..Self::default() };
+        for star in &topology.stars {
             let Some(pool) = star.pool.strip_prefix('p').and_then(|digits| digits.parse().ok()) else {
                 continue;
             };
@@ -110,18 +110,18 @@ impl Roles {
     /// Says what the network lacks.
     pub(super) fn host(
         &self,
-        who: &Who,
+        who: &HostRef,
         named: &BTreeMap<String, HostName>,
         living: &BTreeSet<HostName>,
     ) -> Result<HostName, String> {
         let found = match who {
-            Who::Host(name) => Some(*name),
-            Who::Named(name) => named.get(name).copied(),
-            Who::Root => self.root,
-            Who::RootStandby => self.root.and_then(|root| self.standbys.get(&root.pool).copied()),
-            Who::Center(pool) => self.centers.get(&self.pool(*pool)?).copied(),
-            Who::Standby(pool) => self.standbys.get(&self.pool(*pool)?).copied(),
-            Who::Leaf(pool) => {
+            HostRef::Host(name) => Some(*name),
+            HostRef::Named(name) => named.get(name).copied(),
+            HostRef::Root => self.root,
+            HostRef::RootStandby => self.root.and_then(|root| self.standbys.get(&root.pool).copied()),
+            HostRef::Center(pool) => self.centers.get(&self.pool(*pool)?).copied(),
+            HostRef::Standby(pool) => self.standbys.get(&self.pool(*pool)?).copied(),
+            HostRef::Leaf(pool) => {
                 let pool = self.pool(*pool)?;
                 let office = [self.centers.get(&pool), self.standbys.get(&pool)];
                 let mut members = self.members.get(&pool).into_iter().flatten();
@@ -135,12 +135,12 @@ impl Roles {
     ///
     /// # Errors
     /// When no pool is what is asked for.
-    pub(super) fn pool(&self, pool: PoolWord) -> Result<u8, String> {
+    pub(super) fn pool(&self, pool: PoolRef) -> Result<u8, String> {
         let inner = self.root.map(|root| root.pool);
         let found = match pool {
-            PoolWord::Number(number) => Some(number),
-            PoolWord::Inner => inner,
-            PoolWord::Outer => self.members.keys().copied().find(|pool| Some(*pool) != inner),
+            PoolRef::Number(number) => Some(number),
+            PoolRef::Inner => inner,
+            PoolRef::Outer => self.members.keys().copied().find(|pool| Some(*pool) != inner),
         };
         found.ok_or_else(|| format!("there is no pool that is `{pool}` in {self:?}"))
     }
@@ -171,7 +171,7 @@ mod tests {
 
     use super::*;
 
-    fn picture() -> Picture {
+    fn topology() -> Topology {
         let star = |pool: &str, center: &str, standby: &str, members: [&str; 3]| {
             let members = members.map(|host| json!({"host": host}));
             json!({"pool": pool, "center": {"holder": center}, "standby": standby, "next": null, "drain": null,
@@ -194,28 +194,28 @@ mod tests {
 
     #[test]
     fn roles_are_found_in_the_pool_that_is_not_the_pool_center_unless_one_is_named() {
-        let roles = Roles::of(&picture());
+        let roles = Roles::of(&topology());
         let find = |who| roles.host(&who, &BTreeMap::new(), &hosts(&ALL)).unwrap().to_string();
-        assert_eq!(find(Who::Root), "p2/h1");
-        assert_eq!(find(Who::RootStandby), "p2/h3");
-        assert_eq!(find(Who::Center(PoolWord::Outer)), "p1/h2");
-        assert_eq!(find(Who::Leaf(PoolWord::Outer)), "p1/h3");
-        assert_eq!(find(Who::Leaf(PoolWord::Inner)), "p2/h2");
-        assert_eq!(find(Who::Standby(PoolWord::Number(1))), "p1/h1");
-        assert_eq!(roles.pool(PoolWord::Inner), Ok(2));
+        assert_eq!(find(HostRef::Root), "p2/h1");
+        assert_eq!(find(HostRef::RootStandby), "p2/h3");
+        assert_eq!(find(HostRef::Center(PoolRef::Outer)), "p1/h2");
+        assert_eq!(find(HostRef::Leaf(PoolRef::Outer)), "p1/h3");
+        assert_eq!(find(HostRef::Leaf(PoolRef::Inner)), "p2/h2");
+        assert_eq!(find(HostRef::Standby(PoolRef::Number(1))), "p1/h1");
+        assert_eq!(roles.pool(PoolRef::Inner), Ok(2));
     }
 
     #[test]
     fn leaves_prefer_their_star_center_and_that_the_root() {
-        let uplinks = Roles::of(&picture()).preferred_uplinks();
+        let uplinks = Roles::of(&topology()).preferred_uplinks();
         let words: Vec<String> = uplinks.iter().map(|(host, peer)| format!("{host}>{peer}")).collect();
         assert_eq!(words, ["p1/h1>p1/h2", "p1/h2>p2/h1", "p1/h3>p1/h2", "p2/h2>p2/h1", "p2/h3>p2/h1"]);
     }
 
     #[test]
     fn a_place_holds_its_hosts_and_no_other() {
-        let roles = Roles::of(&picture());
-        let places = [Place::Pool(PoolWord::Outer), Place::Host(Who::Root)];
+        let roles = Roles::of(&topology());
+        let places = [Place::Pool(PoolRef::Outer), Place::Host(HostRef::Root)];
         let is_in = |host: &str| roles.is_in(host.parse().unwrap(), &places, &BTreeMap::new());
         assert_eq!(ALL.map(is_in), [true, true, true, true, false, false]);
     }
@@ -223,11 +223,11 @@ mod tests {
     #[test]
     fn rest_wants_offices_filled_and_the_tunnels_of_the_living_up() {
         let living = hosts(&ALL);
-        assert_eq!(picture().unsettled(&living, &living), Some("blue: p1/h2 - p2/h1 is down".into()));
+        assert_eq!(topology().unsettled(&living, &living), Some("blue: p1/h2 - p2/h1 is down".into()));
         let without_root = hosts(&["p1/h1", "p1/h2", "p1/h3", "p2/h2", "p2/h3"]);
-        let problem = picture().unsettled(&without_root, &without_root);
+        let problem = topology().unsettled(&without_root, &without_root);
         assert_eq!(problem, Some("blue: p2 has no able star-center".into()));
-        let mut up = picture();
+        let mut up = topology();
         up.links[1].state = "up".into();
         assert_eq!(up.unsettled(&living, &living), None);
         up.stars[0].next = Some(json!({}));

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 
-use super::callers::Callers;
+use super::ast::{HostVerb, Measure, Place, Scenario, Verb};
+use super::broadcasters::Broadcasters;
 use super::outcome::{Measured, Writes, broken};
-use super::stage::{PATIENCE, Stage};
-use super::words::{HostVerb, Measure, Place, Scenario, Verb};
+use super::testbed::{TIMEOUT, Testbed};
 use crate::address::HostName;
 use crate::error::{LabError, Result};
 use crate::probe::{Flow, Probe, ProbePlan};
-use crate::process::processor_time;
+use crate::process::cpu_time;
 use crate::rows::{Journal, RowDiff};
 use crate::{AllRows, Lab};
 
@@ -41,31 +41,31 @@ pub struct RunOptions {
 /// # Errors
 /// When a step fails, or something does not come at all; never for a promise that did not hold.
 pub fn run(scenario: &Scenario, options: &RunOptions, tell: &mut dyn FnMut(&str)) -> Result<Vec<Measured>> {
-    let stage = Stage::build(scenario, options.is_long)?;
-    let mut run = Run { stage, witnesses: None, measured: Vec::new() };
+    let testbed = Testbed::build(scenario, options.is_long)?;
+    let mut run = Run { testbed, monitors: None, measured: Vec::new() };
     let taken = run.take_all(scenario, tell);
     if let Some(to) = &options.keep {
-        run.stage.lab.keep_files(to)?;
+        run.testbed.lab.keep_files(to)?;
     }
     taken.map(|()| run.measured)
 }
 
 struct Run {
-    stage: Stage,
-    witnesses: Option<Witnesses>,
+    testbed: Testbed,
+    monitors: Option<Monitors>,
     measured: Vec<Measured>,
 }
 
 /// What is watched without a break, from the first event on.
-struct Witnesses {
+struct Monitors {
     probe: Probe,
-    callers: Callers,
+    broadcasters: Broadcasters,
     /// Calls up to this one were counted in the event before.
     counted: usize,
 }
 
 /// How things stood before an event.
-struct Before {
+struct Baseline {
     rows: AllRows,
     journals: BTreeMap<HostName, Journal>,
     living: BTreeSet<HostName>,
@@ -78,10 +78,10 @@ impl Run {
             let taken = if let Verb::Measure(measure) = &step.verb {
                 self.measure(measure, tell)
             } else {
-                self.stage.look().and_then(|()| self.take(&step.verb))
+                self.testbed.look().and_then(|()| self.take(&step.verb))
             };
             if let Err(error) = taken {
-                for controller in self.stage.lab.controllers() {
+                for controller in self.testbed.lab.controllers() {
                     tell(&format!("--- c{}:\n{}", controller.node(), controller.log_tail(15)));
                 }
                 let what = format!("{}:{}: {}", scenario.name, step.line, error.chain());
@@ -93,51 +93,51 @@ impl Run {
 
     fn take(&mut self, verb: &Verb) -> Result<()> {
         if matches!(verb, Verb::Vms { .. }) {
-            self.witnesses = None; // they know the VMs that there were
+            self.monitors = None; // they know the VMs that there were
         }
-        self.stage.take(verb)
+        self.testbed.take(verb)
     }
 
     fn measure(&mut self, measure: &Measure, tell: &mut dyn FnMut(&str)) -> Result<()> {
-        let mut witnesses = match self.witnesses.take() {
-            Some(witnesses) => witnesses,
-            None => Witnesses::start(&self.stage.lab)?,
+        let mut monitors = match self.monitors.take() {
+            Some(monitors) => monitors,
+            None => Monitors::start(&self.testbed.lab)?,
         };
-        let seen = self.observe(measure, &mut witnesses)?;
-        self.witnesses = Some(witnesses);
+        let seen = self.observe(measure, &mut monitors)?;
+        self.monitors = Some(monitors);
         tell(&super::table::sentence(&seen));
         self.measured.push(seen);
         Ok(())
     }
 
-    fn observe(&mut self, measure: &Measure, witnesses: &mut Witnesses) -> Result<Measured> {
-        self.stage.look()?;
-        let roles_before = self.stage.roles.clone();
-        let before = Before::look(&self.stage)?;
-        let probe = &witnesses.probe;
+    fn observe(&mut self, measure: &Measure, monitors: &mut Monitors) -> Result<Measured> {
+        self.testbed.look()?;
+        let roles_before = self.testbed.roles.clone();
+        let before = Baseline::look(&self.testbed)?;
+        let probe = &monitors.probe;
         let stays = self.staying(measure, &before.living)?;
         // Names and rows were looked up: the machine may rest from that.
-        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, &stays)?;
-        witnesses.callers.take_stall();
+        probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, &stays)?;
+        monitors.broadcasters.take_stall();
 
-        let hosts = measure.steps.iter().filter_map(|step| self.stage.meant(&step.verb)).collect();
+        let hosts = measure.steps.iter().filter_map(|step| self.testbed.meant(&step.verb)).collect();
         let (mark, start, began) = (probe.mark(), Instant::now(), time_of_day()?);
         let mut settled_ms = None;
         for step in &measure.steps {
-            self.stage.take(&step.verb)?;
+            self.testbed.take(&step.verb)?;
             if step.verb == Verb::WaitSettled {
                 settled_ms = Some(milliseconds(start.elapsed()));
             }
         }
-        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, &stays)?;
+        probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, &stays)?;
         let report = probe.report(mark).only(&stays);
-        let (stall, took) = (witnesses.callers.take_stall(), start.elapsed());
-        let calls = witnesses.callers.tally();
-        let vms = vms_of(&self.stage.lab, &before.living);
-        let heard = calls.since(witnesses.counted, |vm| vms.contains(vm));
-        witnesses.counted = calls.calls();
+        let (stall, took) = (monitors.broadcasters.take_stall(), start.elapsed());
+        let calls = monitors.broadcasters.tally();
+        let vms = vms_of(&self.testbed.lab, &before.living);
+        let heard = calls.since(monitors.counted, |vm| vms.contains(vm));
+        monitors.counted = calls.calls();
 
-        let writes = before.writes(&self.stage.lab)?;
+        let writes = before.writes(&self.testbed.lab)?;
         let mut rows: BTreeMap<String, usize> = BTreeMap::new();
         for (host, _) in &writes.rows {
             *rows.entry(host.to_string()).or_default() += 1;
@@ -157,12 +157,12 @@ impl Run {
             rows,
             settled_ms,
             stall_ms: milliseconds(stall),
-            switch_percent: before.switch_percent(&self.stage, took),
+            switch_percent: before.switch_percent(&self.testbed, took),
             broken: Vec::new(),
         };
-        self.stage.look()?;
-        let named = &self.stage.named;
-        let roles = [&roles_before, &self.stage.roles];
+        self.testbed.look()?;
+        let named = &self.testbed.named;
+        let roles = [&roles_before, &self.testbed.roles];
         let concerned = |places: &[Place], host| roles.iter().any(|roles| roles.is_in(host, places, named));
         seen.broken = broken(measure, &seen, &writes, concerned);
         Ok(seen)
@@ -177,15 +177,15 @@ impl Run {
         let mut stay = living.clone();
         for step in &measure.steps {
             if let Verb::Host(HostVerb::Kill | HostVerb::Reboot | HostVerb::Freeze, who) = &step.verb {
-                stay.remove(&self.stage.host(who)?);
+                stay.remove(&self.testbed.host(who)?);
             }
         }
-        let vms = vms_of(&self.stage.lab, &stay);
+        let vms = vms_of(&self.testbed.lab, &stay);
         Ok(move |flow: &Flow| vms.contains(&flow.from) && vms.contains(&flow.to))
     }
 }
 
-impl Witnesses {
+impl Monitors {
     fn start(lab: &Lab) -> Result<Self> {
         let plan = ProbePlan::new();
         let plan = if lab.vms().count() <= PAIRS_UP_TO {
@@ -198,7 +198,7 @@ impl Witnesses {
                 what: "nothing to measure: no pair of VMs (`vms` makes them)".into(),
             });
         }
-        let (probe, callers) = (lab.probe(&plan)?, Callers::start(lab.vms())?);
+        let (probe, broadcasters) = (lab.probe(&plan)?, Broadcasters::start(lab.vms())?);
         // What is lost while switches learn of the VMs is nobody's fault, nor are hosts that are dead
         // already.
         let living: BTreeSet<HostName> = lab
@@ -207,19 +207,19 @@ impl Witnesses {
             .map(|host| host.name())
             .collect();
         let vms = vms_of(lab, &living);
-        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |flow| {
+        probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |flow| {
             vms.contains(&flow.from) && vms.contains(&flow.to)
         })?;
-        let counted = callers.tally().calls();
-        Ok(Self { probe, callers, counted })
+        let counted = broadcasters.tally().calls();
+        Ok(Self { probe, broadcasters, counted })
     }
 }
 
-impl Before {
-    fn look(stage: &Stage) -> Result<Self> {
-        let (rows, journals) = (stage.lab.rows()?, stage.lab.journals()?);
-        let living = stage.living();
-        let switch_time = switch_time(&stage.lab);
+impl Baseline {
+    fn look(testbed: &Testbed) -> Result<Self> {
+        let (rows, journals) = (testbed.lab.rows()?, testbed.lab.journals()?);
+        let living = testbed.living();
+        let switch_time = switch_time(&testbed.lab);
         Ok(Self { rows, journals, living, switch_time })
     }
 
@@ -231,9 +231,9 @@ impl Before {
         Ok(Writes { rows: rows.collect(), transactions })
     }
 
-    fn switch_percent(&self, stage: &Stage, took: Duration) -> f64 {
-        let spent = switch_time(&stage.lab).saturating_sub(self.switch_time);
-        let hosts = f64::from(u32::try_from(stage.living().len().max(1)).unwrap_or(1));
+    fn switch_percent(&self, testbed: &Testbed, took: Duration) -> f64 {
+        let spent = switch_time(&testbed.lab).saturating_sub(self.switch_time);
+        let hosts = f64::from(u32::try_from(testbed.living().len().max(1)).unwrap_or(1));
         100.0 * spent.as_secs_f64() / took.as_secs_f64() / hosts
     }
 }
@@ -242,7 +242,7 @@ impl Before {
 fn switch_time(lab: &Lab) -> Duration {
     let of = |host: &crate::Host| {
         let pid = fs::read_to_string(host.dir().join("ovs-vswitchd.pid")).ok()?;
-        Some(processor_time(pid.trim().parse().ok()?))
+        Some(cpu_time(pid.trim().parse().ok()?))
     };
     lab.hosts().filter_map(of).sum()
 }

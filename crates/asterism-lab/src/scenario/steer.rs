@@ -5,7 +5,7 @@
 //! going over it. A promise about that death is only tried out when they do. Asks the switch itself
 //! (`bond/set-active-member` of ovs-vswitchd(8)), and writes no row.
 
-use super::stage::PATIENCE;
+use super::testbed::TIMEOUT;
 use crate::address::HostName;
 use crate::error::Result;
 use crate::host::Host;
@@ -30,7 +30,7 @@ pub(super) fn steer(lab: &Lab, host: HostName, peer: HostName, network: u32) -> 
         .vsctl()
         .run(&format!("--bare --columns=name,interfaces find Port interfaces{{>=}}{interface}"))?;
     match port.split_whitespace().collect::<Vec<_>>()[..] {
-        [port, _, _, ..] => until(format!("{} sends to {peer}", host.name()), PATIENCE, || {
+        [port, _, _, ..] => until(format!("{} sends to {peer}", host.name()), TIMEOUT, || {
             set_active(host, port, member).map_err(|error| error.chain())
         }),
         _ => Ok(()),

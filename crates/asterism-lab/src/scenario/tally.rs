@@ -16,7 +16,7 @@ pub struct Tally {
 
 /// What became of the frames of a while.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Heard {
+pub struct Received {
     /// Frames that one VM could hear from another of its network.
     pub expected: u64,
     /// Of these, heard once at least.
@@ -39,7 +39,7 @@ impl Tally {
     }
 
     /// Every VM has called once more.
-    pub(super) fn called(&mut self) {
+    pub(super) fn record_sent(&mut self) {
         self.calls += 1;
     }
 
@@ -61,8 +61,8 @@ impl Tally {
     }
 
     /// Of the calls from number `from` on, between VMs that `which` chooses.
-    pub fn since(&self, from: usize, which: impl Fn(&str) -> bool) -> Heard {
-        let mut sum = Heard::default();
+    pub fn since(&self, from: usize, which: impl Fn(&str) -> bool) -> Received {
+        let mut sum = Received::default();
         let mut most = 0;
         let chosen: Vec<usize> = (0..self.vms.len()).filter(|vm| which(&self.vms[*vm].0)).collect();
         for listener in &chosen {
@@ -99,7 +99,7 @@ mod tests {
         let vm = |name: &str, network: &str| (name.to_owned(), network.to_owned());
         let mut tally = Tally::new(vec![vm("a", "blue"), vm("b", "blue"), vm("c", "red")]);
         for number in 0..4 {
-            tally.called();
+            tally.record_sent();
             tally.heard(1, 0, number);
         }
         tally

@@ -26,14 +26,14 @@ const TIMEOUT: &str = "--timeout=30";
 /// The hands of a pool on its hosts.
 #[derive(Debug, Default)]
 pub(super) struct LabAgent {
-    hosts: Mutex<BTreeMap<String, Hands>>,
+    hosts: Mutex<BTreeMap<String, HostHandle>>,
     /// The NICs of the pool's VMs, by MAC.
     nics: Mutex<BTreeMap<String, Arc<Nic>>>,
 }
 
 /// What it takes to do something on a host.
 #[derive(Clone, Debug)]
-struct Hands {
+struct HostHandle {
     netns: Netns,
     address: SocketAddr,
     dir: PathBuf,
@@ -43,17 +43,17 @@ struct Hands {
 
 impl LabAgent {
     pub fn learn(&self, host: &Host) -> Result<()> {
-        let OvsdbListen::AsToldByPool(tls) = host.listens() else {
+        let OvsdbListen::ConfiguredByPool(tls) = host.listens() else {
             return Err(LabError::Invalid { what: format!("{} is of a static pool", host.name()) });
         };
-        let hands = Hands {
+        let handle = HostHandle {
             netns: host.netns().clone(),
             address: SocketAddr::new(host.name().management().into(), 0),
             dir: host.dir().to_owned(),
             socket: host.database_socket(),
             tls: tls.clone(),
         };
-        self.lock().insert(super::label(host.name()), hands);
+        self.lock().insert(super::label(host.name()), handle);
         Ok(())
     }
 
@@ -68,18 +68,21 @@ impl LabAgent {
 
     /// Listens in the namespace of the host that has the address.
     pub fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        let netns =
-            self.lock().values().find(|hands| hands.address.ip() == address.ip()).map(|it| it.netns.clone());
+        let netns = self
+            .lock()
+            .values()
+            .find(|handle| handle.address.ip() == address.ip())
+            .map(|it| it.netns.clone());
         let netns = netns
             .ok_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, "no host has that address"))?;
         super::bind(&netns, address)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Hands>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, HostHandle>> {
         self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn hands(&self, host: &AgentHost) -> std::result::Result<Hands, AgentError> {
+    fn handle(&self, host: &AgentHost) -> std::result::Result<HostHandle, AgentError> {
         self.lock()
             .get(&host.name)
             .cloned()
@@ -87,11 +90,11 @@ impl LabAgent {
     }
 
     fn vsctl(&self, host: &AgentHost, line: &str) -> std::result::Result<String, AgentError> {
-        self.hands(host)?.vsctl(line).map_err(|error| AgentError(error.chain()))
+        self.handle(host)?.vsctl(line).map_err(|error| AgentError(error.chain()))
     }
 }
 
-impl Hands {
+impl HostHandle {
     fn vsctl(&self, line: &str) -> Result<String> {
         let database = format!("--db=unix:{}", self.socket.display());
         let tool = Tool::new("ovs-vsctl").arg(database).arg(TIMEOUT).arg("--no-wait");
@@ -124,7 +127,7 @@ impl Hands {
         Ok(file)
     }
 
-    fn listen_no_more(&self) -> Result<()> {
+    fn stop_listening(&self) -> Result<()> {
         self.vsctl("del-manager -- del-ssl").map(drop)
     }
 }
@@ -158,7 +161,7 @@ impl HostAgent for LabAgent {
         let nic = self.nics().get(mac).cloned();
         let nic = nic.ok_or_else(|| AgentError(format!("no VM of the laboratory has the MAC {mac}")))?;
         // In a live migration this is the moment in which the VM stops there and goes on here.
-        nic.move_to(&self.hands(host)?.netns, name).map_err(|error| AgentError(error.chain()))?;
+        nic.move_to(&self.handle(host)?.netns, name).map_err(|error| AgentError(error.chain()))?;
         let line = format!(
             "--may-exist add-port {bridge} {name} -- set Interface {name} external_ids:xs-vif-uuid={vif_uuid} \
              external_ids:xs-vm-uuid={vm_uuid} external_ids:xs-network-uuid={network_uuid} \
@@ -172,7 +175,7 @@ impl HostAgent for LabAgent {
     }
 
     fn sdn_authority(&self, host: &AgentHost, pem: Option<&str>) -> std::result::Result<(), AgentError> {
-        self.hands(host)?.keep(pem).map(drop).map_err(|error| AgentError(error.chain()))
+        self.handle(host)?.keep(pem).map(drop).map_err(|error| AgentError(error.chain()))
     }
 
     fn sdn_controller(
@@ -180,11 +183,11 @@ impl HostAgent for LabAgent {
         host: &AgentHost,
         controller: Option<&SdnController>,
     ) -> std::result::Result<(), AgentError> {
-        let hands = self.hands(host)?;
+        let handle = self.handle(host)?;
         let done = match controller {
-            Some(SdnController { mode: SdnMode::Passive, authority }) => hands.listen(authority.as_deref()),
+            Some(SdnController { mode: SdnMode::Passive, authority }) => handle.listen(authority.as_deref()),
             // The laboratory has no controllers of others to dial.
-            Some(SdnController { mode: SdnMode::Active { .. }, .. }) | None => hands.listen_no_more(),
+            Some(SdnController { mode: SdnMode::Active { .. }, .. }) | None => handle.stop_listening(),
         };
         done.map_err(|error| AgentError(error.chain()))
     }

@@ -102,7 +102,7 @@ fn spec(host: &Host) -> Result<HostSpec> {
 }
 
 fn identity(host: &Host) -> Result<Identity> {
-    let OvsdbListen::AsToldByPool(tls) = host.listens() else {
+    let OvsdbListen::ConfiguredByPool(tls) = host.listens() else {
         return Err(LabError::Invalid { what: format!("{} is of a static pool", host.name()) });
     };
     Ok(Identity { certificate: read(&tls.identity.cert)?, key: read(&tls.identity.key)? })

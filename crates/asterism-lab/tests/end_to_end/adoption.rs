@@ -132,7 +132,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         let mut lab = Lab::builder().pools(2).xapi_pools(2).hosts(2).controllers(3).build()?;
         make_as_plugin(&lab)?;
         add_vms(&mut lab)?;
-        lab.found_cluster()?;
+        lab.bootstrap_cluster()?;
         let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), stage::TICK))?;
         probe.wait_until_calm(probe.mark(), stage::CALM, PATIENCE, |_| true)?;
 

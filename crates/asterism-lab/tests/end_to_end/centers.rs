@@ -118,11 +118,11 @@ fn assert_broadcasts_come_once(lab: &Lab) -> Result<()> {
         .filter(|vm| lab.rows().is_ok_and(|rows| rows.contains_key(&vm.host())))
         .map(|vm| vm.name())
         .collect();
-    let mut ears = lab.ears(&living)?;
+    let mut broadcast_probe = lab.broadcast_probe(&living)?;
     for name in &living {
-        ears.broadcast(lab.vm(name)?, name.as_bytes())?;
+        broadcast_probe.broadcast(lab.vm(name)?, name.as_bytes())?;
     }
-    let heard = ears.listen(Duration::from_millis(300), PATIENCE)?;
+    let heard = broadcast_probe.listen(Duration::from_millis(300), PATIENCE)?;
     for to in &living {
         for from in living.iter().filter(|from| *from != to) {
             assert_eq!(heard[*to].get(from.as_bytes()), Some(&1), "{from} -> {to}: {heard:?}");

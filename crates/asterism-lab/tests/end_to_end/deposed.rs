@@ -32,7 +32,7 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
     end_to_end!(|| {
         let mut lab = patient_cluster()?;
         let (old, first) = writes_under_way(&mut lab)?;
-        lab.part_controller(old)?;
+        lab.partition_controller(old)?;
         let claimed = another_has_programmed(&lab, &first)?;
         lab.release_writes(old)?;
         // The first refusal makes it step down, which ends its sessions: a write that is still held back then
@@ -54,7 +54,7 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
 /// A cluster in which neither controllers nor hosts give a silent peer up, so that a write stays under way
 /// until the test lets it arrive, however slow the machine.
 fn patient_cluster() -> Result<Lab> {
-    let lab = Lab::builder().hosts(HOSTS).controllers(3).ovsdb_patience(PATIENCE).build()?;
+    let lab = Lab::builder().hosts(HOSTS).controllers(3).ovsdb_timeout(PATIENCE).build()?;
     lab.init_cluster()?;
     lab.asterctl_ok(&["pool", "add", "p1"])?;
     for host in lab.hosts() {
@@ -75,7 +75,7 @@ fn writes_under_way(lab: &mut Lab) -> Result<(u8, Before)> {
     wait_for_phase(lab, "settled")?;
     let before = Before::look(lab)?;
     for host in lab.hosts() {
-        host.overhear_database()?;
+        host.log_database_rpc()?;
     }
     lab.hold_back_writes(leader)?;
     stage::create(lab, NETWORK, &[1], &["--wait", "committed"])?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use asterism_lab::rows::RowSnapshot;
-use asterism_lab::{EARS_PORT, HostName, Lab, LabError, Result, broadcast_frame, send_vxlan_from, wait};
+use asterism_lab::{BROADCAST_PORT, HostName, Lab, LabError, Result, broadcast_frame, send_vxlan_from, wait};
 
 use crate::stage::{self, PATIENCE, end_to_end};
 
@@ -62,15 +62,17 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_a_stranger_with_the
         }
         let vms: Vec<(String, String)> =
             lab.vms().map(|vm| (vm.name().to_owned(), vm.spec().network.clone())).collect();
-        let mut ears = lab.ears(&vms.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>())?;
+        let mut broadcast_probe =
+            lab.broadcast_probe(&vms.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>())?;
         for (name, _) in &vms {
-            ears.broadcast(lab.vm(name)?, name.as_bytes())?;
+            broadcast_probe.broadcast(lab.vm(name)?, name.as_bytes())?;
         }
         let vni = lab.network("blue")?.vni.ok_or_else(missing)?;
         let everybody = lab.vm("blue-p1h1")?.spec().cidr.broadcast();
-        let frame = |words: &[u8]| broadcast_frame([192, 168, 7, 200].into(), everybody, EARS_PORT, words);
+        let frame =
+            |words: &[u8]| broadcast_frame([192, 168, 7, 200].into(), everybody, BROADCAST_PORT, words);
         for host in lab.hosts() {
-            lab.outsider().send_vxlan(host.name().transport(), vni, &frame(b"from a stranger"), 3)?;
+            lab.intruder().send_vxlan(host.name().transport(), vni, &frame(b"from a stranger"), 3)?;
         }
         // The same frame from where a tunnel does lead to: it is the sender's address that keeps the stranger
         // out.
@@ -80,7 +82,7 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_a_stranger_with_the
         let witness = frame(b"from a host");
         send_vxlan_from(&inside, leaf.transport(), root.transport(), vni, &witness, 1)?;
 
-        let heard = ears.listen(QUIET, PATIENCE)?;
+        let heard = broadcast_probe.listen(QUIET, PATIENCE)?;
         for (to, network) in &vms {
             let copies = |words: &[u8]| heard[to].get(words).copied().unwrap_or(0);
             for (from, other) in vms.iter().filter(|(from, _)| from != to) {

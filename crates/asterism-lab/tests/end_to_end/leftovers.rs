@@ -95,7 +95,7 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
 fn a_pool_that_is_removed_right_after_its_networks_keeps_nothing_of_them() {
     end_to_end!(|| {
         let lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(1).build()?;
-        lab.found_cluster()?;
+        lab.bootstrap_cluster()?;
         let attached = lab.attachment(1);
         for network in [BLUE, "green"] {
             lab.asterctl_ok(&["network", "create", network, "--pool", &attached, "--wait", "verified"])?;

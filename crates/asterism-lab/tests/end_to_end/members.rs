@@ -15,7 +15,7 @@ const TIMELINE: u64 = 1 << 40;
 fn a_cluster_grows_and_shrinks_and_is_restored_with_no_packet_lost_and_no_row_written() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(2).hosts(2).controllers(6).build()?;
-        lab.found_cluster_of(&[1])?;
+        lab.bootstrap_cluster_of(&[1])?;
         stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
         let hosts = stage::hosts(&lab);
         stage::add_vms(&mut lab, NETWORK, &hosts)?;

@@ -130,11 +130,11 @@ fn add_bridge_with_flows(host: &Host, peer: HostName) -> Result<()> {
 /// What a VM broadcasts comes to each other VM of its network once, and to nobody else.
 fn assert_apart(lab: &Lab) -> Result<()> {
     let vms: Vec<&str> = lab.vms().map(|vm| vm.name()).collect();
-    let mut ears = lab.ears(&vms)?;
+    let mut broadcast_probe = lab.broadcast_probe(&vms)?;
     for name in &vms {
-        ears.broadcast(lab.vm(name)?, name.as_bytes())?;
+        broadcast_probe.broadcast(lab.vm(name)?, name.as_bytes())?;
     }
-    let heard = ears.listen(Duration::from_millis(300), PATIENCE)?;
+    let heard = broadcast_probe.listen(Duration::from_millis(300), PATIENCE)?;
     for (from, to) in vms.iter().flat_map(|from| vms.iter().map(move |to| (*from, *to))) {
         let is_meant = from != to && lab.vm(from)?.spec().network == lab.vm(to)?.spec().network;
         let copies = heard[to].get(from.as_bytes()).copied().unwrap_or(0);

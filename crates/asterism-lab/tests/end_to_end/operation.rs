@@ -290,9 +290,9 @@ fn update_hosts(site: &mut Site) -> Result<()> {
 fn wait_until_idle(lab: &Lab, host: HostName) -> Result<()> {
     wait::until(format!("nothing goes over {host}"), PATIENCE, || {
         for network in [BLUE, RED] {
-            let heads = lab.heads(network).map_err(|error| error.chain())?;
+            let role_holders = lab.role_holders(network).map_err(|error| error.chain())?;
             let topology = lab.topology(network).map_err(|error| error.chain())?;
-            if heads.contains(&host) || topology.is_moving() {
+            if role_holders.contains(&host) || topology.is_moving() {
                 return Err(format!("{network}: {topology:?}"));
             }
         }

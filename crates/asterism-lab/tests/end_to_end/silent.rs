@@ -63,7 +63,7 @@ fn it_is_reached_after_its_hosts_bond_has_turned_though_the_old_way_works() {
 /// The star-center, its standby, and a leaf.
 fn roles(lab: &Lab) -> Result<[HostName; 3]> {
     let center = lab.star_centers(NETWORK)?["p1"];
-    let standby = lab.heads(NETWORK)?.into_iter().find(|head| *head != center).expect("a standby");
+    let standby = lab.role_holders(NETWORK)?.into_iter().find(|head| *head != center).expect("a standby");
     let leaf = stage::hosts(lab).into_iter().find(|host| ![center, standby].contains(host)).expect("a leaf");
     Ok([center, standby, leaf])
 }

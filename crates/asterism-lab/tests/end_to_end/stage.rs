@@ -44,7 +44,7 @@ pub(crate) fn programs_are_built() -> bool {
 /// Three controllers that know all of these hosts.
 pub(crate) fn cluster(pools: u8, hosts: u8) -> Result<Lab> {
     let lab = Lab::builder().pools(pools).hosts(hosts).controllers(3).build()?;
-    lab.found_cluster()?;
+    lab.bootstrap_cluster()?;
     Ok(lab)
 }
 

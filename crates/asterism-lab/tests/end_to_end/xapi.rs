@@ -18,7 +18,7 @@ pub(crate) const BLUE: &str = "blue";
 /// Three controllers, the pools, the network over all of them and a VM on each host.
 pub(crate) fn cluster() -> Result<Lab> {
     let mut lab = Lab::builder().pools(3).xapi_pools(2).hosts(2).controllers(3).build()?;
-    lab.found_cluster()?;
+    lab.bootstrap_cluster()?;
     let attached: Vec<String> = POOLS.iter().map(|pool| lab.attachment(*pool)).collect();
     let attached = attached.iter().flat_map(|pool| ["--pool", pool]);
     let words: Vec<&str> =

@@ -40,7 +40,7 @@ pub(super) fn install(call: &Call<'_>) -> Answer {
         write(pool, &master, name, None);
         return Err(failure);
     }
-    tell(pool, &master, name);
+    notify(pool, &master, name);
     if has_records(pool) {
         pool.write(|database| {
             if let Some(old) = record(database, name) {
@@ -73,11 +73,11 @@ pub(super) fn uninstall(call: &Call<'_>) -> Answer {
         return Err(Failure::new("CERTIFICATE_DOES_NOT_EXIST", [name]));
     }
     write(pool, &master, name, None);
-    tell(pool, &master, name);
+    notify(pool, &master, name);
     for host in all_hosts(pool)? {
         if files(pool, &host).contains_key(name) {
             write(pool, &host, name, None);
-            tell(pool, &host, name);
+            notify(pool, &host, name);
         }
     }
     if !has_records(pool) {
@@ -112,7 +112,7 @@ pub(super) fn sync(pool: &Pool) -> Result<(), Failure> {
         let there = files(pool, &host);
         for (name, pem) in master.iter().filter(|(name, _)| !there.contains_key(*name)) {
             write(pool, &host, name, Some(pem));
-            tell(pool, &host, name);
+            notify(pool, &host, name);
         }
     }
     Ok(())
@@ -150,7 +150,7 @@ fn write(pool: &Pool, host: &str, name: &str, pem: Option<&str>) {
 }
 
 /// A host's switch reads the CA of SDN controllers again when it changes.
-fn tell(pool: &Pool, host: &str, name: &str) {
+fn notify(pool: &Pool, host: &str, name: &str) {
     let Some(agent_host) = pool.agent_host(host).filter(|_| name == AUTHORITY) else { return };
     let authority = files(pool, host).remove(AUTHORITY);
     if let Err(error) = pool.agent.sdn_authority(&agent_host, authority.as_deref()) {

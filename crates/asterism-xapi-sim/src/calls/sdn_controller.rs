@@ -42,13 +42,13 @@ pub(super) fn introduce(pool: &Pool, protocol: &str, address: &str, port: i64) -
         ];
         Ok(database.create("SDN_controller", fields))
     })?;
-    tell_all(pool);
+    notify_all_hosts(pool);
     Ok(controller)
 }
 
 pub(super) fn forget(pool: &Pool, controller: &str) {
     pool.write(|database| database.destroy("SDN_controller", controller));
-    tell_all(pool);
+    notify_all_hosts(pool);
 }
 
 /// The port to keep, or what is wrong with the arguments.
@@ -77,15 +77,15 @@ fn check(protocol: &str, address: &str, port: i64) -> Result<i64, Failure> {
 }
 
 /// Has each live host run the plugin `openvswitch-config-update`.
-fn tell_all(pool: &Pool) {
+fn notify_all_hosts(pool: &Pool) {
     for host in pool.read(|database| database.refs("host")) {
-        tell_host(pool, &host);
+        notify_host(pool, &host);
     }
 }
 
 /// Has a host run the plugin `openvswitch-config-update`. Errors are logged, and hidden from the caller, as
 /// xapi does.
-pub(crate) fn tell_host(pool: &Pool, host: &str) {
+pub(crate) fn notify_host(pool: &Pool, host: &str) {
     let agent_host = match pool.host(host) {
         Ok(agent_host) => agent_host,
         Err(failure) => {

@@ -13,7 +13,7 @@ use crate::{
 /// How many sessions one originator may have; more, and those that were used least lately are destroyed.
 const SESSIONS_MAX: usize = 500;
 /// How long a slave tries to ask its master, until its xapi gives up and restarts.
-const SLAVE_GIVES_UP: Duration = Duration::from_secs(14);
+const SLAVE_TIMEOUT: Duration = Duration::from_secs(14);
 
 pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     Some(match name {
@@ -40,7 +40,7 @@ pub(super) fn check(pool: &Arc<Pool>, host: &str, method: &str, session: &Value)
             return Ok(session);
         }
         if !is_local && !machine.reaches_master {
-            pool.sleep(pool.clock.scaled(SLAVE_GIVES_UP));
+            pool.sleep(pool.clock.scaled(SLAVE_TIMEOUT));
             return Err(Refusal::HangUp);
         }
         if is_pools {

@@ -215,13 +215,13 @@ impl Database {
 
     /// What a restart of the master's xapi forgets: sessions, which rows were deleted, and when the others
     /// were made. All rows count as new from then on.
-    pub(crate) fn forget_what_a_restart_forgets(&mut self) {
+    pub(crate) fn clear_volatile_state(&mut self) {
         for reference in self.refs("session") {
             self.destroy("session", &reference);
         }
         self.generation += 1;
         for table in self.tables.values_mut() {
-            table.begin_anew(self.generation);
+            table.reset(self.generation);
         }
     }
 

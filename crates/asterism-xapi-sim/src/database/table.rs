@@ -105,7 +105,7 @@ impl Table {
     }
 
     /// Forgets deletions, and has all rows made now.
-    pub(super) fn begin_anew(&mut self, generation: u64) {
+    pub(super) fn reset(&mut self, generation: u64) {
         self.deletions.clear();
         for row in self.rows.values_mut() {
             (row.created, row.modified) = (generation, generation);

@@ -17,7 +17,7 @@ use crate::{
     pool::Pool,
     value::Value,
     wire::{
-        listener::Door,
+        listener::Endpoint,
         tls::{self, Certificate},
     },
 };
@@ -40,7 +40,7 @@ pub(super) fn open(
     spec: &PoolSpec,
     hosts: &[String],
     listen: Listen,
-) -> Result<(Ports, BTreeMap<String, Arc<Door>>), StartError> {
+) -> Result<(Ports, BTreeMap<String, Arc<Endpoint>>), StartError> {
     let addresses: Vec<IpAddr> = spec.hosts.iter().map(|host| host.address).collect();
     let bind = |wanted: Option<u16>| wanted.map(|port| bind_all(&addresses, port, &listen)).transpose();
     let (plain, secure) = (bind(listen.http)?, bind(listen.https)?);
@@ -48,13 +48,13 @@ pub(super) fn open(
     let ports = Ports { http: port(&plain), https: port(&secure), listen, key: OnceLock::new() };
     let mut plain = plain.into_iter().flat_map(|(_, listeners)| listeners);
     let mut secure = secure.into_iter().flat_map(|(_, listeners)| listeners);
-    let mut doors = BTreeMap::new();
+    let mut endpoints = BTreeMap::new();
     for (host, spec) in hosts.iter().zip(&spec.hosts) {
-        let door = Door::new(spec.address, Arc::clone(pool), host.clone());
-        ports.serve(pool, &door, host, spec, plain.next(), secure.next())?;
-        doors.insert(spec.name.clone(), door);
+        let endpoint = Endpoint::new(spec.address, Arc::clone(pool), host.clone());
+        ports.serve(pool, &endpoint, host, spec, plain.next(), secure.next())?;
+        endpoints.insert(spec.name.clone(), endpoint);
     }
-    Ok((ports, doors))
+    Ok((ports, endpoints))
 }
 
 impl Ports {
@@ -64,17 +64,17 @@ impl Ports {
         pool: &Arc<Pool>,
         host: &str,
         spec: &HostSpec,
-    ) -> Result<Arc<Door>, StartError> {
+    ) -> Result<Arc<Endpoint>, StartError> {
         let bind = |port: Option<u16>| port.map(|port| bind(spec.address, port, &self.listen)).transpose();
-        let door = Door::new(spec.address, Arc::clone(pool), host.to_owned());
-        self.serve(pool, &door, host, spec, bind(self.http)?, bind(self.https)?)?;
-        Ok(door)
+        let endpoint = Endpoint::new(spec.address, Arc::clone(pool), host.to_owned());
+        self.serve(pool, &endpoint, host, spec, bind(self.http)?, bind(self.https)?)?;
+        Ok(endpoint)
     }
 
     fn serve(
         &self,
         pool: &Pool,
-        door: &Arc<Door>,
+        endpoint: &Arc<Endpoint>,
         host: &str,
         spec: &HostSpec,
         plain: Option<TcpListener>,
@@ -85,7 +85,7 @@ impl Ports {
             move |source: io::Error| StartError::Bind { address, source }
         };
         if let Some(listener) = plain {
-            door.listen(listener, None).map_err(failed(self.http))?;
+            endpoint.listen(listener, None).map_err(failed(self.http))?;
         }
         if let Some(listener) = secure {
             let failed_tls = |source| StartError::Certificate { host: spec.name.clone(), source };
@@ -100,7 +100,7 @@ impl Ports {
                 ];
                 database.create("Certificate", fields)
             });
-            door.listen(listener, Some(acceptor)).map_err(failed(self.https))?;
+            endpoint.listen(listener, Some(acceptor)).map_err(failed(self.https))?;
         }
         Ok(())
     }
@@ -125,7 +125,7 @@ impl Simulator {
     /// # Panics
     /// If the pool never had a host of that name.
     pub fn url(&self, host: &str) -> String {
-        let address = self.doors().get(host).map(|door| door.address);
+        let address = self.endpoints().get(host).map(|endpoint| endpoint.address);
         let address = match address.unwrap_or_else(|| panic!("the pool never had a host {host}")) {
             IpAddr::V4(address) => address.to_string(),
             IpAddr::V6(address) => format!("[{address}]"),

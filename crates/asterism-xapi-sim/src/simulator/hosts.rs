@@ -43,8 +43,8 @@ impl Simulator {
             state.machines.insert(host.clone(), machine(spec, address));
             host
         });
-        let door = self.0.ports.open_one(pool, &host, spec)?;
-        self.doors().insert(spec.name.clone(), door);
+        let endpoint = self.0.ports.open_one(pool, &host, spec)?;
+        self.endpoints().insert(spec.name.clone(), endpoint);
         self.edit(|database| rows::report_software(database, &host));
         self.edit(|database| {
             rows::interfaces(database, &host, spec);
@@ -54,7 +54,7 @@ impl Simulator {
             pool.agent.started(&agent_host);
         }
         self.edit(|database| rows::set_live(database, &host, true));
-        self.raise_bridges(&host);
+        self.bring_up_bridges(&host);
         self.edit(|database| copy_tunnels(database, &host));
         tell_host_of_controller(pool, &host);
         Ok(())
@@ -88,7 +88,7 @@ impl Simulator {
             machine.condition = Condition::Crashed;
             machine.heartbeat = Instant::now();
         });
-        self.tell_stopped(&host);
+        self.notify_stopped(&host);
     }
 
     /// Only the XAPI of a host hangs, as when its dom0 is too busy: its switch works on.
@@ -116,7 +116,7 @@ impl Simulator {
             rows::set_live(database, &host, false);
         });
         self.stop_xapi(&host, name);
-        self.tell_stopped(&host);
+        self.notify_stopped(&host);
     }
 
     /// A host starts after it crashed or was shut down: its OVSDB is empty, so it lives, its access PIFs are
@@ -141,7 +141,7 @@ impl Simulator {
                 database.set("PIF", &pif, "currently_attached", Value::Bool(false));
             }
         });
-        self.raise_bridges(&host);
+        self.bring_up_bridges(&host);
         tell_host_of_controller(pool, &host);
         if is_master {
             disabled.retain(|other| *other != host);
@@ -173,7 +173,7 @@ impl Simulator {
             if self.0.pool.read(Database::master) == host { self.edit(disable_all) } else { Vec::new() };
         self.start_xapi(&host);
         self.enable_one_by_one(disabled);
-        self.raise_bridges(&host);
+        self.bring_up_bridges(&host);
         tell_host_of_controller(&self.0.pool, &host);
     }
 
@@ -188,7 +188,7 @@ impl Simulator {
     pub fn eject_host(&self, name: &str) {
         let host = self.host(name);
         let pool = &self.0.pool;
-        self.tell_stopped(&host);
+        self.notify_stopped(&host);
         self.set_enabled(name, false);
         let uuid = self.edit(|database| {
             let uuid = database.text("host", &host, "uuid").to_owned();
@@ -204,10 +204,10 @@ impl Simulator {
         if let Err(failure) = destroy_host(pool, &host) {
             tracing::warn!(%failure, "an ejected host's row stays");
         }
-        let door = self.doors().get(name).cloned().expect("each host has a door");
-        let (alone, own) = self.standalone(&HostSpec::new(name, door.address), &uuid);
-        door.cut();
-        door.move_to(Arc::clone(&alone), own.clone());
+        let endpoint = self.endpoints().get(name).cloned().expect("each host has a door");
+        let (alone, own) = self.standalone(&HostSpec::new(name, endpoint.address), &uuid);
+        endpoint.cut();
+        endpoint.move_to(Arc::clone(&alone), own.clone());
         pool.change(|state| state.machines.remove(&host));
         if let Some(agent_host) = alone.agent_host(&own) {
             alone.agent.started(&agent_host);
@@ -234,14 +234,14 @@ impl Simulator {
 
     /// Ends all connections to a host, whatever they do.
     pub fn reset_connections(&self, name: &str) {
-        if let Some(door) = self.doors().get(name) {
-            door.cut();
+        if let Some(endpoint) = self.endpoints().get(name) {
+            endpoint.cut();
         }
     }
 
     /// Plugs a host's interfaces, bonds and VLANs, as xapi does when it starts. Access PIFs of tunnels are
     /// left alone.
-    pub(super) fn raise_bridges(&self, host: &str) {
+    pub(super) fn bring_up_bridges(&self, host: &str) {
         let pool = &self.0.pool;
         let pifs = pool.read(|database| {
             let is_lazy = |pif: &String| {
@@ -286,7 +286,7 @@ impl Simulator {
     fn start_xapi(&self, host: &str) {
         self.0.pool.change(|state| {
             if state.database.master() == host {
-                state.database.forget_what_a_restart_forgets();
+                state.database.clear_volatile_state();
                 state.bridges = 0;
             }
             mastership::find_master(state, host);
@@ -302,7 +302,7 @@ impl Simulator {
         self.reset_connections(&name.unwrap_or_default());
     }
 
-    fn tell_stopped(&self, host: &str) {
+    fn notify_stopped(&self, host: &str) {
         if let Some(agent_host) = self.0.pool.agent_host(host) {
             self.0.pool.agent.stopped(&agent_host);
         }

@@ -91,8 +91,8 @@ impl Simulator {
 pub(crate) fn hand_over(pool: &Pool, host: &str) {
     pool.change(|state| {
         set_master(&mut state.database, host);
-        state.database.forget_what_a_restart_forgets();
-        tell_all(state, host);
+        state.database.clear_volatile_state();
+        notify_all_hosts(state, host);
     });
 }
 
@@ -105,7 +105,7 @@ pub(crate) fn seize(pool: &Pool, host: &str) {
         // References must not be given out twice, though what they were given to is forgotten.
         database.continue_ids(&present);
         set_master(&mut database, host);
-        database.forget_what_a_restart_forgets();
+        database.clear_volatile_state();
         state.database = database;
         state.bridges = 0;
         if let Some(machine) = state.machines.get_mut(host) {
@@ -120,7 +120,7 @@ pub(crate) fn point_to(pool: &Pool, host: &str, address: &str) {
     pool.change(|state| {
         if let Some(machine) = state.machines.get_mut(host) {
             machine.slave_of = Some(address.to_owned());
-            forgive(machine);
+            clear_emergency(machine);
         }
     });
 }
@@ -129,7 +129,7 @@ pub(crate) fn point_to(pool: &Pool, host: &str, address: &str) {
 pub(crate) fn recover_slaves(pool: &Pool) -> Vec<String> {
     pool.change(|state| {
         let master = state.database.master();
-        tell_all(state, &master);
+        notify_all_hosts(state, &master);
         state.database.refs("host").into_iter().filter(|host| *host != master).collect()
     })
 }
@@ -148,15 +148,15 @@ fn set_master(database: &mut Database, host: &str) {
     database.set("pool", &pool, "master", Value::text(host));
 }
 
-fn tell_all(state: &mut State, master: &str) {
+fn notify_all_hosts(state: &mut State, master: &str) {
     let address = state.machines.get(master).map(|machine| machine.address.clone()).unwrap_or_default();
     for (host, machine) in &mut state.machines {
         machine.slave_of = (host != master).then(|| address.clone());
-        forgive(machine);
+        clear_emergency(machine);
     }
 }
 
-fn forgive(machine: &mut Machine) {
+fn clear_emergency(machine: &mut Machine) {
     machine.emergency = None;
     machine.reaches_master = true;
 }

@@ -4,15 +4,15 @@
 //! Hosts, VMs and networks are named by their name labels. What is named wrongly is a mistake of the test,
 //! and panics.
 
+mod admin_calls;
 mod connections;
 mod exports;
 mod hosts;
-mod janitor;
 pub(crate) mod mastership;
 mod migration;
 mod networks;
+mod periodic;
 pub(crate) mod rows;
-mod somebody;
 mod spec;
 mod vms;
 
@@ -34,7 +34,7 @@ use crate::{
     journal::CallRecord,
     pool::{Condition, Machine, Pool, State},
     value::Value,
-    wire::listener::Door,
+    wire::listener::Endpoint,
 };
 
 /// A simulated pool.
@@ -46,7 +46,7 @@ struct Inner {
     spec: PoolSpec,
     ports: Ports,
     /// By the names of hosts, also of those that left.
-    doors: Mutex<BTreeMap<String, Arc<Door>>>,
+    endpoints: Mutex<BTreeMap<String, Arc<Endpoint>>>,
     /// The pools that ejected hosts became.
     others: Mutex<Vec<Arc<Pool>>>,
 }
@@ -64,17 +64,17 @@ impl Simulator {
         let (database, hosts) = rows::pool(&spec, &clock.date());
         let state = state(&spec, database, &hosts);
         let pool = Arc::new(Pool::new(agent, clock, spec.version, state));
-        let (ports, doors) = connections::open(&pool, &spec, &hosts, listen)?;
-        janitor::start(&pool);
+        let (ports, endpoints) = connections::open(&pool, &spec, &hosts, listen)?;
+        periodic::start(&pool);
         let simulator = Simulator(Arc::new(Inner {
             pool,
             spec,
             ports,
-            doors: Mutex::new(doors),
+            endpoints: Mutex::new(endpoints),
             others: Mutex::default(),
         }));
         for host in hosts {
-            simulator.raise_bridges(&host);
+            simulator.bring_up_bridges(&host);
         }
         Ok(simulator)
     }
@@ -177,15 +177,15 @@ impl Simulator {
         self.0.pool.change(|state| change(state.machines.get_mut(host).expect("hosts have machines")))
     }
 
-    fn doors(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Door>>> {
-        self.0.doors.lock().unwrap_or_else(PoisonError::into_inner)
+    fn endpoints(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Endpoint>>> {
+        self.0.endpoints.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Inner {
     fn drop(&mut self) {
-        for door in self.doors.lock().unwrap_or_else(PoisonError::into_inner).values() {
-            door.close();
+        for endpoint in self.endpoints.lock().unwrap_or_else(PoisonError::into_inner).values() {
+            endpoint.close();
         }
         let others = std::mem::take(&mut *self.others.lock().unwrap_or_else(PoisonError::into_inner));
         for pool in others.into_iter().chain([Arc::clone(&self.pool)]) {

@@ -14,7 +14,7 @@ use openssl::ssl::SslAcceptor;
 use super::{
     Request, http,
     http::{Head, Rejection},
-    listener::{Behind, Door},
+    listener::{Backend, Endpoint},
 };
 use crate::{
     calls::{self, Refusal},
@@ -42,14 +42,14 @@ enum Next {
 }
 
 /// Serves a connection until it ends.
-pub(super) fn serve(door: &Arc<Door>, stream: TcpStream, tls: Option<&SslAcceptor>) {
-    if !may_answer(&door.behind()) {
+pub(super) fn serve(endpoint: &Arc<Endpoint>, stream: TcpStream, tls: Option<&SslAcceptor>) {
+    if !may_answer(&endpoint.backend()) {
         return;
     }
     let result = match (tls, stream.try_clone()) {
-        (None, Ok(socket)) => converse(door, &socket, stream),
+        (None, Ok(socket)) => serve_requests(endpoint, &socket, stream),
         (Some(acceptor), Ok(socket)) => match acceptor.accept(stream) {
-            Ok(stream) => converse(door, &socket, stream),
+            Ok(stream) => serve_requests(endpoint, &socket, stream),
             Err(error) => {
                 tracing::debug!(%error, "a TLS handshake failed");
                 return;
@@ -63,15 +63,15 @@ pub(super) fn serve(door: &Arc<Door>, stream: TcpStream, tls: Option<&SslAccepto
 }
 
 /// Waits while the host is silent. Says whether it runs then.
-fn may_answer(behind: &Behind) -> bool {
-    let condition = behind.pool.wait(FOR_EVER, |state| {
-        let machine = state.machines.get(&behind.host)?;
+fn may_answer(backend: &Backend) -> bool {
+    let condition = backend.pool.wait(FOR_EVER, |state| {
+        let machine = state.machines.get(&backend.host)?;
         (machine.condition != Condition::Crashed).then_some(machine.condition)
     });
     condition == Some(Condition::Up)
 }
 
-fn converse(door: &Arc<Door>, socket: &TcpStream, mut stream: impl Stream) -> io::Result<()> {
+fn serve_requests(endpoint: &Arc<Endpoint>, socket: &TcpStream, mut stream: impl Stream) -> io::Result<()> {
     let mut buffer = Vec::new();
     loop {
         let (head, body) = match read(socket, &mut stream, &mut buffer)? {
@@ -79,11 +79,11 @@ fn converse(door: &Arc<Door>, socket: &TcpStream, mut stream: impl Stream) -> io
             Incoming::Rejected(rejection) => return stream.write_all(&http::rejection(rejection)),
             Incoming::End => return Ok(()),
         };
-        let behind = door.behind();
-        if !may_answer(&behind) {
+        let backend = endpoint.backend();
+        if !may_answer(&backend) {
             return Ok(());
         }
-        match respond(&behind, &head, &body) {
+        match respond(&backend, &head, &body) {
             Next::Continue(bytes) => {
                 stream.write_all(&bytes)?;
                 stream.flush()?;
@@ -131,22 +131,22 @@ fn read(socket: &TcpStream, stream: &mut impl Stream, buffer: &mut Vec<u8>) -> i
     }
 }
 
-fn respond(behind: &Behind, head: &Head, body: &[u8]) -> Next {
+fn respond(backend: &Backend, head: &Head, body: &[u8]) -> Next {
     let Some(request) = Request::read(&head.path, body) else {
         return Next::Finish(http::rejection(Rejection::InternalError));
     };
-    let pool = &behind.pool;
+    let pool = &backend.pool;
     let started = pool.clock.elapsed();
     pool.journal.begin(&request.method);
     let (name, originator, effect) = {
         let mut state = pool.lock();
-        let name = state.machines.get(&behind.host).map(|machine| machine.name.clone()).unwrap_or_default();
+        let name = state.machines.get(&backend.host).map(|machine| machine.name.clone()).unwrap_or_default();
         let session = request.parameters.first().map_or("", Value::as_text);
         let originator = state.database.text("session", session, "originator").to_owned();
         let effect = fault::take(&mut state.faults, &name, &request.method);
         (name, originator, effect)
     };
-    let (next, outcome) = answer(behind, head, &request, effect);
+    let (next, outcome) = answer(backend, head, &request, effect);
     pool.journal.end(CallRecord {
         at: started,
         took: pool.clock.elapsed().saturating_sub(started),
@@ -159,9 +159,9 @@ fn respond(behind: &Behind, head: &Head, body: &[u8]) -> Next {
 }
 
 /// Carries a call out, as far as no fault prevents it, and words its answer.
-fn answer(behind: &Behind, head: &Head, request: &Request, effect: Option<Effect>) -> (Next, Outcome) {
+fn answer(backend: &Backend, head: &Head, request: &Request, effect: Option<Effect>) -> (Next, Outcome) {
     let nothing = || (Next::Finish(Vec::new()), Outcome::NoAnswer);
-    let pool = &behind.pool;
+    let pool = &backend.pool;
     match &effect {
         Some(Effect::LoseCall) => return nothing(),
         Some(Effect::Status(status)) => {
@@ -175,7 +175,7 @@ fn answer(behind: &Behind, head: &Head, request: &Request, effect: Option<Effect
     }
     let served = match &effect {
         Some(Effect::Fail(failure)) => Err(Refusal::Failure(failure.clone())),
-        _ => calls::serve(pool, &behind.host, &request.method, request.parameters.clone()),
+        _ => calls::serve(pool, &backend.host, &request.method, request.parameters.clone()),
     };
     let outcome = match &served {
         Ok(_) => Outcome::Success,

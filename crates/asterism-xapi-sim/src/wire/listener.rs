@@ -1,6 +1,6 @@
 //! A host's ports: one thread waits for connections on each, one thread serves each connection.
 //!
-//! A [`Door`] is a host's address for as long as the simulator runs. Which pool stands behind it can change:
+//! A [`Endpoint`] is a host's address for as long as the simulator runs. Which pool stands behind it can change:
 //! an ejected host is a pool of its own.
 
 use std::{
@@ -24,16 +24,16 @@ const STACK_BYTES: usize = 512 * 1024;
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// A host's address, with the connections that are open to it.
-pub(crate) struct Door {
+pub(crate) struct Endpoint {
     pub(crate) address: IpAddr,
-    behind: Mutex<Behind>,
+    backend: Mutex<Backend>,
     open: Mutex<Connections>,
     listeners: Mutex<Vec<TcpListener>>,
 }
 
 /// Who answers at a door.
 #[derive(Clone)]
-pub(crate) struct Behind {
+pub(crate) struct Backend {
     pub pool: Arc<Pool>,
     /// The reference of the host in that pool.
     pub host: String,
@@ -45,42 +45,42 @@ struct Connections {
     streams: BTreeMap<u64, TcpStream>,
 }
 
-impl Door {
-    pub(crate) fn new(address: IpAddr, pool: Arc<Pool>, host: String) -> Arc<Door> {
-        let behind = Mutex::new(Behind { pool, host });
-        Arc::new(Door { address, behind, open: Mutex::default(), listeners: Mutex::default() })
+impl Endpoint {
+    pub(crate) fn new(address: IpAddr, pool: Arc<Pool>, host: String) -> Arc<Endpoint> {
+        let backend = Mutex::new(Backend { pool, host });
+        Arc::new(Endpoint { address, backend, open: Mutex::default(), listeners: Mutex::default() })
     }
 
-    pub(crate) fn behind(&self) -> Behind {
-        self.behind.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(crate) fn backend(&self) -> Backend {
+        self.backend.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Puts another pool behind the door, for the connections to come.
     pub(crate) fn move_to(&self, pool: Arc<Pool>, host: String) {
-        *self.behind.lock().unwrap_or_else(PoisonError::into_inner) = Behind { pool, host };
+        *self.backend.lock().unwrap_or_else(PoisonError::into_inner) = Backend { pool, host };
     }
 
     /// Serves a port, with TLS if there is an acceptor for it.
     pub(crate) fn listen(
-        self: &Arc<Door>,
+        self: &Arc<Endpoint>,
         listener: TcpListener,
         tls: Option<SslAcceptor>,
     ) -> io::Result<()> {
-        let door = Arc::clone(self);
+        let endpoint = Arc::clone(self);
         let accepting = listener.try_clone()?;
         self.listeners.lock().unwrap_or_else(PoisonError::into_inner).push(listener);
         let accept = move || {
             let tls = tls.map(Arc::new);
             loop {
                 match accepting.accept() {
-                    Ok((stream, _)) => door.serve(stream, tls.clone()),
-                    Err(_) if door.is_closed() => return,
+                    Ok((stream, _)) => endpoint.serve(stream, tls.clone()),
+                    Err(_) if endpoint.is_closed() => return,
                     Err(error) => {
                         tracing::warn!(%error, "a connection was not accepted");
                         thread::sleep(PAUSE);
                     }
                 }
-                if door.is_closed() {
+                if endpoint.is_closed() {
                     return;
                 }
             }
@@ -114,7 +114,7 @@ impl Door {
         self.listeners.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
-    fn serve(self: &Arc<Door>, stream: TcpStream, tls: Option<Arc<SslAcceptor>>) {
+    fn serve(self: &Arc<Endpoint>, stream: TcpStream, tls: Option<Arc<SslAcceptor>>) {
         let Ok(twin) = stream.try_clone() else { return };
         let number = {
             let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
@@ -123,10 +123,10 @@ impl Door {
             open.streams.insert(number, twin);
             number
         };
-        let door = Arc::clone(self);
+        let endpoint = Arc::clone(self);
         let work = move || {
-            connection::serve(&door, stream, tls.as_deref());
-            door.forget(number);
+            connection::serve(&endpoint, stream, tls.as_deref());
+            endpoint.forget(number);
         };
         let spawned =
             thread::Builder::new().name("xapi-serve".to_owned()).stack_size(STACK_BYTES).spawn(work);

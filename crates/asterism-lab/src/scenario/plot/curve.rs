@@ -23,7 +23,7 @@ pub(super) fn draw(subject: &Subject<'_>, sizes: &str, series: &[&Series]) -> Op
     let limit = common_limit(series, subject.figure);
     let figures = lines.values().flatten().flat_map(|(_, figures)| figures.iter().copied());
     let greatest = figures.chain(limit).reduce(f64::max).filter(|_| !lines.is_empty())?;
-    let paper = Paper {
+    let layout = Layout {
         places: lines.values().flatten().map(|(at, _)| *at).collect::<BTreeSet<_>>().into_iter().collect(),
         axis: Axis::new(greatest, BASE, TOP - BASE),
     };
@@ -31,16 +31,16 @@ pub(super) fn draw(subject: &Subject<'_>, sizes: &str, series: &[&Series]) -> Op
     svg.text((16.0, 30.0), "title", Anchor::Start, subject.title);
     svg.text((16.0, TOP - 14.0), "note", Anchor::Start, subject.unit);
     svg.text(((LEFT + END) / 2.0, BASE + 40.0), "note", Anchor::Middle, sizes);
-    paper.grid(&mut svg);
+    layout.grid(&mut svg);
     if let Some(limit) = limit {
-        let y = paper.axis.place(limit);
+        let y = layout.axis.place(limit);
         svg.line((LEFT, y), (END, y), "promised");
         svg.text((END, y - 5.0), "note", Anchor::End, "promised");
     }
     svg.text((16.0, 58.0), "note", Anchor::Start, "line: median, dot: a run");
     let mut legend = LEFT + 120.0;
     for ((title, line), colour) in lines.iter().zip(COLOURS.iter().cycle()) {
-        paper.line(&mut svg, title, line, colour);
+        layout.line(&mut svg, title, line, colour);
         svg.path(&[(legend, 54.0), (legend + 22.0, 54.0)], colour);
         svg.text((legend + 28.0, 58.0), "note", Anchor::Start, title);
         legend += 52.0 + 6.6 * title.chars().count() as f64;
@@ -49,13 +49,13 @@ pub(super) fn draw(subject: &Subject<'_>, sizes: &str, series: &[&Series]) -> Op
 }
 
 /// Where sizes and values lie.
-struct Paper {
+struct Layout {
     /// Sizes stand side by side, whatever lies between them: they grow tenfold or double.
     places: Vec<u32>,
     axis: Axis,
 }
 
-impl Paper {
+impl Layout {
     fn x(&self, at: u32) -> f64 {
         let index = self.places.iter().position(|place| *place == at).unwrap_or(0) as f64;
         LEFT + (END - LEFT) * (index + 0.5) / self.places.len() as f64

@@ -9,8 +9,8 @@ use asterism_model::{
 };
 
 use super::{
-    pools::{PoolNews, XapiSide, set_enabled},
-    world::{Happening, World, transport},
+    pools::{PoolEvent, XapiSide, set_enabled},
+    world::{SimEvent, World, transport},
 };
 use crate::oracle::interfaces;
 
@@ -18,7 +18,7 @@ use crate::oracle::interfaces;
 const KEPT_FOR: Duration = Duration::from_secs(10);
 
 /// What was begun in a pool.
-pub enum Upkeep {
+pub enum Maintenance {
     Disabled { machine: usize },
     Protected,
     Bonded { host: XapiUuid },
@@ -31,24 +31,24 @@ impl World {
     pub fn disable_host(&mut self, number: usize, side: usize) -> bool {
         let Some((host, machine)) = self.host_of(number, side) else { return false };
         set_enabled(&mut self.sides[side], host, false);
-        self.begin_upkeep(number, side, Upkeep::Disabled { machine })
+        self.begin_maintenance(number, side, Maintenance::Disabled { machine })
     }
 
     pub fn protect_pool(&mut self, number: usize, side: usize) -> bool {
         self.sides[side].fake.shows.protection = Some(PoolProtection::HighAvailability);
-        self.begin_upkeep(number, side, Upkeep::Protected)
+        self.begin_maintenance(number, side, Maintenance::Protected)
     }
 
     pub fn bond(&mut self, number: usize, side: usize) -> bool {
         let Some((host, _)) = self.host_of(number, side) else { return false };
         move_address(&mut self.sides[side], host, &transport(), &bond())
-            && self.begin_upkeep(number, side, Upkeep::Bonded { host })
+            && self.begin_maintenance(number, side, Maintenance::Bonded { host })
     }
 
     pub fn export(&mut self, number: usize, side: usize) -> bool {
         let networks = &self.sides[side].fake.shows.networks;
         let network = networks.values().nth(self.plan[number].other % networks.len().max(1)).cloned();
-        network.is_some_and(|network| self.begin_upkeep(number, side, Upkeep::Exported { network }))
+        network.is_some_and(|network| self.begin_maintenance(number, side, Maintenance::Exported { network }))
     }
 
     /// The host that a fault hits, with its machine.
@@ -58,24 +58,25 @@ impl World {
         found.map(|(uuid, machine)| (*uuid, *machine))
     }
 
-    fn begin_upkeep(&mut self, number: usize, side: usize, begun: Upkeep) -> bool {
-        self.sides[side].upkeep.insert(number, begun);
+    fn begin_maintenance(&mut self, number: usize, side: usize, begun: Maintenance) -> bool {
+        self.sides[side].maintenance.insert(number, begun);
         self.pool_changed(side);
         true
     }
 
-    pub fn end_upkeep(&mut self, number: usize) {
+    pub fn end_maintenance(&mut self, number: usize) {
         for side in 0..self.sides.len() {
-            let Some(begun) = self.sides[side].upkeep.remove(&number) else { continue };
+            let Some(begun) = self.sides[side].maintenance.remove(&number) else { continue };
             let it = &mut self.sides[side];
             match begun {
-                Upkeep::Disabled { machine } => self.enable_in_pool(machine),
-                Upkeep::Protected => {
-                    let is_protected = it.upkeep.values().any(|other| matches!(other, Upkeep::Protected));
+                Maintenance::Disabled { machine } => self.enable_in_pool(machine),
+                Maintenance::Protected => {
+                    let is_protected =
+                        it.maintenance.values().any(|other| matches!(other, Maintenance::Protected));
                     it.fake.shows.protection = is_protected.then_some(PoolProtection::HighAvailability);
                 }
-                Upkeep::Bonded { host } => drop(move_address(it, host, &bond(), &transport())),
-                Upkeep::Exported { network } => self.import(number, side, network),
+                Maintenance::Bonded { host } => drop(move_address(it, host, &bond(), &transport())),
+                Maintenance::Exported { network } => self.import(number, side, network),
             }
             self.pool_changed(side);
         }
@@ -88,8 +89,8 @@ impl World {
         hosts.into_iter().for_each(|host| set_enabled(&mut self.sides[side], host, false));
         self.lose_pool(side);
         for machine in machines {
-            let delay = self.dice.network.millis(5_000, 6_500);
-            self.later(delay, Happening::Pool(PoolNews::Enables(machine)));
+            let delay = self.rng.network.millis(5_000, 6_500);
+            self.later(delay, SimEvent::Pool(PoolEvent::Enables(machine)));
         }
     }
 
@@ -106,11 +107,11 @@ impl World {
             reference
         });
         let is_new = networks[&network].is_new;
-        let delay = if is_new { self.dice.network.millis(1, 2_000) } else { Duration::ZERO };
+        let delay = if is_new { self.rng.network.millis(1, 2_000) } else { Duration::ZERO };
         if delay.is_zero() {
             return self.guest_arrives(side, &network, number);
         }
-        self.later(delay, Happening::Pool(PoolNews::GuestArrives { side, network, number }));
+        self.later(delay, SimEvent::Pool(PoolEvent::GuestArrives { side, network, number }));
     }
 
     pub fn guest_arrives(&mut self, side: usize, network: &ObjectRef, number: usize) {

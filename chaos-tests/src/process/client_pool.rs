@@ -12,14 +12,14 @@ const ATTEMPT: Duration = Duration::from_millis(1_000);
 
 /// Where operators work, and what they show.
 #[derive(Clone, Debug)]
-pub(super) struct Desk {
+pub(super) struct ClientPool {
     netns: Netns,
     security: Security,
     /// All controllers that there may ever be; nobody listens at some.
     nodes: Vec<u8>,
 }
 
-impl Desk {
+impl ClientPool {
     /// # Errors
     /// When the operator's certificate can't be read.
     pub fn of(lab: &Lab, nodes: Vec<u8>) -> Result<Self> {

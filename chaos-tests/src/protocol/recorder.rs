@@ -11,7 +11,7 @@ use crate::{
     sim::{Time, Trace},
 };
 
-pub(super) struct Witness(Mutex<Seen>);
+pub(super) struct Recorder(Mutex<Seen>);
 
 struct Seen {
     trace: Trace,
@@ -22,7 +22,7 @@ struct Seen {
     healed_after_ms: Option<u64>,
 }
 
-impl Witness {
+impl Recorder {
     pub fn new(is_traced: bool) -> Self {
         Self(Mutex::new(Seen {
             trace: Trace::new(is_traced),

@@ -25,22 +25,22 @@ const LATELY: Duration = Duration::from_secs(10);
 /// Within that time another process under the same id is heard of, if there is one.
 const RIVALS: Duration = Duration::from_secs(2);
 
-pub(super) struct Keeper {
+pub(super) struct Renewer {
     pub peer: Peer,
     pub network: Network,
 }
 
-impl Keeper {
+impl Renewer {
     /// Until this life of the machine ends.
     pub async fn work(self) {
-        while self.network.wires.is_alive(self.peer.node, self.peer.life) {
+        while self.network.links.is_alive(self.peer.node, self.peer.boot_id) {
             SimRuntime::sleep(PACE).await;
             self.peer.stand_if_complete();
             self.ask_silent().await;
             let metrics = self.peer.raft.metrics().borrow_watched().clone();
             if metrics.state == ServerState::Leader {
                 // What is not done is tried again.
-                let _ = SimRuntime::timeout(STEP, self.tend(&metrics)).await;
+                let _ = SimRuntime::timeout(STEP, self.reconcile(&metrics)).await;
             }
         }
     }
@@ -54,7 +54,7 @@ impl Keeper {
         }
     }
 
-    async fn tend(&self, metrics: &RaftMetrics<Types>) -> Option<()> {
+    async fn reconcile(&self, metrics: &RaftMetrics<Types>) -> Option<()> {
         let config = &metrics.membership_config;
         if matches!(self.peer.station.gate.state(), Clearance::Refused(_)) {
             let matched = metrics.replication.as_ref()?.iter().filter(|(node, _)| **node != self.peer.node);

@@ -15,13 +15,13 @@ impl Host {
     ///
     /// # Errors
     /// When the database does not answer.
-    pub fn overhear_database(&self) -> Result<()> {
+    pub fn log_database_rpc(&self) -> Result<()> {
         let socket = self.dir.join("ovsdb-server.ctl");
         unixctl::ask(&socket, &[("vlog/set", vec!["jsonrpc:file:dbg".to_owned()])]).map(drop)
     }
 
     /// How many transactions of this client its database has refused at their first operation, the guard,
-    /// since [`Host::overhear_database`].
+    /// since [`Host::log_database_rpc`].
     ///
     /// # Errors
     /// When the log cannot be read.

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::roles::{Picture, Roles};
+use super::ast::{Cable, CableOf, HostRef, HostVerb, LabSize, NetworkSpec, Power, Scenario, Verb};
+use super::roles::{Roles, Topology};
 use super::steer::steer;
-use super::words::{Cable, CableOf, HostVerb, LabSize, NetworkWords, Power, Scenario, Verb, Who};
 use crate::address::HostName;
 use crate::cluster::TRANSPORT;
 use crate::error::{LabError, Result};
@@ -16,12 +16,12 @@ use crate::vm::{Cidr, MTU_DEFAULT, VmSpec};
 use crate::wait;
 
 /// Longest that anything may take before it counts as not coming at all.
-pub(super) const PATIENCE: Duration = Duration::from_secs(90);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
 /// Time between two questions whether all is settled: each is a process, and the machine has better things to
 /// do.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-pub(super) struct Stage {
+pub(super) struct Testbed {
     pub(super) lab: Lab,
     pub(super) roles: Roles,
     pub(super) named: BTreeMap<String, HostName>,
@@ -32,13 +32,13 @@ pub(super) struct Stage {
     is_long: bool,
 }
 
-impl Stage {
+impl Testbed {
     pub(super) fn build(scenario: &Scenario, is_long: bool) -> Result<Self> {
         let LabSize { pools, hosts, controllers } = scenario.size;
         let lab = Lab::builder().pools(pools).hosts(hosts).controllers(controllers).build()?;
         let controllers_run = controllers > 0;
         if controllers_run {
-            lab.found_cluster()?;
+            lab.bootstrap_cluster()?;
         }
         let (roles, named, networks, drained) = Default::default();
         Ok(Self { lab, roles, named, networks, drained, controllers_run, is_long })
@@ -55,13 +55,13 @@ impl Stage {
         if self.controllers_run
             && let Some((network, _)) = self.networks.first()
         {
-            self.roles = Roles::of(&self.lab.ask_json::<Picture>(&["topology", network])?);
+            self.roles = Roles::of(&self.lab.ask_json::<Topology>(&["topology", network])?);
         }
         Ok(())
     }
 
     /// Whom a word means, as of the last look.
-    pub(super) fn host(&self, who: &Who) -> Result<HostName> {
+    pub(super) fn host(&self, who: &HostRef) -> Result<HostName> {
         let found = self.roles.host(who, &self.named, &self.living());
         found.map_err(|what| LabError::Invalid { what })
     }
@@ -88,7 +88,7 @@ impl Stage {
                 self.named.insert(name.clone(), host);
                 Ok(())
             }
-            Verb::Host(verb, who) => self.befall(*verb, self.host(who)?),
+            Verb::Host(verb, who) => self.apply_host_verb(*verb, self.host(who)?),
             Verb::Path(cable, from, to) => self.path(*cable, self.host(from)?, self.host(to)?),
             Verb::Cable(cable, which, who) => {
                 let underlay = match which {
@@ -140,7 +140,7 @@ impl Stage {
         }
     }
 
-    fn create(&mut self, words: &NetworkWords) -> Result<()> {
+    fn create(&mut self, words: &NetworkSpec) -> Result<()> {
         let pools = words.pools.iter().flat_map(|pool| ["--pool".to_owned(), format!("p{pool}:{TRANSPORT}")]);
         let options: Vec<String> = pools.chain(flags(&words.options)).collect();
         for number in 1..=words.count {
@@ -169,7 +169,7 @@ impl Stage {
         Ok(())
     }
 
-    fn befall(&mut self, verb: HostVerb, host: HostName) -> Result<()> {
+    fn apply_host_verb(&mut self, verb: HostVerb, host: HostName) -> Result<()> {
         match verb {
             HostVerb::Kill => self.lab.kill_host(host),
             HostVerb::Revive => self.lab.revive_host(host),
@@ -209,7 +209,7 @@ impl Stage {
         }
         self.controllers_run = power == Power::Start;
         if self.controllers_run {
-            self.lab.wait_for_leader(PATIENCE)?;
+            self.lab.wait_for_leader(TIMEOUT)?;
         }
         Ok(())
     }
@@ -232,10 +232,10 @@ impl Stage {
     fn wait_settled(&self) -> Result<()> {
         let living = self.living();
         let able = &living - &self.drained;
-        wait::until_every("all is settled", PATIENCE, LOOK_AGAIN, || {
-            let pictures: Vec<Picture> =
+        wait::until_every("all is settled", TIMEOUT, POLL_INTERVAL, || {
+            let pictures: Vec<Topology> =
                 self.lab.ask_json_list(&["topology"]).map_err(|error| error.chain())?;
-            let open = pictures.iter().find_map(|picture| picture.unsettled(&able, &living));
+            let open = pictures.iter().find_map(|topology| topology.unsettled(&able, &living));
             match open {
                 Some(problem) => Err(problem),
                 None if pictures.len() == self.networks.len() => Ok(()),
@@ -250,8 +250,8 @@ impl Stage {
     }
 
     fn ask(&self, words: &[&str]) -> Result<()> {
-        let patience = format!("{}s", PATIENCE.as_secs() - 10); // less than the laboratory's own for a process
-        self.lab.asterctl_ok(&[words, &["--wait-timeout", &patience]].concat()).map(drop)
+        let timeout = format!("{}s", TIMEOUT.as_secs() - 10); // less than the laboratory's own for a process
+        self.lab.asterctl_ok(&[words, &["--wait-timeout", &timeout]].concat()).map(drop)
     }
 }
 

@@ -13,21 +13,21 @@ use crate::probe::{Endpoint, open};
 use crate::vm::Vm;
 
 /// UDP port on which broadcasts are counted.
-pub const EARS_PORT: u16 = 7402;
+pub const BROADCAST_PORT: u16 = 7402;
 /// Copies of one frame that are kept apart before a storm is called a storm and the count stops.
 const STORM: usize = 100_000;
 
 /// What was heard: VM, payload, number of copies.
-pub type Heard = BTreeMap<String, BTreeMap<Vec<u8>, usize>>;
+pub type Received = BTreeMap<String, BTreeMap<Vec<u8>, usize>>;
 
 /// Open ears in a set of VMs; they hear until dropped.
 #[derive(Debug)]
-pub struct Ears {
+pub struct BroadcastProbe {
     sockets: Vec<(String, UdpSocket)>,
-    heard: Heard,
+    heard: Received,
 }
 
-impl Ears {
+impl BroadcastProbe {
     /// # Errors
     /// When a socket cannot be opened in a VM.
     pub fn open<'a>(vms: impl IntoIterator<Item = &'a Vm>) -> Result<Self> {
@@ -37,7 +37,7 @@ impl Ears {
                 let name = vm.name().to_owned();
                 let endpoint =
                     Endpoint { name: name.clone(), netns: vm.netns().clone(), address: vm.address() };
-                Ok((name, open(&endpoint, EARS_PORT)?))
+                Ok((name, open(&endpoint, BROADCAST_PORT)?))
             })
             .collect::<Result<Vec<_>>>()?;
         let heard = sockets.iter().map(|(name, _)| (name.clone(), BTreeMap::new())).collect();
@@ -55,7 +55,7 @@ impl Ears {
             name: from.name().into(),
             known: self.sockets.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", "),
         })?;
-        let sent = socket.send_to(payload, (from.spec().cidr.broadcast(), EARS_PORT));
+        let sent = socket.send_to(payload, (from.spec().cidr.broadcast(), BROADCAST_PORT));
         sent.map(drop).map_err(|source| LabError::io(format!("broadcasting from {}", from.name()), source))
     }
 
@@ -64,7 +64,7 @@ impl Ears {
     ///
     /// # Errors
     /// [`LabError::Deadline`] when it never got quiet: a storm.
-    pub fn listen(&mut self, quiet: Duration, deadline: Duration) -> Result<&Heard> {
+    pub fn listen(&mut self, quiet: Duration, deadline: Duration) -> Result<&Received> {
         let start = Instant::now();
         let mut last = start;
         let mut count = 0;

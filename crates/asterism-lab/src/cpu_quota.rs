@@ -14,18 +14,18 @@ const PERIOD: Duration = Duration::from_millis(100);
 
 /// Lasts until it is dropped; then the process runs freely.
 #[derive(Debug)]
-pub struct Ration {
+pub struct CpuQuota {
     is_over: Arc<AtomicBool>,
-    keeper: Option<JoinHandle<()>>,
+    throttler: Option<JoinHandle<()>>,
 }
 
-impl Ration {
+impl CpuQuota {
     /// Lets a process run for `share` percent of the time.
     pub(crate) fn of(pid: u32, share: u32) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let (asked, pid) = (is_over.clone(), Pid::from_raw(pid.cast_signed()));
         let runs = PERIOD * share.min(100) / 100;
-        let keeper = thread::spawn(move || {
+        let throttler = thread::spawn(move || {
             // A process that is gone needs no ration.
             while kill(pid, Signal::SIGSTOP).is_ok() {
                 thread::sleep(PERIOD.saturating_sub(runs));
@@ -35,16 +35,16 @@ impl Ration {
                 thread::sleep(runs);
             }
         });
-        Self { is_over, keeper: Some(keeper) }
+        Self { is_over, throttler: Some(throttler) }
     }
 }
 
-impl Drop for Ration {
+impl Drop for CpuQuota {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
-        if let Some(keeper) = self.keeper.take() {
+        if let Some(throttler) = self.throttler.take() {
             // It has nothing to say.
-            drop(keeper.join());
+            drop(throttler.join());
         }
     }
 }
@@ -54,17 +54,17 @@ mod tests {
     use std::process::Command;
 
     use super::*;
-    use crate::process::processor_time;
+    use crate::process::cpu_time;
 
     #[test]
     fn a_busy_process_gets_its_share_and_goes_on_afterwards() {
         let mut busy = Command::new("sh").args(["-c", "while :; do :; done"]).spawn().unwrap();
-        let ration = Ration::of(busy.id(), 20);
+        let cpu_quota = CpuQuota::of(busy.id(), 20);
         thread::sleep(Duration::from_secs(1));
-        drop(ration);
-        let rationed = processor_time(busy.id());
+        drop(cpu_quota);
+        let rationed = cpu_time(busy.id());
         thread::sleep(Duration::from_millis(500));
-        let free = processor_time(busy.id()).saturating_sub(rationed);
+        let free = cpu_time(busy.id()).saturating_sub(rationed);
         busy.kill().unwrap();
         busy.wait().unwrap();
         assert!(rationed <= Duration::from_millis(500), "{rationed:?} of a second");

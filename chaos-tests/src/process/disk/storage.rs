@@ -6,14 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// The number of the root directory.
 pub(super) const ROOT: u64 = 1;
 
 /// Files and directories by number.
 #[derive(Debug)]
-pub(super) struct Platter {
+pub(super) struct Storage {
     nodes: BTreeMap<u64, Node>,
     next: u64,
 }
@@ -46,13 +46,13 @@ pub(super) struct Directory {
     synced: BTreeMap<String, u64>,
 }
 
-impl Default for Platter {
+impl Default for Storage {
     fn default() -> Self {
         Self { nodes: [(ROOT, Node::Directory(Directory::default()))].into(), next: ROOT + 1 }
     }
 }
 
-impl Platter {
+impl Storage {
     pub fn node(&self, number: u64) -> Option<&Node> {
         self.nodes.get(&number)
     }
@@ -138,7 +138,7 @@ impl Platter {
             }
             Some(Node::Directory(directory)) => {
                 directory.synced.clone_from(&directory.seen);
-                self.forget_the_nameless();
+                self.remove_unlinked();
             }
             None => {}
         }
@@ -146,14 +146,14 @@ impl Platter {
 
     /// The power goes. Of what was not synced the oldest writes to each file may have arrived, the last of
     /// them in part.
-    pub fn lose_power(&mut self, dice: &mut Dice) {
+    pub fn lose_power(&mut self, rng: &mut Rng) {
         for node in self.nodes.values_mut() {
             match node {
-                Node::File(file) => file.lose_power(dice),
+                Node::File(file) => file.lose_power(rng),
                 Node::Directory(directory) => directory.seen.clone_from(&directory.synced),
             }
         }
-        self.forget_the_nameless();
+        self.remove_unlinked();
     }
 
     /// Flips a bit of a stored file, `place` bytes in; counted round over its length. Gives whether it has
@@ -187,7 +187,7 @@ impl Platter {
     }
 
     /// What neither a name leads to, now or after a power cut, nor anybody has open.
-    fn forget_the_nameless(&mut self) {
+    fn remove_unlinked(&mut self) {
         let mut reached = BTreeSet::new();
         let mut open = vec![ROOT];
         while let Some(number) = open.pop() {
@@ -221,15 +221,15 @@ impl File {
         self.pending.push(change);
     }
 
-    fn lose_power(&mut self, dice: &mut Dice) {
+    fn lose_power(&mut self, rng: &mut Rng) {
         let mut pending = std::mem::take(&mut self.pending);
-        let arrived = dice.index(pending.len() + 1);
+        let arrived = rng.index(pending.len() + 1);
         let torn = pending.drain(arrived..).next();
         for change in pending {
             change.apply(&mut self.synced);
         }
         if let Some(Change::Write { at, mut bytes }) = torn {
-            bytes.truncate(dice.index(bytes.len()));
+            bytes.truncate(rng.index(bytes.len()));
             Change::Write { at, bytes }.apply(&mut self.synced);
         }
         self.seen.clone_from(&self.synced);
@@ -257,33 +257,33 @@ impl Change {
 mod tests {
     use super::*;
 
-    fn dice() -> Dice {
-        Dice::of(1, "power")
+    fn rng() -> Rng {
+        Rng::of(1, "power")
     }
 
     /// A file with a name that stays.
-    fn with_file() -> (Platter, u64) {
-        let mut platter = Platter::default();
-        let file = platter.add(ROOT, "log", Node::File(File::default())).unwrap();
-        platter.sync(ROOT);
-        (platter, file)
+    fn with_file() -> (Storage, u64) {
+        let mut storage = Storage::default();
+        let file = storage.add(ROOT, "log", Node::File(File::default())).unwrap();
+        storage.sync(ROOT);
+        (storage, file)
     }
 
-    fn content(platter: &Platter, name: &str) -> Option<Vec<u8>> {
-        Some(platter.file(platter.child(ROOT, name)?)?.seen.clone())
+    fn content(storage: &Storage, name: &str) -> Option<Vec<u8>> {
+        Some(storage.file(storage.child(ROOT, name)?)?.seen.clone())
     }
 
     #[test]
     fn what_was_synced_stays_and_of_the_rest_a_beginning() {
         let mut lengths = BTreeSet::new();
         for seed in 0..200 {
-            let (mut platter, file) = with_file();
-            platter.write(file, 0, b"kept").unwrap();
-            platter.sync(file);
-            platter.write(file, 4, b"12").unwrap();
-            platter.write(file, 6, b"345").unwrap();
-            platter.lose_power(&mut Dice::of(seed, "power"));
-            let left = content(&platter, "log").unwrap();
+            let (mut storage, file) = with_file();
+            storage.write(file, 0, b"kept").unwrap();
+            storage.sync(file);
+            storage.write(file, 4, b"12").unwrap();
+            storage.write(file, 6, b"345").unwrap();
+            storage.lose_power(&mut Rng::of(seed, "power"));
+            let left = content(&storage, "log").unwrap();
             assert!(b"kept12345".starts_with(&left) && left.len() >= 4, "{left:?}");
             lengths.insert(left.len());
         }
@@ -292,38 +292,38 @@ mod tests {
 
     #[test]
     fn a_new_name_needs_its_directory_to_be_synced() {
-        let (mut platter, file) = with_file();
-        platter.write(file, 0, b"old").unwrap();
-        platter.sync(file);
-        let new = platter.add(ROOT, "log.tmp", Node::File(File::default())).unwrap();
-        platter.write(new, 0, b"new").unwrap();
-        platter.sync(new);
-        platter.rename((ROOT, "log.tmp"), (ROOT, "log")).unwrap();
-        assert_eq!(content(&platter, "log").unwrap(), b"new");
-        platter.lose_power(&mut dice());
-        assert_eq!(content(&platter, "log").unwrap(), b"old", "the old one has its name again");
-        assert_eq!(content(&platter, "log.tmp"), None);
+        let (mut storage, file) = with_file();
+        storage.write(file, 0, b"old").unwrap();
+        storage.sync(file);
+        let new = storage.add(ROOT, "log.tmp", Node::File(File::default())).unwrap();
+        storage.write(new, 0, b"new").unwrap();
+        storage.sync(new);
+        storage.rename((ROOT, "log.tmp"), (ROOT, "log")).unwrap();
+        assert_eq!(content(&storage, "log").unwrap(), b"new");
+        storage.lose_power(&mut rng());
+        assert_eq!(content(&storage, "log").unwrap(), b"old", "the old one has its name again");
+        assert_eq!(content(&storage, "log.tmp"), None);
     }
 
     #[test]
     fn a_removed_file_comes_back_until_its_directory_is_synced() {
-        let (mut platter, _) = with_file();
-        platter.remove(ROOT, "log").unwrap();
-        platter.lose_power(&mut dice());
-        assert!(content(&platter, "log").is_some());
-        platter.remove(ROOT, "log").unwrap();
-        platter.sync(ROOT);
-        platter.lose_power(&mut dice());
-        assert_eq!(content(&platter, "log"), None);
-        assert_eq!(platter.nodes.len(), 1, "its bytes are free");
+        let (mut storage, _) = with_file();
+        storage.remove(ROOT, "log").unwrap();
+        storage.lose_power(&mut rng());
+        assert!(content(&storage, "log").is_some());
+        storage.remove(ROOT, "log").unwrap();
+        storage.sync(ROOT);
+        storage.lose_power(&mut rng());
+        assert_eq!(content(&storage, "log"), None);
+        assert_eq!(storage.nodes.len(), 1, "its bytes are free");
     }
 
     #[test]
     fn a_flipped_bit_stays() {
-        let (mut platter, file) = with_file();
-        platter.write(file, 0, b"aaaa").unwrap();
-        assert!(platter.damage(file, 6));
-        platter.lose_power(&mut dice());
-        assert_eq!(content(&platter, "log").unwrap(), b"aaqa");
+        let (mut storage, file) = with_file();
+        storage.write(file, 0, b"aaaa").unwrap();
+        assert!(storage.damage(file, 6));
+        storage.lose_power(&mut rng());
+        assert_eq!(content(&storage, "log").unwrap(), b"aaqa");
     }
 }

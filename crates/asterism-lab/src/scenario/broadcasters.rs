@@ -41,27 +41,27 @@ struct Shared {
 
 /// Callers in a set of VMs, until dropped.
 #[derive(Debug)]
-pub struct Callers {
+pub struct Broadcasters {
     shared: Arc<Mutex<Shared>>,
     ending: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
-struct Voice {
+struct Broadcaster {
     socket: UdpSocket,
     to: SocketAddr,
 }
 
-impl Callers {
+impl Broadcasters {
     /// # Errors
     /// When a socket cannot be opened in a VM.
     pub fn start<'a>(vms: impl IntoIterator<Item = &'a Vm>) -> Result<Self> {
-        let (mut voices, mut names) = (Vec::new(), Vec::new());
+        let (mut sockets, mut names) = (Vec::new(), Vec::new());
         for vm in vms {
             let name = vm.name().to_owned();
             let endpoint = Endpoint { name: name.clone(), netns: vm.netns().clone(), address: vm.address() };
             let to = (vm.spec().cidr.broadcast(), PORT).into();
-            voices.push(Voice { socket: open(&endpoint, PORT)?, to });
+            sockets.push(Broadcaster { socket: open(&endpoint, PORT)?, to });
             names.push((name, vm.spec().network.clone()));
         }
         let shared = Arc::new(Mutex::new(Shared { tally: Tally::new(names), stall: Duration::ZERO }));
@@ -69,7 +69,7 @@ impl Callers {
         let (held, end) = (Arc::clone(&shared), Arc::clone(&ending));
         let thread = thread::Builder::new()
             .name("callers".into())
-            .spawn(move || call(&voices, &held, &end))
+            .spawn(move || call(&sockets, &held, &end))
             .map_err(|source| LabError::io("starting the callers", source))?;
         Ok(Self { shared, ending, thread: Some(thread) })
     }
@@ -85,35 +85,37 @@ impl Callers {
     }
 }
 
-impl Drop for Callers {
+impl Drop for Broadcasters {
     fn drop(&mut self) {
         self.ending.store(true, Ordering::SeqCst);
         drop(self.thread.take().map(JoinHandle::join));
     }
 }
 
-fn call(voices: &[Voice], shared: &Mutex<Shared>, ending: &AtomicBool) {
+fn call(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
     let start = Instant::now();
-    let period = period(voices.len());
+    let period = period(sockets.len());
     let mut number = 0;
     let mut last = start;
     while !ending.load(Ordering::SeqCst) {
         let is_due = start.elapsed() >= period * number;
         if is_due {
-            for (sender, voice) in (0..).zip(voices) {
+            for (sender, broadcaster) in (0..).zip(sockets) {
                 // A frame that the kernel refuses is a frame that nobody hears.
-                drop(voice.socket.send_to(&encode(sender, number), voice.to));
+                drop(broadcaster.socket.send_to(&encode(sender, number), broadcaster.to));
             }
             number += 1;
         }
-        let mut ready: Vec<PollFd<'_>> =
-            voices.iter().map(|voice| PollFd::new(voice.socket.as_fd(), PollFlags::POLLIN)).collect();
+        let mut ready: Vec<PollFd<'_>> = sockets
+            .iter()
+            .map(|broadcaster| PollFd::new(broadcaster.socket.as_fd(), PollFlags::POLLIN))
+            .collect();
         let _ = poll(&mut ready, PollTimeout::try_from(TURN).unwrap_or(PollTimeout::ZERO)); // all is read anyway
         let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
         if is_due {
             shared.tally.called();
         }
-        hear(voices, &mut shared.tally);
+        hear(sockets, &mut shared.tally);
         shared.stall = shared.stall.max(last.elapsed().saturating_sub(TURN));
         last = Instant::now();
     }
@@ -125,10 +127,10 @@ fn period(vms: usize) -> Duration {
     PERIOD.max(Duration::from_secs(1) * copies / COPIES_PER_SECOND)
 }
 
-fn hear(voices: &[Voice], tally: &mut Tally) {
+fn hear(sockets: &[Broadcaster], tally: &mut Tally) {
     let mut buffer = [0; 64];
-    for (listener, voice) in voices.iter().enumerate() {
-        while let Ok((length, _)) = voice.socket.recv_from(&mut buffer) {
+    for (listener, broadcaster) in sockets.iter().enumerate() {
+        while let Ok((length, _)) = broadcaster.socket.recv_from(&mut buffer) {
             if let Some((sender, number)) = decode(&buffer[..length]) {
                 tally.heard(listener, sender, number);
             }
@@ -157,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_call_less_often() {
+    fn many_vms_broadcast_less_often() {
         assert_eq!(period(9), PERIOD);
         assert_eq!(period(32), Duration::from_millis(496));
         assert_eq!(period(0), PERIOD);

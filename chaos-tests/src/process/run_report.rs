@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     Options, Planned,
     plan::seconds,
-    record::{Call, Sighting, Violation},
+    record::{Call, RoleSpan, Violation},
 };
 
 /// Its name in a run's directory.
@@ -16,7 +16,7 @@ const FILE: &str = "run.json";
 
 /// One run. Times are milliseconds since the laboratory stood.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Story {
+pub struct RunReport {
     pub options: Options,
     /// Of the program: another version may do something else with the same seed.
     pub version: String,
@@ -27,10 +27,10 @@ pub struct Story {
     pub faults_from_ms: u64,
     pub healed_ms: u64,
     pub ended_ms: u64,
-    pub faults: Vec<Befallen>,
+    pub faults: Vec<FaultRecord>,
     /// After the last was healed.
     pub waited: Vec<Waited>,
-    pub sightings: Vec<Sighting>,
+    pub sightings: Vec<RoleSpan>,
     pub calls: Vec<Call>,
     pub silences: Vec<Silence>,
     pub promises: Vec<Promise>,
@@ -38,7 +38,7 @@ pub struct Story {
 
 /// What became of a planned fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Befallen {
+pub struct FaultRecord {
     pub place: usize,
     pub fault: String,
     pub outcome: Outcome,
@@ -82,7 +82,7 @@ pub struct Promise {
     pub broken: Vec<Violation>,
 }
 
-impl Story {
+impl RunReport {
     /// # Errors
     /// When the directory holds no run, or one of another form.
     pub fn read(dir: &Path) -> anyhow::Result<Self> {
@@ -120,7 +120,7 @@ impl Story {
     }
 }
 
-impl fmt::Display for Story {
+impl fmt::Display for RunReport {
     /// The promises, and the command that runs it again.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for Promise { name, of, broken } in &self.promises {

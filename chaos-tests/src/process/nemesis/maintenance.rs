@@ -4,7 +4,7 @@
 use asterism_lab::{HostName, HostState, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, pool, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const RESTORE: Nemesis = Nemesis {
     name: "vm-restore",
@@ -64,8 +64,8 @@ pub(super) const FORGETS: Nemesis = Nemesis {
 const BONDS: &str = "bond 0+2";
 
 /// Its network may be deleted meanwhile.
-fn back_up(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let pool = pool::pick(world, dice);
+fn back_up(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let pool = pool::pick(world, rng);
     let xapi = world.lab.xapi(pool)?.simulator().clone();
     let database = xapi.database();
     let is_ours =
@@ -74,9 +74,9 @@ fn back_up(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     if networks.is_empty() {
         return Ok(Injected::Skipped(format!("p{pool} has no private network")));
     }
-    let network = &networks[dice.index(networks.len())];
+    let network = &networks[rng.index(networks.len())];
     let label = database.text("network", network, "name_label").to_owned();
-    let name = format!("guest-{}", dice.below(u64::MAX));
+    let name = format!("guest-{}", rng.below(u64::MAX));
     let vm = xapi.create_vm(&name, &[]);
     xapi.create_vif(&vm, network, None);
     let exported = xapi.export_vm(&name);
@@ -96,11 +96,11 @@ fn back_up(world: &mut World, dice: &mut Dice) -> Result<Injected> {
         }
         Ok(())
     };
-    Ok(Installed::of_nobody(format!("a VM on {label} of p{pool} is to be restored"), heal))
+    Ok(Installed::without_target(format!("a VM on {label} of p{pool} is to be restored"), heal))
 }
 
-fn bond(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let host = target!(pick_host(world, dice));
+fn bond(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(pick_host(world, rng));
     let xapi = world.lab.xapi(host.pool)?.simulator().clone();
     let name = host.host_name();
     if let Err(failure) = xapi.bond(&name, ["eth0", "eth2"], BONDS) {
@@ -116,8 +116,8 @@ fn bond(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     }))
 }
 
-fn disable(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let host = target!(pick_host(world, dice));
+fn disable(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let host = target!(pick_host(world, rng));
     let xapi = world.lab.xapi(host.pool)?.simulator().clone();
     let name = host.host_name();
     xapi.set_enabled(&name, false);
@@ -127,26 +127,26 @@ fn disable(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     }))
 }
 
-fn protect(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let pool = pool::pick(world, dice);
+fn protect(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let pool = pool::pick(world, rng);
     let xapi = world.lab.xapi(pool)?.simulator().clone();
     xapi.set_high_availability(true);
-    Ok(Installed::of_nobody(format!("p{pool} has high availability"), move |_| {
+    Ok(Installed::without_target(format!("p{pool} has high availability"), move |_| {
         xapi.set_high_availability(false);
         Ok(())
     }))
 }
 
-fn restart(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let hosts = running(world, pool::pick(world, dice));
-    let host = target!(dice.pick(&hosts).ok_or_else(|| "no host of the pool runs".to_owned()));
+fn restart(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let hosts = running(world, pool::pick(world, rng));
+    let host = target!(rng.pick(&hosts).ok_or_else(|| "no host of the pool runs".to_owned()));
     world.lab.xapi(host.pool)?.simulator().restart_toolstack(&host.host_name());
     Ok(Injected::Installed(Installed::passed(format!("the toolstack of {host} restarted"))))
 }
 
 /// VMs that were restored since are gone with the records, which is the pool's loss.
-fn forget(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let pool = pool::pick(world, dice);
+fn forget(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let pool = pool::pick(world, rng);
     let all = world.lab.hosts().filter(|host| host.name().pool == pool).count();
     if running(world, pool).len() < all {
         return Ok(Injected::Skipped(format!("a host of p{pool} is dead or hangs")));
@@ -159,10 +159,10 @@ fn forget(world: &mut World, dice: &mut Dice) -> Result<Injected> {
 }
 
 /// A host of a pool behind a XAPI, whom nothing befalls.
-fn pick_host(world: &World, dice: &mut Dice) -> Result<HostName, String> {
+fn pick_host(world: &World, rng: &mut Rng) -> Result<HostName, String> {
     let mut free = world.free_hosts();
     free.retain(|host| world.lab.is_behind_xapi(host.pool));
-    dice.pick(&free).ok_or_else(|| "no host of a pool with a XAPI is free to be befallen".to_owned())
+    rng.pick(&free).ok_or_else(|| "no host of a pool with a XAPI is free to be befallen".to_owned())
 }
 
 /// Hosts of a pool that are on, whatever else befalls them.

@@ -8,10 +8,10 @@ use super::{
     Planned,
     nemesis::{self, Heal, Injected, Installed},
     plan::seconds,
-    story::{Befallen, Outcome},
+    run_report::{FaultRecord, Outcome},
     world::World,
 };
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 /// Between two looks whether something is due.
 const TICK: Duration = Duration::from_millis(20);
@@ -28,24 +28,24 @@ struct Active {
     installed: Installed,
 }
 
-pub(super) struct Conductor<'a> {
-    pub befallen: Vec<Befallen>,
+pub(super) struct Scheduler<'a> {
+    pub fault_records: Vec<FaultRecord>,
     active: Vec<Active>,
     last_round_ms: u64,
     last_save_ms: u64,
-    tell: &'a mut dyn FnMut(&str),
+    print: &'a mut dyn FnMut(&str),
 }
 
-impl<'a> Conductor<'a> {
-    pub fn new(tell: &'a mut dyn FnMut(&str)) -> Self {
-        Self { befallen: Vec::new(), active: Vec::new(), last_round_ms: 0, last_save_ms: 0, tell }
+impl<'a> Scheduler<'a> {
+    pub fn new(print: &'a mut dyn FnMut(&str)) -> Self {
+        Self { fault_records: Vec::new(), active: Vec::new(), last_round_ms: 0, last_save_ms: 0, print }
     }
 
     /// Plays the plan, which begins now and ends after `length`, and heals what is left.
     ///
     /// # Errors
     /// When the laboratory itself fails.
-    pub fn play(&mut self, world: &mut World, plan: &[Planned], length: Duration) -> Result<()> {
+    pub fn execute(&mut self, world: &mut World, plan: &[Planned], length: Duration) -> Result<()> {
         world.save_pools()?;
         let began = world.record.now_ms();
         self.last_save_ms = began;
@@ -63,7 +63,7 @@ impl<'a> Conductor<'a> {
                 let active = self.active.remove(due);
                 self.heal(world, active)?;
             } else {
-                self.go_round(world)?;
+                self.supervise(world)?;
                 wait::pause(TICK);
             }
         }
@@ -75,9 +75,9 @@ impl<'a> Conductor<'a> {
 
     fn inject(&mut self, world: &mut World, planned: &Planned) -> Result<()> {
         let nemesis = nemesis::find(&planned.fault).expect("plans are drawn from the faults there are");
-        world.look_after_controllers()?;
+        world.supervise_controllers()?;
         let from_ms = world.record.now_ms();
-        let injected = match (nemesis.inject)(world, &mut Dice::of(planned.seed, nemesis.name)) {
+        let injected = match (nemesis.inject)(world, &mut Rng::of(planned.seed, nemesis.name)) {
             // It ended by itself a moment ago: that is judged elsewhere.
             Err(error @ LabError::WrongState { .. }) => Injected::Skipped(error.chain()),
             injected => injected?,
@@ -89,14 +89,21 @@ impl<'a> Conductor<'a> {
             }
             Injected::Skipped(why) => (Outcome::Skipped, why, None),
         };
-        (self.tell)(&format!("{:>7.1} s  {:<12} {what}", seconds(from_ms), planned.fault));
+        (self.print)(&format!("{:>7.1} s  {:<12} {what}", seconds(from_ms), planned.fault));
         let now = world.record.now_ms();
         let fault = planned.fault.clone();
-        self.befallen.push(Befallen { place: planned.place, fault, outcome, what, from_ms, until_ms: now });
+        self.fault_records.push(FaultRecord {
+            place: planned.place,
+            fault,
+            outcome,
+            what,
+            from_ms,
+            until_ms: now,
+        });
         if let Some(installed) = installed {
             // It may have taken long: a controller that stops in good order looks for a successor.
             world.occupy(&installed.controllers, &installed.hosts, from_ms);
-            let number = self.befallen.len() - 1;
+            let number = self.fault_records.len() - 1;
             self.active.push(Active { number, heal_at_ms: now + planned.lasts_ms, installed });
         }
         Ok(())
@@ -107,11 +114,11 @@ impl<'a> Conductor<'a> {
         let heal: Heal = heal;
         heal(world)?;
         world.release(&controllers, &hosts);
-        self.befallen[active.number].until_ms = world.record.now_ms();
+        self.fault_records[active.number].until_ms = world.record.now_ms();
         Ok(())
     }
 
-    fn go_round(&mut self, world: &mut World) -> Result<()> {
+    fn supervise(&mut self, world: &mut World) -> Result<()> {
         let now = world.record.now_ms();
         if now < self.last_round_ms + ROUNDS_MS {
             return Ok(());
@@ -121,7 +128,7 @@ impl<'a> Conductor<'a> {
             self.last_save_ms = now;
             world.save_pools()?;
         }
-        world.look_after_controllers()?;
+        world.supervise_controllers()?;
         world.plug_vms()
     }
 }

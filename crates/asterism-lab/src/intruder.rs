@@ -3,7 +3,7 @@
 
 use std::net::{Ipv4Addr, UdpSocket};
 
-use crate::address::OUTSIDER;
+use crate::address::INTRUDER;
 use crate::error::{LabError, Result};
 use crate::fabric::{Fabric, Underlay};
 use crate::netns::Netns;
@@ -11,18 +11,18 @@ use crate::netns::Netns;
 /// UDP port of VXLAN (RFC 7348 section 5).
 const VXLAN_PORT: u16 = 4789;
 
-/// The outsider; its address is [`OUTSIDER`].
+/// The outsider; its address is [`INTRUDER`].
 #[derive(Debug)]
-pub struct Outsider {
+pub struct Intruder {
     netns: Netns,
 }
 
-impl Outsider {
+impl Intruder {
     /// # Errors
     /// When its namespace or cable cannot be made.
     pub fn build(fabric: &Fabric) -> Result<Self> {
         let netns = Netns::create("outsider")?;
-        fabric.attach(&netns, Underlay::Transport, "eth0", OUTSIDER)?;
+        fabric.attach(&netns, Underlay::Transport, "eth0", INTRUDER)?;
         Ok(Self { netns })
     }
 
@@ -35,7 +35,7 @@ impl Outsider {
     /// # Errors
     /// When it cannot be sent at all.
     pub fn send_vxlan(&self, to: Ipv4Addr, vni: u32, frame: &[u8], count: usize) -> Result<()> {
-        send_vxlan_from(&self.netns, OUTSIDER, to, vni, frame, count)
+        send_vxlan_from(&self.netns, INTRUDER, to, vni, frame, count)
     }
 }
 

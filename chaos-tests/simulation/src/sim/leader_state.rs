@@ -11,7 +11,7 @@ use asterism_planner::{
 use super::{
     Breakage, Time,
     consensus::{Answer, Proposer},
-    replica::Letter,
+    replica::Message,
     session::Work,
     world::World,
 };
@@ -20,7 +20,7 @@ use super::{
 const RETRY: Duration = Duration::from_millis(200);
 
 /// The leader's loop of a replica.
-pub enum Office {
+pub enum LeaderState {
     Idle,
     Claiming,
     Leading(Box<Leading>),
@@ -44,13 +44,15 @@ pub struct Leading {
 
 impl World {
     /// The leader's loop finds itself elected.
-    pub fn take_office(&mut self, replica: usize) {
+    pub fn start_leading(&mut self, replica: usize) {
         let it = &mut self.replicas[replica];
-        match it.office {
-            Office::Idle | Office::Resting if it.leads.is_some() => {}
-            Office::Idle | Office::Resting | Office::Claiming | Office::Leading(_) => return,
+        match it.leader_state {
+            LeaderState::Idle | LeaderState::Resting if it.leads.is_some() => {}
+            LeaderState::Idle | LeaderState::Resting | LeaderState::Claiming | LeaderState::Leading(_) => {
+                return;
+            }
         }
-        it.office = Office::Claiming;
+        it.leader_state = LeaderState::Claiming;
         let (node, incarnation) = (it.node, it.incarnation);
         if self.broken == Some(Breakage::OldEpoch) && self.consensus.state().epoch() > 0 {
             let epoch = self.consensus.state().epoch();
@@ -75,9 +77,9 @@ impl World {
 
     fn rest(&mut self, replica: usize) {
         let it = &mut self.replicas[replica];
-        it.office = Office::Resting;
+        it.leader_state = LeaderState::Resting;
         let incarnation = it.incarnation;
-        self.send(RETRY, replica, incarnation, Letter::TakeOffice);
+        self.send(RETRY, replica, incarnation, Message::StartLeading);
     }
 
     fn lead(&mut self, replica: usize, epoch: u64) {
@@ -91,7 +93,7 @@ impl World {
         self.judge("epochs", verdict);
         let reconciler = Reconciler::new(Settings::default(), cluster, epoch, state, self.tick());
         self.oracles.orders.begins(generation, cluster, epoch);
-        self.replicas[replica].office = Office::Leading(Box::new(Leading {
+        self.replicas[replica].leader_state = LeaderState::Leading(Box::new(Leading {
             generation,
             epoch,
             reconciler,
@@ -104,9 +106,11 @@ impl World {
     }
 
     pub fn leading(&mut self, replica: usize, generation: u64) -> Option<&mut Leading> {
-        match &mut self.replicas[replica].office {
-            Office::Leading(leading) if leading.generation == generation => Some(leading),
-            Office::Idle | Office::Claiming | Office::Leading(_) | Office::Resting => None,
+        match &mut self.replicas[replica].leader_state {
+            LeaderState::Leading(leading) if leading.generation == generation => Some(leading),
+            LeaderState::Idle | LeaderState::Claiming | LeaderState::Leading(_) | LeaderState::Resting => {
+                None
+            }
         }
     }
 
@@ -115,9 +119,9 @@ impl World {
     }
 
     /// Hands an event to the reconciler, and carries out what comes of it.
-    pub fn tell(&mut self, replica: usize, generation: u64, event: Event) {
+    pub fn notify(&mut self, replica: usize, generation: u64, event: Event) {
         let now = self.tick();
-        self.oracles.orders.hears(generation, &event);
+        self.oracles.orders.on_event(generation, &event);
         let Some(leading) = self.leading(replica, generation) else { return };
         leading.reconciler.handle(event, now);
         self.tally.count("events handled");
@@ -128,20 +132,20 @@ impl World {
     pub fn show_state_soon(&mut self, replica: usize) {
         let it = &mut self.replicas[replica];
         let incarnation = it.incarnation;
-        let Office::Leading(leading) = &mut it.office else { return };
+        let LeaderState::Leading(leading) = &mut it.leader_state else { return };
         if std::mem::replace(&mut leading.is_state_due, true) {
             return;
         }
         let generation = leading.generation;
-        let delay = self.dice.consensus.micros(10, 500);
-        self.send(delay, replica, incarnation, Letter::ShowState { generation });
+        let delay = self.rng.consensus.micros(10, 500);
+        self.send(delay, replica, incarnation, Message::ShowState { generation });
     }
 
     pub fn show_state(&mut self, replica: usize, generation: u64) {
         let state = self.replicas[replica].state.clone();
         let Some(leading) = self.leading(replica, generation) else { return };
         leading.is_state_due = false;
-        self.tell(replica, generation, Event::State(state));
+        self.notify(replica, generation, Event::State(state));
     }
 
     pub fn wake(&mut self, replica: usize, generation: u64) {
@@ -149,7 +153,7 @@ impl World {
         let Some(leading) = self.leading(replica, generation) else { return };
         if leading.wake_at.is_some_and(|at| at <= now) {
             leading.wake_at = None;
-            self.tell(replica, generation, Event::Wake);
+            self.notify(replica, generation, Event::Wake);
         }
     }
 
@@ -160,16 +164,16 @@ impl World {
             Answer::NotLeader(_) => ProposalOutcome::Unknown("not the leader".into()),
             Answer::Unknown(why) => ProposalOutcome::Unknown(why.into()),
         };
-        self.tell(replica, generation, Event::Proposed { operation, outcome });
+        self.notify(replica, generation, Event::Proposed { operation, outcome });
     }
 
     /// Does what the reconciler wants done.
     fn carry_out(&mut self, replica: usize) {
         loop {
-            let Office::Leading(leading) = &mut self.replicas[replica].office else { return };
+            let LeaderState::Leading(leading) = &mut self.replicas[replica].leader_state else { return };
             let (generation, epoch) = (leading.generation, leading.epoch);
             let Some(action) = leading.reconciler.poll_action() else { break };
-            let action = self.meddle(replica, epoch, action);
+            let action = self.apply_breakage(replica, epoch, action);
             let verdict = self.oracles.orders.acts(generation, &action, self.now);
             self.judge("orders", verdict);
             match action {
@@ -194,19 +198,19 @@ impl World {
                 Action::StepDown { reason } => {
                     self.trace.note(self.now, format_args!("c{} steps down: {reason}", replica + 1));
                     self.tally.count("steps down");
-                    self.close_office(replica);
+                    self.end_leadership(replica);
                     return self.rest(replica);
                 }
             }
         }
-        self.set_alarm(replica);
+        self.set_timer(replica);
     }
 
-    fn set_alarm(&mut self, replica: usize) {
+    fn set_timer(&mut self, replica: usize) {
         let now = self.now;
         let it = &mut self.replicas[replica];
         let incarnation = it.incarnation;
-        let Office::Leading(leading) = &mut it.office else { return };
+        let LeaderState::Leading(leading) = &mut it.leader_state else { return };
         let Some((at, _)) = leading.reconciler.poll_deadline() else { return };
         // A loop needs some time for a round.
         let at = Time::of(at).max(now + Duration::from_micros(100));
@@ -215,11 +219,11 @@ impl World {
         }
         leading.wake_at = Some(at);
         let generation = leading.generation;
-        self.send(at.since(now), replica, incarnation, Letter::Wake { generation });
+        self.send(at.since(now), replica, incarnation, Message::Wake { generation });
     }
 
     /// The leader's loop hears that it leads no longer.
-    pub fn leave_office(&mut self, replica: usize, generation: u64) {
+    pub fn stop_leading(&mut self, replica: usize, generation: u64) {
         let now = self.tick();
         let Some(leading) = self.leading(replica, generation) else { return };
         leading.reconciler.handle(Event::Deposed, now);
@@ -227,14 +231,14 @@ impl World {
             leading.reconciler.poll_action().is_none() && leading.reconciler.poll_deadline().is_none();
         let verdict = if is_silent { Ok(()) } else { Err("a deposed reconciler goes on".into()) };
         self.judge("orders", verdict);
-        self.close_office(replica);
+        self.end_leadership(replica);
         self.rest(replica);
     }
 
     /// Sessions end with the leadership; what was sent over them is on its way.
-    pub fn close_office(&mut self, replica: usize) {
-        let office = std::mem::replace(&mut self.replicas[replica].office, Office::Idle);
-        if let Office::Leading(leading) = office {
+    pub fn end_leadership(&mut self, replica: usize) {
+        let leader_state = std::mem::replace(&mut self.replicas[replica].leader_state, LeaderState::Idle);
+        if let LeaderState::Leading(leading) = leader_state {
             for session in leading.sessions.into_values() {
                 self.close_session(session);
             }
@@ -245,7 +249,7 @@ impl World {
     }
 
     /// Breakages of the shell.
-    fn meddle(&mut self, replica: usize, epoch: u64, action: Action) -> Action {
+    fn apply_breakage(&mut self, replica: usize, epoch: u64, action: Action) -> Action {
         match (self.broken, action) {
             (
                 Some(Breakage::ForgedFence),

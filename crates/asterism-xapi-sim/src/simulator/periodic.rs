@@ -22,7 +22,7 @@ pub(super) fn start(pool: &Arc<Pool>) {
         while !pool.lock().is_closing {
             pool.sleep(pool.clock.scaled(PERIOD));
             if !pool.lock().is_closing {
-                pool.change(|state| tidy(state, &pool));
+                pool.change(|state| clean_up(state, &pool));
             }
         }
     };
@@ -31,7 +31,7 @@ pub(super) fn start(pool: &Arc<Pool>) {
     }
 }
 
-fn tidy(state: &mut State, pool: &Pool) {
+fn clean_up(state: &mut State, pool: &Pool) {
     let database = &state.database;
     let has_ha = database.is_true("pool", &database.pool(), "ha_enabled");
     let limit = pool.clock.scaled(if has_ha { ASSUMED_DEAD_HA } else { ASSUMED_DEAD });

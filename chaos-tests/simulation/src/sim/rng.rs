@@ -9,9 +9,9 @@ use rand::{Rng as _, SeedableRng as _, rngs::ChaCha8Rng};
 use sha2::{Digest as _, Sha256};
 
 /// One actor's dice.
-pub struct Dice(ChaCha8Rng);
+pub struct Rng(ChaCha8Rng);
 
-impl Dice {
+impl Rng {
     pub fn of(seed: u64, actor: &str) -> Self {
         let mut hash = Sha256::new();
         hash.update(seed.to_le_bytes());
@@ -72,8 +72,8 @@ mod tests {
     #[test]
     fn equal_seeds_throw_equally_and_actors_differently() {
         let throw = |seed, actor| {
-            let mut dice = Dice::of(seed, actor);
-            [dice.below(1000), dice.below(1000), dice.below(1000)]
+            let mut rng = Rng::of(seed, actor);
+            [rng.below(1000), rng.below(1000), rng.below(1000)]
         };
         assert_eq!(throw(1, "a"), throw(1, "a"));
         assert_ne!(throw(1, "a"), throw(1, "b"));
@@ -82,8 +82,8 @@ mod tests {
 
     #[test]
     fn a_range_is_reached_at_both_ends_and_nowhere_else() {
-        let mut dice = Dice::of(7, "range");
-        let thrown: std::collections::BTreeSet<u64> = (0..200).map(|_| dice.between(3, 5)).collect();
+        let mut rng = Rng::of(7, "range");
+        let thrown: std::collections::BTreeSet<u64> = (0..200).map(|_| rng.between(3, 5)).collect();
         assert_eq!(thrown, [3, 4, 5].into());
     }
 }

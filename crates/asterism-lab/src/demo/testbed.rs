@@ -21,9 +21,9 @@ pub(super) const TICK: Duration = Duration::from_millis(10);
 /// How long nothing may be lost before a network counts as healed: many times BFD's and OVSDB's own delays.
 pub(super) const CALM: Duration = Duration::from_secs(1);
 /// Longest that anything in this story may take before it counts as not coming at all.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) struct Stage {
+pub(super) struct Testbed {
     pub(super) lab: Lab,
     probe: Option<Probe>,
     /// The host that died last and is to return.
@@ -31,21 +31,21 @@ pub(super) struct Stage {
 }
 
 /// How things stood before an event.
-pub(super) struct Before {
+pub(super) struct Baseline {
     mark: Mark,
     rows: AllRows,
     journals: BTreeMap<HostName, Journal>,
 }
 
 /// Tells the audience; the table on standard output comes last.
-pub(super) fn say(text: &str) {
+pub(super) fn announce(text: &str) {
     eprintln!("{text}");
 }
 
-impl Stage {
+impl Testbed {
     pub(super) fn build(builder: LabBuilder) -> Result<Self> {
         let lab = builder.build().context("building the laboratory")?;
-        if let Err(error) = lab.found_cluster() {
+        if let Err(error) = lab.bootstrap_cluster() {
             crate::cli::show_logs(&lab);
             return Err(error).context("founding the cluster");
         }
@@ -73,36 +73,36 @@ impl Stage {
     }
 
     /// Looks before an event: from here on losses, rows and transactions count.
-    pub(super) fn before(&self) -> Result<Before> {
+    pub(super) fn before(&self) -> Result<Baseline> {
         let (rows, journals) = (self.lab.rows()?, self.lab.journals()?);
-        Ok(Before { mark: self.probe()?.mark(), rows, journals })
+        Ok(Baseline { mark: self.probe()?.mark(), rows, journals })
     }
 
     /// Waits until the pairs of all VMs on running hosts have lost nothing for a while; gives the time from
     /// `before` until then began.
-    pub(super) fn wait_until_calm(&self, before: &Before) -> Result<Duration> {
+    pub(super) fn wait_until_calm(&self, before: &Baseline) -> Result<Duration> {
         self.wait_until_calm_since(before.mark)
     }
 
     pub(super) fn wait_until_calm_since(&self, mark: Mark) -> Result<Duration> {
         let living = self.living();
-        Ok(self.probe()?.wait_until_calm(mark, CALM, PATIENCE, |flow| living(flow))?)
+        Ok(self.probe()?.wait_until_calm(mark, CALM, TIMEOUT, |flow| living(flow))?)
     }
 
     /// What the probes of all VMs on running hosts saw since.
-    pub(super) fn probes_since(&self, before: &Before) -> Result<ProbeReport> {
+    pub(super) fn probes_since(&self, before: &Baseline) -> Result<ProbeReport> {
         self.probes_of(before, |_| true)
     }
 
     /// The same, of some of these pairs.
-    pub(super) fn probes_of(&self, before: &Before, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
+    pub(super) fn probes_of(&self, before: &Baseline, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
         let living = self.living();
         let report = self.probe()?.report(before.mark);
         Ok(report.only(|flow| living(flow) && which(flow)))
     }
 
     /// What was written since: rows that differ, and transactions, fences apart; one sentence each.
-    pub(super) fn written_since(&self, before: &Before) -> Result<Vec<String>> {
+    pub(super) fn written_since(&self, before: &Baseline) -> Result<Vec<String>> {
         let rows = self.lab.rows_changed_since(&before.rows)?;
         let changed = rows.iter().flat_map(RowDiff::with_host);
         let mut written: Vec<String> = changed.map(|(host, row)| format!("{host}: {row}")).collect();
@@ -117,7 +117,7 @@ impl Stage {
     /// Rows changed since, on hosts that had to change or to forget, and sentences for all others.
     pub(super) fn rows_since(
         &self,
-        before: &Before,
+        before: &Baseline,
         had_to: impl Fn(HostName) -> bool,
     ) -> Result<(usize, Vec<String>)> {
         let diffs = self.lab.rows_changed_since(&before.rows)?;
@@ -135,7 +135,7 @@ impl Stage {
     /// Copies configurations, logs and databases out of the sandbox.
     pub(super) fn keep_files(&self, to: &Path) -> Result<()> {
         self.lab.keep_files(to)?;
-        say(&format!("logs, configurations and databases are in {}", to.display()));
+        announce(&format!("logs, configurations and databases are in {}", to.display()));
         Ok(())
     }
 

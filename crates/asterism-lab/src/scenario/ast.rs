@@ -35,7 +35,7 @@ impl Scenario {
         for step in &mut self.steps {
             if let Verb::Measure(measure) = &mut step.verb {
                 measure.promises.retain(|promise| !promise.is_figure());
-                measure.promises.iter_mut().for_each(Promise::forgive_drops);
+                measure.promises.iter_mut().for_each(Promise::allow_drops);
             }
         }
         self
@@ -59,7 +59,7 @@ pub struct Step {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verb {
-    Network(NetworkWords),
+    Network(NetworkSpec),
     /// A VM on each host that has none yet, in the first network or in all.
     Vms {
         in_all: bool,
@@ -67,16 +67,16 @@ pub enum Verb {
     /// A name for a host, chosen by its role now.
     Let {
         name: String,
-        who: Who,
+        who: HostRef,
     },
-    Host(HostVerb, Who),
-    Path(Cable, Who, Who),
-    Cable(Cable, CableOf, Who),
+    Host(HostVerb, HostRef),
+    Path(Cable, HostRef, HostRef),
+    Cable(Cable, CableOf, HostRef),
     Controllers(Power),
-    Drain(Who),
-    Undrain(Who),
-    MoveCenter(Who),
-    MovePoolCenter(PoolWord),
+    Drain(HostRef),
+    Undrain(HostRef),
+    MoveCenter(HostRef),
+    MovePoolCenter(PoolRef),
     /// Options of `asterctl network update`, without the dashes.
     Set(Vec<(String, String)>),
     Grow {
@@ -96,7 +96,7 @@ pub enum Verb {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NetworkWords {
+pub struct NetworkSpec {
     pub name: String,
     pub pools: Vec<u8>,
     /// More than one: `name1` to `nameN`, all alike.
@@ -135,21 +135,21 @@ pub enum Power {
 
 /// A host, by name or by what it is to the first network.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Who {
+pub enum HostRef {
     Host(HostName),
     /// By a name given with `let`.
     Named(String),
     Root,
     RootStandby,
-    Center(PoolWord),
-    Standby(PoolWord),
+    Center(PoolRef),
+    Standby(PoolRef),
     /// The first living host that holds no office.
-    Leaf(PoolWord),
+    Leaf(PoolRef),
 }
 
 /// A pool, by number or by what it is to the first network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PoolWord {
+pub enum PoolRef {
     Number(u8),
     /// The first that is not the pool-center.
     Outer,
@@ -205,7 +205,7 @@ impl Promise {
     }
 
     /// Where nothing shall be lost, nobody may be cut off on any machine: see [`OUTAGE`].
-    fn forgive_drops(&mut self) {
+    fn allow_drops(&mut self) {
         if matches!(self, Self::Lost { .. }) {
             *self = Self::Gap { below: OUTAGE };
         }
@@ -214,11 +214,11 @@ impl Promise {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Place {
-    Pool(PoolWord),
-    Host(Who),
+    Pool(PoolRef),
+    Host(HostRef),
 }
 
-impl fmt::Display for PoolWord {
+impl fmt::Display for PoolRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => write!(f, "p{number}"),
@@ -228,7 +228,7 @@ impl fmt::Display for PoolWord {
     }
 }
 
-impl fmt::Display for Who {
+impl fmt::Display for HostRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Host(name) => write!(f, "{name}"),

@@ -10,7 +10,9 @@ use std::{
 use asterism_api::v1::{Consistency, GetSettingsRequest};
 use asterism_lab::{BridgeRef, Cidr, HostName, Lab, LabError, MTU_DEFAULT, Result, VmSpec};
 
-use super::{Options, desk::Desk, disk::Disk, nemesis, record::Record, traffic::Site, world::World};
+use super::{
+    Options, client_pool::ClientPool, disk::Disk, nemesis, record::Record, traffic::Site, world::World,
+};
 
 /// The network that spans all pools, with a VM on each host.
 pub(super) const MAIN: &str = "blue";
@@ -43,14 +45,14 @@ pub(super) fn build(options: &Options) -> Result<World> {
     for node in &members {
         lab.controller_mut(*node)?.start()?;
     }
-    lab.found_cluster_of(&members)?;
+    lab.bootstrap_cluster_of(&members)?;
     for network in [MAIN, OTHER] {
         create(&lab, network, options.pools)?;
     }
     add_vms(&mut lab)?;
-    let desk = Desk::of(&lab, (1..=all).collect())?;
-    let budget = setting(&desk)?;
-    Ok(World::new(lab, disks, desk, Arc::new(Record::new(budget)), options.clone()))
+    let client_pool = ClientPool::of(&lab, (1..=all).collect())?;
+    let budget = setting(&client_pool)?;
+    Ok(World::new(lab, disks, client_pool, Arc::new(Record::new(budget)), options.clone()))
 }
 
 /// Whom the operators work with.
@@ -109,10 +111,10 @@ fn add_vms(lab: &mut Lab) -> Result<()> {
 }
 
 /// What the setting that operators change is before they do.
-fn setting(desk: &Desk) -> Result<u64> {
-    const PATIENCE: Duration = Duration::from_secs(10);
+fn setting(client_pool: &ClientPool) -> Result<u64> {
+    const TIMEOUT: Duration = Duration::from_secs(10);
     let request = GetSettingsRequest { consistency: Consistency::Linearizable.into() };
-    let answer = desk.ask(None, request, PATIENCE);
+    let answer = client_pool.ask(None, request, TIMEOUT);
     let answer =
         answer.map_err(|failure| LabError::Invalid { what: format!("reading the settings: {failure}") })?;
     Ok(answer.settings.unwrap_or_default().bfd_budget.into())

@@ -2,9 +2,7 @@
 //!
 //! Pure. Management is 10.10.0.0/16, transport 10.20.0.0/16, so that the one can be cut without the other.
 
-use std::fmt;
-use std::net::Ipv4Addr;
-use std::str::FromStr;
+use std::{fmt, net::Ipv4Addr, str::FromStr};
 
 use crate::error::LabError;
 

@@ -1,16 +1,20 @@
 //! Ears: sockets in several VMs that count what arrives, to see that a broadcast comes once and a stranger's
 //! never.
 
-use std::collections::BTreeMap;
-use std::net::UdpSocket;
-use std::os::fd::AsFd;
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    net::UdpSocket,
+    os::fd::AsFd,
+    time::{Duration, Instant},
+};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-use crate::error::{LabError, Result};
-use crate::probe::{Endpoint, open};
-use crate::vm::Vm;
+use crate::{
+    error::{LabError, Result},
+    probe::{Endpoint, open},
+    vm::Vm,
+};
 
 /// UDP port on which broadcasts are counted.
 pub const BROADCAST_PORT: u16 = 7402;

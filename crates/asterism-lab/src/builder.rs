@@ -1,24 +1,28 @@
 //! Says what a laboratory consists of, and builds it: hosts in parallel, since each waits for its own
 //! daemons.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::Duration;
+use std::{
+    collections::BTreeMap,
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+    thread,
+    time::Duration,
+};
 
-use crate::address::{HOSTS_MAX, HostName, POOLS_MAX};
-use crate::controller::{Controller, HostSessions};
-use crate::error::{LabError, Result};
-use crate::fabric::Fabric;
-use crate::host::Host;
-use crate::intruder::Intruder;
-use crate::lab::{Lab, Listening, introduce_all};
-use crate::operator::Operator;
-use crate::pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS};
-use crate::sandbox;
-use crate::xapi::XapiPool;
+use crate::{
+    address::{HOSTS_MAX, HostName, POOLS_MAX},
+    controller::{Controller, HostSessions},
+    error::{LabError, Result},
+    fabric::Fabric,
+    host::Host,
+    intruder::Intruder,
+    lab::{Lab, Listening, introduce_all},
+    operator::Operator,
+    pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS},
+    sandbox,
+    xapi::XapiPool,
+};
 
 /// Where the files of a run stand: on the sandbox's own tmpfs, gone with it.
 const DIR: &str = "/run/asterism-lab";

@@ -3,22 +3,27 @@
 //!
 //! Reads only the JSON that `asterctl` promises to programs (`api: asterism/v1`).
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    time::Duration,
+};
 
 use serde::de::DeserializeOwned;
 
-use crate::address::HostName;
-use crate::answers::{
-    ClusterStatus, Fence, HostAnswer, HostStatus, NetworkStatus, ReplicaState, ReplicaStatus, TopologyStatus,
+use crate::{
+    address::HostName,
+    answers::{
+        ClusterStatus, Fence, HostAnswer, HostStatus, NetworkStatus, ReplicaState, ReplicaStatus,
+        TopologyStatus,
+    },
+    controller::Controller,
+    error::{LabError, Result},
+    host::{HostState, TRANSPORT_BRIDGE},
+    lab::Lab,
+    wait::until,
+    xapi::{self, XAPI_PASSWORD, XAPI_USER},
 };
-use crate::controller::Controller;
-use crate::error::{LabError, Result};
-use crate::host::{HostState, TRANSPORT_BRIDGE};
-use crate::lab::Lab;
-use crate::wait::until;
-use crate::xapi::{self, XAPI_PASSWORD, XAPI_USER};
 
 /// Name under which the hosts' transport is registered: what `--pool p1:storage` attaches a network to.
 pub const TRANSPORT: &str = "storage";

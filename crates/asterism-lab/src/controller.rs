@@ -2,24 +2,28 @@
 //!
 //! Its data, configuration, certificate and log stand in its directory, and stay through kill and start.
 
-use std::fs;
-use std::net::{Ipv4Addr, SocketAddrV4};
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus};
-use std::time::Duration;
+use std::{
+    fs,
+    net::{Ipv4Addr, SocketAddrV4},
+    path::{Path, PathBuf},
+    process::{Command, ExitStatus},
+    time::Duration,
+};
 
 use nix::sys::signal::Signal;
 
-use crate::address::{self, CONTROLLER_PORT};
-use crate::binaries;
-use crate::cpu_quota::CpuQuota;
-use crate::daemon::Daemon;
-use crate::error::{LabError, Result};
-use crate::fabric::{Fabric, Underlay};
-use crate::netns::Netns;
-use crate::pki::{Authority, Identity};
-use crate::process::{cpu_time, resident_kib};
-use crate::tool::Tool;
+use crate::{
+    address::{self, CONTROLLER_PORT},
+    binaries,
+    cpu_quota::CpuQuota,
+    daemon::Daemon,
+    error::{LabError, Result},
+    fabric::{Fabric, Underlay},
+    netns::Netns,
+    pki::{Authority, Identity},
+    process::{cpu_time, resident_kib},
+    tool::Tool,
+};
 
 /// Time that a replica may take to hand leadership over and end.
 const STOP_DEADLINE: Duration = Duration::from_secs(15);

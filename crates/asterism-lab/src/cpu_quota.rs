@@ -1,13 +1,19 @@
 //! A process on short rations: it runs for a part of each tenth of a second only, as a container whose quota
 //! is used up.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread::{self, JoinHandle},
+    time::Duration,
+};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
+};
 
 /// `cpu.max` of control groups counts in these by default.
 const PERIOD: Duration = Duration::from_millis(100);

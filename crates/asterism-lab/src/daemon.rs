@@ -3,17 +3,23 @@
 //!
 //! Dropping it kills it: no daemon outlives the thing that it belongs to.
 
-use std::fs::OpenOptions;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Duration;
+use std::{
+    fs::OpenOptions,
+    path::{Path, PathBuf},
+    process::{Child, Command, ExitStatus, Stdio},
+    time::Duration,
+};
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
+};
 
-use crate::error::{LabError, Result};
-use crate::netns::Netns;
-use crate::tool::{describe, spawn, wait_for_exit};
+use crate::{
+    error::{LabError, Result},
+    netns::Netns,
+    tool::{describe, spawn, wait_for_exit},
+};
 
 /// A running (or just ended) daemon.
 #[derive(Debug)]

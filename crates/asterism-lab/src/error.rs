@@ -3,8 +3,7 @@
 //! A variant exists where a caller acts differently or a reader needs other words; the cause stays in
 //! `source`.
 
-use std::io;
-use std::time::Duration;
+use std::{io, time::Duration};
 
 use crate::sandbox::SandboxError;
 

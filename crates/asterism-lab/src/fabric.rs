@@ -4,15 +4,14 @@
 //! fail alone. A node's *port* is the fabric's end of its cable. Faults live here too: a cable pulled
 //! (carrier gone), or frames that vanish on the way (carrier stays), in one direction or between two nodes.
 
-use std::collections::BTreeSet;
-use std::fmt;
-use std::net::Ipv4Addr;
-use std::str::FromStr;
+use std::{collections::BTreeSet, fmt, net::Ipv4Addr, str::FromStr};
 
-use crate::address::{PREFIX, mac_of};
-use crate::error::{LabError, Result};
-use crate::netns::Netns;
-use crate::tool::Tool;
+use crate::{
+    address::{PREFIX, mac_of},
+    error::{LabError, Result},
+    netns::Netns,
+    tool::Tool,
+};
 
 /// Which of the two underlay networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

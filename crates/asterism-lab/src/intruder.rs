@@ -3,10 +3,12 @@
 
 use std::net::{Ipv4Addr, UdpSocket};
 
-use crate::address::INTRUDER;
-use crate::error::{LabError, Result};
-use crate::fabric::{Fabric, Underlay};
-use crate::netns::Netns;
+use crate::{
+    address::INTRUDER,
+    error::{LabError, Result},
+    fabric::{Fabric, Underlay},
+    netns::Netns,
+};
 
 /// UDP port of VXLAN (RFC 7348 section 5).
 const VXLAN_PORT: u16 = 4789;

@@ -4,17 +4,14 @@
 //! A thread that enters a namespace ends with the closure that it was made for, so no thread of the caller
 //! ever changes its namespace.
 
-use std::fs::File;
-use std::io;
-use std::net::IpAddr;
-use std::path::Path;
-use std::sync::Arc;
-use std::thread;
+use std::{fs::File, io, net::IpAddr, path::Path, sync::Arc, thread};
 
 use nix::sched::{CloneFlags, setns};
 
-use crate::error::{LabError, Result};
-use crate::tool::Tool;
+use crate::{
+    error::{LabError, Result},
+    tool::Tool,
+};
 
 /// A network namespace of the sandbox, by its name under `/run/netns`. Cheap to clone.
 #[derive(Clone, Debug)]

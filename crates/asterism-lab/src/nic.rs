@@ -1,13 +1,17 @@
 //! The NIC of a VM: `eth0` inside, and the host's end, which stands in one namespace at a time, under one
 //! name.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::{fs, io};
+use std::{
+    fs, io,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
 
-use crate::error::{LabError, Result};
-use crate::netns::Netns;
-use crate::tool::Tool;
-use crate::vm::Cidr;
+use crate::{
+    error::{LabError, Result},
+    netns::Netns,
+    tool::Tool,
+    vm::Cidr,
+};
 
 /// The name of the host's end before it was plugged in anywhere.
 const UNPLUGGED: &str = "unplugged";

@@ -1,18 +1,19 @@
 //! The operator's machine: a namespace on the management network in which the real `asterctl` runs.
 
-use std::net::SocketAddrV4;
-use std::time::Duration;
+use std::{net::SocketAddrV4, time::Duration};
 
 use asterism_model::AccessRole;
 use asterism_pki::Subject;
 
-use crate::address::OPERATOR;
-use crate::binaries;
-use crate::error::{LabError, Result};
-use crate::fabric::{Fabric, Underlay};
-use crate::netns::Netns;
-use crate::pki::{Authority, Identity};
-use crate::tool::{Output, Tool};
+use crate::{
+    address::OPERATOR,
+    binaries,
+    error::{LabError, Result},
+    fabric::{Fabric, Underlay},
+    netns::Netns,
+    pki::{Authority, Identity},
+    tool::{Output, Tool},
+};
 
 /// Longest that one `asterctl` may take: a little more than its own `--wait` would.
 const DEADLINE: Duration = Duration::from_secs(90);

@@ -3,10 +3,12 @@
 //! Made afresh at each start and kept in the sandbox's own memory file system: nothing here is a secret for
 //! longer than a run.
 
-use std::fs;
-use std::net::Ipv4Addr;
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::{
+    fs,
+    net::Ipv4Addr,
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
 
 use asterism_pki::{PkiError, Subject};
 

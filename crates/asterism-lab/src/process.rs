@@ -1,7 +1,6 @@
 //! What processes use, as /proc tells.
 
-use std::fs;
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 /// Clock ticks of `/proc/PID/stat` (`USER_HZ`) are the same on every Linux: a hundredth of a second.
 const TICK: Duration = Duration::from_millis(10);

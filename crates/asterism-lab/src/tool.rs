@@ -3,15 +3,19 @@
 //!
 //! Never runs a shell. Long-lived daemons are not started here but in [`crate::daemon`].
 
-use std::ffi::OsStr;
-use std::io::{Read, Write};
-use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::{
+    ffi::OsStr,
+    io::{Read, Write},
+    path::Path,
+    process::{Child, Command, ExitStatus, Stdio},
+    thread,
+    time::{Duration, Instant},
+};
 
-use crate::error::{LabError, Result};
-use crate::netns::Netns;
+use crate::{
+    error::{LabError, Result},
+    netns::Netns,
+};
 
 /// Time that a helper program may take: generous, since the machine may be building something meanwhile.
 const DEADLINE: Duration = Duration::from_secs(40);

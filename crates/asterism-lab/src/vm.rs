@@ -4,18 +4,21 @@
 //! with `ovs-vsctl`, on one behind a XAPI by the pool ([`crate::xapi`]). A move to another host keeps the
 //! VM's namespace, MAC, address and open sockets.
 
-use std::fmt;
-use std::net::{Ipv4Addr, UdpSocket};
-use std::str::FromStr;
-use std::sync::Arc;
-use std::time::Duration;
+use std::{
+    fmt,
+    net::{Ipv4Addr, UdpSocket},
+    str::FromStr,
+    sync::Arc,
+    time::Duration,
+};
 
-use crate::address::{HostName, vm_mac};
-use crate::error::{LabError, Result};
-use crate::host::BridgeRef;
-use crate::host::Host;
-use crate::netns::Netns;
-use crate::nic::Nic;
+use crate::{
+    address::{HostName, vm_mac},
+    error::{LabError, Result},
+    host::{BridgeRef, Host},
+    netns::Netns,
+    nic::Nic,
+};
 
 /// Time that a private bridge may take to appear on the VM's host.
 pub(crate) const BRIDGE_DEADLINE: Duration = Duration::from_secs(60);

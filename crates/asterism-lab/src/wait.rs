@@ -3,8 +3,10 @@
 //! The only place of the laboratory that sleeps. A wait has a name, a deadline, and remembers what it saw
 //! last, so that a test that runs out of time says what was missing.
 
-use std::thread;
-use std::time::{Duration, Instant};
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
 
 use crate::error::{LabError, Result};
 

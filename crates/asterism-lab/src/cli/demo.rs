@@ -1,7 +1,6 @@
 //! `asterism-lab demo`.
 
-use std::path::PathBuf;
-use std::process::ExitCode;
+use std::{path::PathBuf, process::ExitCode};
 
 use anyhow::{Result, ensure};
 use asterism_lab::sandbox;

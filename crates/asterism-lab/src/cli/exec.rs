@@ -3,9 +3,11 @@
 //! They go in through the namespaces of the sandbox's pid 1 with `nsenter`, so terminals, signals and exit
 //! codes are those of the command itself.
 
-use std::ffi::OsString;
-use std::os::unix::process::CommandExt;
-use std::process::{Command, ExitCode};
+use std::{
+    ffi::OsString,
+    os::unix::process::CommandExt,
+    process::{Command, ExitCode},
+};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;

@@ -1,7 +1,9 @@
 //! Commands for the laboratory's own use.
 
-use std::ffi::OsString;
-use std::process::{Command, ExitCode};
+use std::{
+    ffi::OsString,
+    process::{Command, ExitCode},
+};
 
 use anyhow::{Context, Result, bail};
 use asterism_lab::sandbox;

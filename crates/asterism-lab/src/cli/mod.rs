@@ -12,9 +12,11 @@ mod up;
 mod upgrade;
 mod wire;
 
-use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::{
+    os::unix::process::CommandExt,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 use anyhow::{Context, Result};
 use asterism_lab::sandbox::{self, OPEN_VSWITCH};

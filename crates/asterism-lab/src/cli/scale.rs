@@ -1,8 +1,6 @@
 //! `asterism-lab scale`.
 
-use std::path::PathBuf;
-use std::process::ExitCode;
-use std::time::Duration;
+use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::{Result, ensure};
 use asterism_lab::sandbox;

@@ -1,14 +1,18 @@
 //! `asterism-lab scenario`: each run in a process and a sandbox of its own, so that no run sees another's
 //! leftovers.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
-use std::time::Instant;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::{Command, ExitCode, Stdio},
+    time::Instant,
+};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use asterism_lab::sandbox;
-use asterism_lab::scenario::{self, Measured, Results, RunOptions, Scenario};
+use asterism_lab::{
+    sandbox,
+    scenario::{self, Measured, Results, RunOptions, Scenario},
+};
 use clap::Args;
 
 #[derive(Debug, Args)]

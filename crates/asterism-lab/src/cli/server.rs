@@ -1,16 +1,17 @@
 //! Answers the commands that come from other terminals, one thread each, one at a time on the laboratory
 //! itself.
 
-use std::fmt::Write as _;
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::process;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::{
+    fmt::Write as _,
+    os::unix::net::{UnixListener, UnixStream},
+    process,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    thread,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context, Result, bail};
-use asterism_lab::probe::ProbePlan;
-use asterism_lab::{BridgeRef, Daemons, HostName, Lab, LabError, Underlay, VmSpec, wait};
+use asterism_lab::{BridgeRef, Daemons, HostName, Lab, LabError, Underlay, VmSpec, probe::ProbePlan, wait};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
 use super::wire::{self, Answer, Location, Request};

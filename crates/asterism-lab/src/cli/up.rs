@@ -1,14 +1,12 @@
 //! `asterism-lab up`: starts a laboratory and keeps it until Ctrl-C.
 
-use std::process::ExitCode;
-use std::time::Instant;
+use std::{process::ExitCode, time::Instant};
 
 use anyhow::{Context, Result};
 use asterism_lab::{Lab, sandbox};
 use clap::Args;
 
-use super::server::Server;
-use super::{Size, wire};
+use super::{Size, server::Server, wire};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:

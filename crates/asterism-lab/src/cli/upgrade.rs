@@ -1,7 +1,6 @@
 //! `asterism-lab upgrade`.
 
-use std::path::PathBuf;
-use std::process::ExitCode;
+use std::{path::PathBuf, process::ExitCode};
 
 use anyhow::{Context, Result};
 use asterism_lab::sandbox;

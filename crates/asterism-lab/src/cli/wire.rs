@@ -4,9 +4,13 @@
 //! The socket lives in the network namespace of the machine and vanishes with the laboratory: there is no
 //! file to leave behind, and a second laboratory of the same name is refused by the kernel.
 
-use std::io::{self, BufRead, BufReader, Write};
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixListener, UnixStream};
+use std::{
+    io::{self, BufRead, BufReader, Write},
+    os::{
+        linux::net::SocketAddrExt,
+        unix::net::{SocketAddr, UnixListener, UnixStream},
+    },
+};
 
 use anyhow::{Context, Result, bail};
 use asterism_lab::sandbox::SandboxError;

@@ -5,8 +5,10 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use asterism_lab::HostName;
 
-use super::report::StepResult;
-use super::testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed, announce};
+use super::{
+    report::StepResult,
+    testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed, announce},
+};
 
 /// How soon the living must reach one another again: the switches see to that by themselves.
 const HEALED_WITHIN: Duration = Duration::from_millis(500);

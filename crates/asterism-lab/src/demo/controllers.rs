@@ -4,8 +4,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::report::StepResult;
-use super::testbed::{Baseline, TIMEOUT, Testbed};
+use super::{
+    report::StepResult,
+    testbed::{Baseline, TIMEOUT, Testbed},
+};
 
 /// How soon a new leader must accept writes.
 const WRITES_WITHIN: Duration = Duration::from_secs(1);

@@ -5,8 +5,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use asterism_lab::{Daemons, HostName, wait};
 
-use super::report::StepResult;
-use super::testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed};
+use super::{
+    report::StepResult,
+    testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed},
+};
 
 /// A network that comes and goes, to see that hosts are programmed.
 const RED: &str = "red";

@@ -14,8 +14,7 @@ mod testbed;
 pub(crate) mod upgrade;
 mod vms;
 
-use std::path::PathBuf;
-use std::time::Instant;
+use std::{path::PathBuf, time::Instant};
 
 use anyhow::{Context, Result};
 use asterism_lab::LabBuilder;

@@ -6,8 +6,10 @@ use std::time::Instant;
 use anyhow::Result;
 use asterism_lab::wait;
 
-use super::report::StepResult;
-use super::testbed::{TIMEOUT, Testbed, announce};
+use super::{
+    report::StepResult,
+    testbed::{TIMEOUT, Testbed, announce},
+};
 
 /// The pool that is behind a XAPI, where one is.
 const POOL: u8 = 1;

@@ -2,8 +2,7 @@
 //!
 //! Pure but for the printing.
 
-use std::fmt::Write as _;
-use std::time::Duration;
+use std::{fmt::Write as _, time::Duration};
 
 use asterism_lab::probe::{ProbeReport, ProbeTotals};
 

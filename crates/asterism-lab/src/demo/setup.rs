@@ -5,8 +5,10 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use asterism_lab::{BROADCAST_PORT, HostName, Vm, broadcast_frame};
 
-use super::report::StepResult;
-use super::testbed::{BLUE, GREEN, GREEN_POOL, TIMEOUT, Testbed, announce};
+use super::{
+    report::StepResult,
+    testbed::{BLUE, GREEN, GREEN_POOL, TIMEOUT, Testbed, announce},
+};
 
 /// How long nothing must come before all that was sent counts as heard.
 const QUIET: Duration = Duration::from_millis(500);

@@ -1,14 +1,14 @@
 //! The stage of the demonstration: the laboratory, its VMs, the probing that never stops, and the measuring
 //! around an event.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::time::Duration;
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use anyhow::{Context, Result};
-use asterism_lab::probe::{Flow, Mark, Probe, ProbePlan, ProbeReport};
-use asterism_lab::rows::{Journal, RowDiff};
-use asterism_lab::{AllRows, BridgeRef, Cidr, HostName, HostState, Lab, LabBuilder, MTU_DEFAULT, VmSpec};
+use asterism_lab::{
+    AllRows, BridgeRef, Cidr, HostName, HostState, Lab, LabBuilder, MTU_DEFAULT, VmSpec,
+    probe::{Flow, Mark, Probe, ProbePlan, ProbeReport},
+    rows::{Journal, RowDiff},
+};
 
 /// The cross-pool network, VXLAN.
 pub(super) const BLUE: &str = "blue";

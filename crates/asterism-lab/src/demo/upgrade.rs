@@ -4,16 +4,21 @@
 //! Two real programs, and not one that plays two parts. Replicas of both must come to the same state after
 //! each entry, each version must be able to lead the other, and hosts must not notice.
 
-use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::{
+    path::{Path, PathBuf},
+    time::Instant,
+};
 
 use anyhow::{Context, Result, ensure};
 use asterism_lab::{ControllerState, Host, HostName, Lab, find_program, wait};
 use asterism_model::FeatureLevel;
 
-use super::report::StepResult;
-use super::testbed::{BLUE, TIMEOUT, Testbed, announce};
-use super::{Step, run_steps};
+use super::{
+    Step,
+    report::StepResult,
+    run_steps,
+    testbed::{BLUE, TIMEOUT, Testbed, announce},
+};
 
 /// Whose data an older program is started on when there is no way back any more.
 const LEFT_BEHIND: u8 = 3;

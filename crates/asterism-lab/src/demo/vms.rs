@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-use super::hosts::leaf;
-use super::report::StepResult;
-use super::testbed::{BLUE, Testbed};
+use super::{
+    hosts::leaf,
+    report::StepResult,
+    testbed::{BLUE, Testbed},
+};
 
 /// The VM's own gap is that of being unplugged here and plugged in there; no row but its ports changes.
 pub(super) fn move_to_another_pool(testbed: &mut Testbed) -> Result<StepResult> {

@@ -1,19 +1,16 @@
 //! Starting the two daemons of a host, and what their userspace datapath needs of the namespace around it.
 
-use std::fs;
-use std::net::Ipv4Addr;
-use std::os::unix::net::UnixStream;
-use std::path::PathBuf;
-use std::process::Command;
-use std::time::Duration;
+use std::{fs, net::Ipv4Addr, os::unix::net::UnixStream, path::PathBuf, process::Command, time::Duration};
 
 use super::{Host, OvsdbListen, TRANSPORT_BRIDGE, unixctl};
-use crate::address::{HostName, OVSDB_PORT, PREFIX, mac_of};
-use crate::daemon::Daemon;
-use crate::error::{LabError, Result};
-use crate::netns::Netns;
-use crate::tool::Tool;
-use crate::wait::until;
+use crate::{
+    address::{HostName, OVSDB_PORT, PREFIX, mac_of},
+    daemon::Daemon,
+    error::{LabError, Result},
+    netns::Netns,
+    tool::Tool,
+    wait::until,
+};
 
 /// Time that a daemon may take to be there, on a machine that builds something meanwhile.
 const START_DEADLINE: Duration = Duration::from_secs(30);

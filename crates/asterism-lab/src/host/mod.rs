@@ -11,23 +11,27 @@ mod rpc_log;
 mod unixctl;
 mod vsctl;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::net::{Ipv4Addr, TcpStream};
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    net::{Ipv4Addr, TcpStream},
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use nix::sys::signal::Signal;
 
-use crate::address::{HostName, OVSDB_PORT, PREFIX};
-use crate::daemon::Daemon;
-use crate::error::{LabError, Result};
-use crate::fabric::{Fabric, Underlay};
-use crate::netns::Netns;
-use crate::pki::OvsdbTls;
-use crate::process::resident_kib;
-use crate::rows::{self, Journal, RowSnapshot};
-use crate::sandbox;
+use crate::{
+    address::{HostName, OVSDB_PORT, PREFIX},
+    daemon::Daemon,
+    error::{LabError, Result},
+    fabric::{Fabric, Underlay},
+    netns::Netns,
+    pki::OvsdbTls,
+    process::resident_kib,
+    rows::{self, Journal, RowSnapshot},
+    sandbox,
+};
 
 pub use mute::MuteHost;
 pub use vsctl::{BridgeRef, Vsctl};

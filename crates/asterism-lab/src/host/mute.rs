@@ -1,18 +1,24 @@
 //! A host whose OVSDB accepts connections and never says a word: what a hung management stack looks like from
 //! afar.
 
-use std::net::{SocketAddrV4, TcpListener};
-use std::os::fd::AsFd;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread::{self, JoinHandle};
+use std::{
+    net::{SocketAddrV4, TcpListener},
+    os::fd::AsFd,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    thread::{self, JoinHandle},
+};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-use crate::address::{HostName, OVSDB_PORT};
-use crate::error::{LabError, Result};
-use crate::fabric::{Fabric, Underlay};
-use crate::netns::Netns;
+use crate::{
+    address::{HostName, OVSDB_PORT},
+    error::{LabError, Result},
+    fabric::{Fabric, Underlay},
+    netns::Netns,
+};
 
 /// Milliseconds after which the thread notices that it should end.
 const TICK_MS: u8 = 100;

@@ -4,8 +4,7 @@
 //! Reads the debug log of `ovsdb-server`'s JSON-RPC (`ovs-appctl(8)`, `vlog/set`), which has each message
 //! with its peer.
 
-use std::fs;
-use std::net::Ipv4Addr;
+use std::{fs, net::Ipv4Addr};
 
 use super::{Host, unixctl};
 use crate::error::{LabError, Result};

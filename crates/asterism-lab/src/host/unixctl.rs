@@ -3,10 +3,12 @@
 //!
 //! The protocol is JSON-RPC 1.0 over a Unix socket (`ovs-appctl(8)`, `lib/unixctl.c` of Open vSwitch).
 
-use std::io::{BufReader, Write};
-use std::os::unix::net::UnixStream;
-use std::path::Path;
-use std::time::Duration;
+use std::{
+    io::{BufReader, Write},
+    os::unix::net::UnixStream,
+    path::Path,
+    time::Duration,
+};
 
 use serde_json::{Deserializer, Value, json};
 

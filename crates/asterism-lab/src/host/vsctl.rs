@@ -3,16 +3,11 @@
 //! The laboratory uses it for what is *not* the controllers' (VM ports, hand-made tunnels in tests), never
 //! for their rows.
 
-use std::fmt;
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use asterism_model::{NetworkId, target::bridge_name};
 
-use crate::error::Result;
-use crate::host::Host;
-use crate::rows::FENCE_KEY;
-use crate::tool::Tool;
-use crate::wait::until;
+use crate::{error::Result, host::Host, rows::FENCE_KEY, tool::Tool, wait::until};
 
 /// Seconds after which `ovs-vsctl` gives up on a database or switch that does not answer.
 const TIMEOUT: &str = "--timeout=30";

@@ -3,11 +3,13 @@
 use std::net::Ipv4Addr;
 
 use super::Lab;
-use crate::address::{self, HostName};
-use crate::error::Result;
-use crate::fabric::{Loss, Underlay};
-use crate::host::Daemons;
-use crate::xapi;
+use crate::{
+    address::{self, HostName},
+    error::Result,
+    fabric::{Loss, Underlay},
+    host::Daemons,
+    xapi,
+};
 
 impl Lab {
     /// A host dies as by a power failure: both cables pulled, then both daemons killed. In this order, since

@@ -8,23 +8,27 @@ mod faults;
 mod vms;
 mod watch;
 
-use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    net::Ipv4Addr,
+    path::{Path, PathBuf},
+};
 
-use crate::address::HostName;
-use crate::builder::{LabBuilder, OvsdbAuthority};
-use crate::controller::Controller;
-use crate::error::{LabError, Result};
-use crate::fabric::Fabric;
-use crate::host::{Host, MuteHost, OvsdbListen};
-use crate::intruder::Intruder;
-use crate::netns::Netns;
-use crate::operator::Operator;
-use crate::pki::Authority;
-use crate::tool::{Output, Tool};
-use crate::vm::Vm;
-use crate::xapi::XapiPool;
+use crate::{
+    address::HostName,
+    builder::{LabBuilder, OvsdbAuthority},
+    controller::Controller,
+    error::{LabError, Result},
+    fabric::Fabric,
+    host::{Host, MuteHost, OvsdbListen},
+    intruder::Intruder,
+    netns::Netns,
+    operator::Operator,
+    pki::Authority,
+    tool::{Output, Tool},
+    vm::Vm,
+    xapi::XapiPool,
+};
 
 pub use watch::AllRows;
 

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use super::{Lab, unknown};
-use crate::address::HostName;
-use crate::answers::VifMap;
-use crate::error::{LabError, Result};
-use crate::host::HostState;
-use crate::vm::{Vm, VmSpec};
+use crate::{
+    address::HostName,
+    answers::VifMap,
+    error::{LabError, Result},
+    host::HostState,
+    vm::{Vm, VmSpec},
+};
 
 impl Lab {
     pub fn vms(&self) -> impl Iterator<Item = &Vm> {

@@ -1,16 +1,20 @@
 //! Measuring: pings, probes, broadcasts, rows and transactions, over the whole laboratory.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::Lab;
-use crate::address::HostName;
-use crate::broadcast_probe::BroadcastProbe;
-use crate::error::Result;
-use crate::host::HostState;
-use crate::probe::{Endpoint, Probe, ProbePlan};
-use crate::rows::{Journal, JournalEntry, RowDiff, RowSnapshot};
-use crate::wait::until;
+use crate::{
+    address::HostName,
+    broadcast_probe::BroadcastProbe,
+    error::Result,
+    host::HostState,
+    probe::{Endpoint, Probe, ProbePlan},
+    rows::{Journal, JournalEntry, RowDiff, RowSnapshot},
+    wait::until,
+};
 
 /// Rows of all living hosts, at one moment.
 pub type AllRows = BTreeMap<HostName, RowSnapshot>;

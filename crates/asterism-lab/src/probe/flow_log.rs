@@ -4,8 +4,7 @@
 
 use std::time::Duration;
 
-use super::report::FlowReport;
-use super::{Flow, GRACE};
+use super::{Flow, GRACE, report::FlowReport};
 
 /// One probe. Eight bytes of time each way are little beside what a run costs otherwise (100 probes a second
 /// and flow).

@@ -8,16 +8,22 @@ mod engine;
 mod flow_log;
 mod report;
 
-use std::net::{Ipv4Addr, UdpSocket};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::{
+    net::{Ipv4Addr, UdpSocket},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
 
-use crate::error::{LabError, Result};
-use crate::netns::Netns;
-use crate::vm::Vm;
-use crate::wait::until;
+use crate::{
+    error::{LabError, Result},
+    netns::Netns,
+    vm::Vm,
+    wait::until,
+};
 
 use engine::{Engine, EngineFlow};
 use flow_log::FlowLog;

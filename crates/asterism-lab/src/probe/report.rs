@@ -2,8 +2,7 @@
 //!
 //! Pure.
 
-use std::fmt;
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 

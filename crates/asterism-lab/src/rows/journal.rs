@@ -4,16 +4,15 @@
 //! not show in a snapshot, but its transaction may show here. Reads `conf.db` (ovsdb(5),
 //! `OVSDB JSON LENGTH SHA1` before each record).
 
-use std::collections::BTreeSet;
-use std::fmt;
-use std::fs;
-use std::path::Path;
+use std::{collections::BTreeSet, fmt, fs, path::Path};
 
 use serde_json::{Map, Value};
 
 use super::{FENCE_KEY, TABLES_OF_SWITCH, WRITTEN_BY_SWITCH, is_of_claim};
-use crate::answers::Fence;
-use crate::error::{LabError, Result};
+use crate::{
+    answers::Fence,
+    error::{LabError, Result},
+};
 
 /// One transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]

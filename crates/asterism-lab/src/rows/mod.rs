@@ -8,15 +8,19 @@
 mod diff;
 mod journal;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
-use std::path::Path;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    path::Path,
+};
 
 use serde_json::Value;
 
-use crate::address::HostName;
-use crate::error::{LabError, Result};
-use crate::tool::Tool;
+use crate::{
+    address::HostName,
+    error::{LabError, Result},
+    tool::Tool,
+};
 
 pub use diff::{Change, RowChange, RowDiff};
 pub use journal::{Journal, JournalEntry};

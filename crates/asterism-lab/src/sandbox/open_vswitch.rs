@@ -4,11 +4,13 @@
 //! run with the loader and the libraries that stand there too, so that those of another release run here.
 //! Nothing is written into it.
 
-use std::ffi::OsString;
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::{
+    ffi::OsString,
+    fs,
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use super::SandboxError;
 

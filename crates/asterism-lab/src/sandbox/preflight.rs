@@ -2,16 +2,19 @@
 //!
 //! Looks only; [`check`] is what `asterism-lab check` prints.
 
-use std::ffi::OsString;
-use std::fs::{self, OpenOptions};
-use std::io;
-use std::path::{Path, PathBuf};
+use std::{
+    ffi::OsString,
+    fs::{self, OpenOptions},
+    io,
+    path::{Path, PathBuf},
+};
 
-use nix::errno::Errno;
-use nix::unistd::geteuid;
+use nix::{errno::Errno, unistd::geteuid};
 
-use super::SandboxError;
-use super::open_vswitch::{self, OpenVswitch};
+use super::{
+    SandboxError,
+    open_vswitch::{self, OpenVswitch},
+};
 
 /// Programs that the laboratory runs besides Open vSwitch's, with the Debian package that brings each.
 const PROGRAMS: &[(&str, &str)] = &[

@@ -4,11 +4,9 @@
 //! inner half runs the body. A system that cannot run the laboratory is said loudly, and is a failure where
 //! `CI` is set.
 
-use std::path::PathBuf;
-use std::process::Command;
+use std::{path::PathBuf, process::Command};
 
-use super::open_vswitch::OpenVswitch;
-use super::{SandboxError, check, require};
+use super::{SandboxError, check, open_vswitch::OpenVswitch, require};
 
 /// What became of the outer half of a test.
 #[derive(Debug, PartialEq, Eq)]

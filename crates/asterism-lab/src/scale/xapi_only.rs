@@ -1,8 +1,10 @@
 //! Pools whose hosts are addresses in one namespace: the XAPI answers there, and nothing else does.
 
-use std::fmt::Write as _;
-use std::net::{IpAddr, TcpListener};
-use std::sync::Arc;
+use std::{
+    fmt::Write as _,
+    net::{IpAddr, TcpListener},
+    sync::Arc,
+};
 
 use anyhow::{Context, Result};
 use asterism_lab::{Authority, HostName, Keys, Lab, Netns, Underlay, XAPI_PASSWORD, XAPI_USER};

@@ -3,8 +3,7 @@
 //!
 //! Pure data. Who is meant by `center` or `leaf` is found out only when a step is taken ([`super::roles`]).
 
-use std::fmt;
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use crate::{address::HostName, probe::OUTAGE};
 

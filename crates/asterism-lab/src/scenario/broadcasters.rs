@@ -5,19 +5,25 @@
 //! own; it also says for how long the machine did not let it run, since nothing that was timed then is to be
 //! believed.
 
-use std::net::{SocketAddr, UdpSocket};
-use std::os::fd::AsFd;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::{
+    net::{SocketAddr, UdpSocket},
+    os::fd::AsFd,
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    thread::{self, JoinHandle},
+    time::{Duration, Instant},
+};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
 use super::tally::Tally;
-use crate::error::{LabError, Result};
-use crate::probe::{Endpoint, open};
-use crate::vm::Vm;
+use crate::{
+    error::{LabError, Result},
+    probe::{Endpoint, open},
+    vm::Vm,
+};
 
 /// UDP port on which numbered broadcasts are counted.
 const PORT: u16 = 7403;

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::ast::{Measure, Place, Promise};
-use super::tally::Received;
+use super::{
+    ast::{Measure, Place, Promise},
+    tally::Received,
+};
 use crate::address::HostName;
 
 /// The figures of one event in one run.

@@ -18,11 +18,13 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use super::ast::{
-    Cable, CableOf, HostRef, HostVerb, LabSize, Measure, NetworkSpec, Place, PoolRef, Power, Promise,
-    Scenario, Step, Verb,
+use super::{
+    ast::{
+        Cable, CableOf, HostRef, HostVerb, LabSize, Measure, NetworkSpec, Place, PoolRef, Power, Promise,
+        Scenario, Step, Verb,
+    },
+    cursor::Cursor,
 };
-use super::cursor::Cursor;
 
 type Parsed<T> = Result<T, String>;
 

@@ -2,8 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::ast::{Promise, Scenario};
-use super::outcome::Measured;
+use super::{
+    ast::{Promise, Scenario},
+    outcome::Measured,
+};
 
 /// One event, in every run that came to it.
 #[derive(Clone, Debug, Serialize, Deserialize)]

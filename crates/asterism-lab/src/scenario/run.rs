@@ -1,22 +1,28 @@
 //! Runs a scenario once: takes its steps on a stage, and measures its events between standing witnesses.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
 
 use nix::time::{ClockId, clock_gettime};
 
-use super::ast::{HostVerb, Measure, Place, Scenario, Verb};
-use super::broadcasters::Broadcasters;
-use super::outcome::{Measured, Writes, broken};
-use super::testbed::{TIMEOUT, Testbed};
-use crate::address::HostName;
-use crate::error::{LabError, Result};
-use crate::probe::{Flow, Probe, ProbePlan};
-use crate::process::cpu_time;
-use crate::rows::{Journal, RowDiff};
-use crate::{AllRows, Lab};
+use super::{
+    ast::{HostVerb, Measure, Place, Scenario, Verb},
+    broadcasters::Broadcasters,
+    outcome::{Measured, Writes, broken},
+    testbed::{TIMEOUT, Testbed},
+};
+use crate::{
+    AllRows, Lab,
+    address::HostName,
+    error::{LabError, Result},
+    probe::{Flow, Probe, ProbePlan},
+    process::cpu_time,
+    rows::{Journal, RowDiff},
+};
 
 /// Time between two probes of a pair.
 const TICK: Duration = Duration::from_millis(10);

@@ -6,12 +6,7 @@
 //! (`bond/set-active-member` of ovs-vswitchd(8)), and writes no row.
 
 use super::testbed::TIMEOUT;
-use crate::address::HostName;
-use crate::error::Result;
-use crate::host::Host;
-use crate::lab::Lab;
-use crate::tool::Tool;
-use crate::wait::until;
+use crate::{address::HostName, error::Result, host::Host, lab::Lab, tool::Tool, wait::until};
 
 /// Makes `host` send to `peer` in a network. Quiet where it has one uplink only, or none to that peer. Waits
 /// for a tunnel that is down at the moment.

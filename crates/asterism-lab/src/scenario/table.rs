@@ -1,7 +1,9 @@
 //! Results as a table for eyes, and one event in one line. Pure.
 
-use super::outcome::Measured;
-use super::results::{Figure, Results, Series};
+use super::{
+    outcome::Measured,
+    results::{Figure, Results, Series},
+};
 
 const HEAD: [&str; 9] =
     ["SCENARIO", "EVENT", "RUNS", "GAP MS", "LOST", "ROWS", "SETTLED MS", "TWICE", "PROMISES"];

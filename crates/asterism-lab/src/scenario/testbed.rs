@@ -1,19 +1,25 @@
 //! The laboratory of one run, and every verb of the language but `measure`.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use super::ast::{Cable, CableOf, HostRef, HostVerb, LabSize, NetworkSpec, Power, Scenario, Verb};
-use super::roles::{Roles, Topology};
-use super::steer::steer;
-use crate::address::HostName;
-use crate::cluster::TRANSPORT;
-use crate::error::{LabError, Result};
-use crate::fabric::{Loss, Underlay};
-use crate::host::{BridgeRef, Daemons, Host, HostState};
-use crate::lab::Lab;
-use crate::vm::{Cidr, MTU_DEFAULT, VmSpec};
-use crate::wait;
+use super::{
+    ast::{Cable, CableOf, HostRef, HostVerb, LabSize, NetworkSpec, Power, Scenario, Verb},
+    roles::{Roles, Topology},
+    steer::steer,
+};
+use crate::{
+    address::HostName,
+    cluster::TRANSPORT,
+    error::{LabError, Result},
+    fabric::{Loss, Underlay},
+    host::{BridgeRef, Daemons, Host, HostState},
+    lab::Lab,
+    vm::{Cidr, MTU_DEFAULT, VmSpec},
+    wait,
+};
 
 /// Longest that anything may take before it counts as not coming at all.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(90);

@@ -2,23 +2,26 @@
 //!
 //! By `ovs-vsctl` on each host's own socket, as networkd and the plugin of XCP-ng do it.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::io;
-use std::net::{SocketAddr, TcpListener};
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    net::{SocketAddr, TcpListener},
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use asterism_xapi_sim::{
     AgentError, AgentHost, Bridge, BridgeKind, HostAgent, SdnController, SdnMode, VifPort,
 };
 
-use crate::error::{LabError, Result};
-use crate::host::{Host, OvsdbListen};
-use crate::netns::Netns;
-use crate::nic::Nic;
-use crate::pki::OvsdbTls;
-use crate::tool::Tool;
+use crate::{
+    error::{LabError, Result},
+    host::{Host, OvsdbListen},
+    netns::Netns,
+    nic::Nic,
+    pki::OvsdbTls,
+    tool::Tool,
+};
 
 /// Seconds after which a database that does not answer is given up.
 const TIMEOUT: &str = "--timeout=30";

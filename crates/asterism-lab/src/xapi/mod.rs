@@ -10,17 +10,20 @@
 mod agent;
 mod vms;
 
-use std::fs;
-use std::io;
-use std::net::{IpAddr, TcpListener};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::{
+    fs, io,
+    net::{IpAddr, TcpListener},
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use asterism_xapi_sim::{HostSpec, Identity, Listen, PoolSpec, Simulator};
 
-use crate::address::{HostName, PREFIX};
-use crate::error::{LabError, Result};
-use crate::host::{Host, OvsdbListen};
+use crate::{
+    address::{HostName, PREFIX},
+    error::{LabError, Result},
+    host::{Host, OvsdbListen},
+};
 use agent::LabAgent;
 
 /// Port of XAPI behind stunnel.

@@ -7,11 +7,13 @@ use asterism_model::{NetworkId, target::bridge_name};
 use asterism_xapi_sim::{Database, Failure, Value};
 
 use super::{XapiPool, label};
-use crate::address::HostName;
-use crate::error::{LabError, Result};
-use crate::host::BridgeRef;
-use crate::vm::{BRIDGE_DEADLINE, Vm};
-use crate::wait::until;
+use crate::{
+    address::HostName,
+    error::{LabError, Result},
+    host::BridgeRef,
+    vm::{BRIDGE_DEADLINE, Vm},
+    wait::until,
+};
 
 impl XapiPool {
     /// Starts a VM on a host, with its VIF in the network of its bridge; leaves one that runs there alone.

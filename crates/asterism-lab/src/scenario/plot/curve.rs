@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::axis::{Axis, number};
-use super::strip::Subject;
-use super::svg::{Anchor, Svg};
+use super::{
+    axis::{Axis, number},
+    strip::Subject,
+    svg::{Anchor, Svg},
+};
 use crate::scenario::results::{Figure, Series, quantile};
 
 const WIDTH: f64 = 760.0;

@@ -1,8 +1,10 @@
 //! A strip plot: one row for each event, a dot for each run, the middle half as a box, the promise as a line.
 //! Pure.
 
-use super::axis::{Axis, number};
-use super::svg::{Anchor, Svg};
+use super::{
+    axis::{Axis, number},
+    svg::{Anchor, Svg},
+};
 use crate::scenario::results::{Figure, Series, quantile};
 
 const WIDTH: f64 = 1080.0;

@@ -1,12 +1,12 @@
-//! The address plan: names and addresses of everything, a function of small numbers.
+//! The address plan: derives all names and addresses from pool, host and node numbers.
 //!
-//! Pure. Management is 10.10.0.0/16, transport 10.20.0.0/16, so that the one can be cut without the other.
+//! Pure. Management uses 10.10.0.0/16 and transport 10.20.0.0/16, so either network can be cut alone.
 
 use std::{fmt, net::Ipv4Addr, str::FromStr};
 
 use crate::error::LabError;
 
-/// Prefix length of both underlay networks: pools share them, as routed pools would reach one another.
+/// Prefix length of both underlay networks. All pools share them, which stands in for routing between pools.
 pub const PREFIX: u8 = 16;
 /// Where a host's OVSDB listens.
 pub const OVSDB_PORT: u16 = 6640;
@@ -14,14 +14,14 @@ pub const OVSDB_PORT: u16 = 6640;
 pub const CONTROLLER_PORT: u16 = 7400;
 /// The operator's machine on the management network, where `asterctl` runs.
 pub const OPERATOR: Ipv4Addr = Ipv4Addr::new(10, 10, 251, 1);
-/// A machine on the transport network that is no host.
+/// A machine on the transport network that is not a host.
 pub const INTRUDER: Ipv4Addr = Ipv4Addr::new(10, 20, 250, 1);
-/// Pools are numbered 1 to this; what lies above in the third byte belongs to controllers and others.
+/// Highest pool number. Higher values of the third address byte belong to controllers and other nodes.
 pub const POOLS_MAX: u8 = 249;
-/// Hosts of a pool are numbered 1 to this.
+/// Highest host number in a pool.
 pub const HOSTS_MAX: u8 = 254;
 
-/// A host by the numbers of its pool and its own, written `p1/h2`.
+/// A pool number and a host number, written `p1/h2`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HostName {
     pub pool: u8,
@@ -38,7 +38,7 @@ impl HostName {
         format!("p{}", self.pool)
     }
 
-    /// Its own name in the pool.
+    /// The host's name within its pool.
     pub fn host_name(self) -> String {
         format!("h{}", self.host)
     }
@@ -79,7 +79,7 @@ impl FromStr for HostName {
             .filter(|name| (1..=POOLS_MAX).contains(&name.pool) && (1..=HOSTS_MAX).contains(&name.host))
             .ok_or_else(|| LabError::Invalid {
                 what: format!(
-                    "{text} is no host: hosts are written p<1-{POOLS_MAX}>/h<1-{HOSTS_MAX}>, such as p1/h2"
+                    "invalid host {text}: expected p<1-{POOLS_MAX}>/h<1-{HOSTS_MAX}>, such as p1/h2"
                 ),
             })
     }
@@ -90,7 +90,7 @@ pub fn controller(node: u8) -> Ipv4Addr {
     Ipv4Addr::new(10, 10, 250, node)
 }
 
-/// A locally administered MAC that follows from an IPv4 address, so that runs are alike.
+/// Derives a locally administered MAC from an IPv4 address, so that all runs use the same MACs.
 pub fn mac_of(address: Ipv4Addr) -> String {
     let [a, b, c, d] = address.octets();
     format!("02:00:{a:02x}:{b:02x}:{c:02x}:{d:02x}")

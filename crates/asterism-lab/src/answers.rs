@@ -1,6 +1,6 @@
-//! What `asterctl -o json` answers, as far as the laboratory reads it, and the fence that a host keeps.
+//! Types for the output of `asterctl -o json` and for the fence on a host.
 //!
-//! Pure. Fields that are not read are not named.
+//! Pure. Only the fields that the laboratory reads are declared.
 
 use std::collections::BTreeMap;
 
@@ -14,20 +14,20 @@ pub struct ClusterStatus {
     pub replicas: Vec<ReplicaStatus>,
 }
 
-/// One replica, as the one that answered sees it.
+/// A replica as the answering replica sees it.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ReplicaStatus {
     pub node: u64,
-    /// Absent while it cannot be asked.
+    /// `None` while the replica is unreachable.
     pub status: Option<ReplicaState>,
 }
 
-/// How far a replica is.
+/// Role and progress of a replica.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ReplicaState {
     pub role: String,
     pub applied_index: u64,
-    /// Counts the changes of the state: equal before and after, nothing was changed.
+    /// Counts state changes.
     pub revision: u64,
     pub digest: String,
     pub epoch: u64,
@@ -43,7 +43,7 @@ pub(crate) struct HostAnswer {
 #[derive(Clone, Debug, Deserialize)]
 pub struct HostStatus {
     pub session: String,
-    /// What the leader does with it: `settled`, `writing` ...
+    /// The host's reconciliation phase: `settled`, `writing` ...
     pub phase: String,
     pub target: String,
     pub ovs_version: String,
@@ -63,7 +63,7 @@ pub struct NetworkStatus {
 /// `asterctl pool vif-map VM --to POOL -o json`.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct VifMap {
-    /// Networks of the other pool by the interfaces that go to them, all by uuid.
+    /// Maps the UUID of each interface to the UUID of its network in the destination pool.
     pub(crate) map: BTreeMap<String, String>,
 }
 
@@ -77,7 +77,7 @@ pub struct TopologyStatus {
     pub links: Vec<LinkStatus>,
 }
 
-/// One pool of it.
+/// The star of one pool.
 #[derive(Clone, Debug, Deserialize)]
 pub struct StarStatus {
     pub pool: String,
@@ -86,18 +86,18 @@ pub struct StarStatus {
     pub standby: Option<String>,
     /// The host that becomes star-center.
     next: Option<serde_json::Value>,
-    /// The last star-center, while frames still go over it.
+    /// The previous star-center, while it still carries frames.
     drain: Option<serde_json::Value>,
 }
 
 impl TopologyStatus {
-    /// Whether a planned move is under way.
+    /// Whether a planned move is in progress.
     pub fn is_moving(&self) -> bool {
         self.next_pool.is_some() || self.stars.iter().any(|star| star.next.is_some() || star.drain.is_some())
     }
 }
 
-/// Who holds a place.
+/// The holder of a role.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Holder {
     pub holder: String,
@@ -111,7 +111,7 @@ pub struct LinkStatus {
     pub state: String,
 }
 
-/// What a host keeps of the last leader that wrote to it: `<cluster>:<epoch>:<revision>`.
+/// Identifies the last leader that wrote to a host: `<cluster>:<epoch>:<revision>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fence {
     pub cluster: String,

@@ -1,4 +1,4 @@
-//! Finds the product's own programs: beside the laboratory's, or where the environment says.
+//! Finds `asterismd` and `asterctl`, beside the running executable or in `ASTERISM_BIN_DIR`.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,8 @@ use crate::error::{LabError, Result};
 /// # Errors
 /// [`LabError::Invalid`] with the command that builds it.
 pub fn find(program: &str) -> Result<PathBuf> {
-    let own = std::env::current_exe().map_err(|source| LabError::io("finding the own executable", source))?;
+    let own =
+        std::env::current_exe().map_err(|source| LabError::io("finding the current executable", source))?;
     let named = std::env::var_os("ASTERISM_BIN_DIR").map(PathBuf::from);
     // target/<profile>/x for programs, target/<profile>/deps/x for tests
     let beside = own.ancestors().skip(1).take(2).map(PathBuf::from);
@@ -19,8 +20,8 @@ pub fn find(program: &str) -> Result<PathBuf> {
         let looked: Vec<_> = dirs.iter().map(|dir| dir.display().to_string()).collect();
         LabError::Invalid {
             what: format!(
-                "no program {program} in {}: build it with `cargo build -p {program}`, or name its directory in \
-                 ASTERISM_BIN_DIR",
+                "{program} not found in {}: build it with `cargo build -p {program}`, or set \
+                 ASTERISM_BIN_DIR to its directory",
                 looked.join(", ")
             ),
         }

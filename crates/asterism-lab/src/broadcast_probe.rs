@@ -1,5 +1,4 @@
-//! Ears: sockets in several VMs that count what arrives, to see that a broadcast comes once and a stranger's
-//! never.
+//! Counts broadcasts in VMs, to check that each arrives once and that an intruder's never arrives.
 
 use std::{
     collections::BTreeMap,
@@ -18,13 +17,13 @@ use crate::{
 
 /// UDP port on which broadcasts are counted.
 pub const BROADCAST_PORT: u16 = 7402;
-/// Copies of one frame that are kept apart before a storm is called a storm and the count stops.
+/// Counting stops at this many frames, which indicates a broadcast storm.
 const STORM: usize = 100_000;
 
-/// What was heard: VM, payload, number of copies.
+/// Number of received copies, by VM and payload.
 pub type Received = BTreeMap<String, BTreeMap<Vec<u8>, usize>>;
 
-/// Open ears in a set of VMs; they hear until dropped.
+/// Listening sockets in a set of VMs.
 #[derive(Debug)]
 pub struct BroadcastProbe {
     sockets: Vec<(String, UdpSocket)>,
@@ -51,11 +50,11 @@ impl BroadcastProbe {
     /// Broadcasts `payload` from one of the VMs.
     ///
     /// # Errors
-    /// When that VM has no ears here, or the frame cannot be sent.
+    /// When the VM is not part of this probe, or the frame cannot be sent.
     pub fn broadcast(&self, from: &Vm, payload: &[u8]) -> Result<()> {
         let socket = self.sockets.iter().find(|(name, _)| name == from.name()).map(|(_, socket)| socket);
         let socket = socket.ok_or_else(|| LabError::Unknown {
-            kind: "VM with ears",
+            kind: "probed VM",
             name: from.name().into(),
             known: self.sockets.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", "),
         })?;
@@ -63,11 +62,11 @@ impl BroadcastProbe {
         sent.map(drop).map_err(|source| LabError::io(format!("broadcasting from {}", from.name()), source))
     }
 
-    /// Listens until nothing has come for `quiet`, at most for `deadline`, and gives all that was heard so
+    /// Receives until nothing has arrived for `quiet`, at most for `deadline`. Returns everything received so
     /// far.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] when it never got quiet: a storm.
+    /// [`LabError::Deadline`] when frames keep arriving, as in a broadcast storm.
     pub fn listen(&mut self, quiet: Duration, deadline: Duration) -> Result<&Received> {
         let start = Instant::now();
         let mut last = start;

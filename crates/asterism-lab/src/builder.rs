@@ -1,5 +1,4 @@
-//! Says what a laboratory consists of, and builds it: hosts in parallel, since each waits for its own
-//! daemons.
+//! Configures and builds a laboratory. Hosts start in parallel, because each waits for its own daemons.
 
 use std::{
     collections::BTreeMap,
@@ -24,13 +23,12 @@ use crate::{
     xapi::XapiPool,
 };
 
-/// Where the files of a run stand: on the sandbox's own tmpfs, gone with it.
+/// Directory for the files of a run, on the sandbox's tmpfs.
 const DIR: &str = "/run/asterism-lab";
-/// Hosts started at once. Each is two daemons' start-up, which is processor time: more than a few gain
-/// nothing.
+/// Number of hosts that start in parallel. Start-up is CPU-bound, so a higher number gains nothing.
 const STARTS_AT_ONCE: usize = 4;
 
-/// What a laboratory is to consist of. The default: one pool of two hosts, plain TCP, no controllers.
+/// Configuration of a laboratory. The default is one pool of two hosts, plain TCP and no controllers.
 #[derive(Clone, Debug)]
 pub struct LabBuilder {
     pools: u8,
@@ -70,7 +68,7 @@ impl LabBuilder {
         self
     }
 
-    /// How many of the pools are behind a XAPI; the first ones. The others are static.
+    /// Number of XAPI pools. They come first; the other pools are static.
     #[must_use]
     pub fn xapi_pools(mut self, pools: u8) -> Self {
         self.xapi_pools = pools;
@@ -84,28 +82,28 @@ impl LabBuilder {
         self
     }
 
-    /// Number of controller replicas, started but not made a cluster yet.
+    /// Number of controller replicas. They are started, but the cluster is not initialized.
     #[must_use]
     pub fn controllers(mut self, controllers: u8) -> Self {
         self.controllers = controllers;
         self
     }
 
-    /// OVSDB over TLS with the ciphers of XCP-ng 8.3, in place of plain TCP.
+    /// OVSDB over TLS with the ciphers of XCP-ng 8.3, instead of plain TCP.
     #[must_use]
     pub fn ovsdb_tls(mut self) -> Self {
         self.tls = true;
         self
     }
 
-    /// The program that controllers run at first, in place of this version's.
+    /// Starts the controllers with this program instead of the current build.
     #[must_use]
     pub fn asterismd(mut self, program: PathBuf) -> Self {
         self.asterismd = Some(program);
         self
     }
 
-    /// How long controllers wait for a host's answers and signs of life, in place of what is built into them.
+    /// Overrides the controllers' timeout for OVSDB replies and keepalives.
     #[must_use]
     pub fn ovsdb_timeout(mut self, timeout: Duration) -> Self {
         self.ovsdb_timeout = Some(timeout);
@@ -119,17 +117,17 @@ impl LabBuilder {
         self
     }
 
-    /// Leaves the controllers prepared and not started, so that something can be done to their disks before.
+    /// Prepares the controllers without starting them, so that the caller can set up their disks first.
     #[must_use]
     pub fn leave_controllers_stopped(mut self) -> Self {
         self.are_controllers_stopped = true;
         self
     }
 
-    /// Builds it all and waits until every host runs.
+    /// Builds the laboratory and waits until every host runs.
     ///
     /// # Errors
-    /// Outside of the sandbox, for sizes that the address plan does not hold, or when a part does not start.
+    /// Outside the sandbox, when a size exceeds the address plan, or when a component does not start.
     pub fn build(self) -> Result<Lab> {
         sandbox::require()?;
         self.check_sizes()?;
@@ -166,14 +164,14 @@ impl LabBuilder {
     fn check_sizes(&self) -> Result<()> {
         let sizes = [
             ("pools", self.pools, POOLS_MAX),
-            ("pools behind a XAPI", self.xapi_pools, self.pools),
+            ("XAPI pools", self.xapi_pools, self.pools),
             ("hosts", self.hosts, HOSTS_MAX),
             ("controllers", self.controllers, 9),
         ];
         match sizes.into_iter().find(|(_, asked, most)| asked > most) {
-            Some((what, asked, most)) => {
-                Err(LabError::Invalid { what: format!("{asked} {what}: a laboratory holds at most {most}") })
-            }
+            Some((what, asked, most)) => Err(LabError::Invalid {
+                what: format!("{asked} {what}: a laboratory supports at most {most}"),
+            }),
             None => Ok(()),
         }
     }
@@ -237,7 +235,7 @@ fn start_pools(count: u8, hosts: &BTreeMap<HostName, Host>) -> Result<BTreeMap<u
     (1..=count).map(start).collect()
 }
 
-/// What the controllers seal passwords of pools with: a secret of this laboratory alone.
+/// Writes the key with which this laboratory's controllers encrypt pool passwords.
 fn cluster_key(dir: &Path) -> Result<PathBuf> {
     let file = dir.join("cluster.key");
     fs::write(&file, "5a".repeat(32))
@@ -246,7 +244,7 @@ fn cluster_key(dir: &Path) -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Certificates for OVSDB over TLS: the hosts' and the controllers' toward them.
+/// Certificates of hosts and controllers for OVSDB over TLS.
 #[derive(Debug)]
 pub(crate) struct OvsdbAuthority {
     authority: Authority,

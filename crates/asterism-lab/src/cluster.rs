@@ -1,7 +1,6 @@
-//! What an operator does with the controllers, through the real `asterctl`: found a cluster, register hosts,
-//! ask.
+//! Initializes the cluster, registers hosts and queries status through the real `asterctl`.
 //!
-//! Reads only the JSON that `asterctl` promises to programs (`api: asterism/v1`).
+//! Reads only the stable JSON output (`api: asterism/v1`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,15 +24,15 @@ use crate::{
     xapi::{self, XAPI_PASSWORD, XAPI_USER},
 };
 
-/// Name under which the hosts' transport is registered: what `--pool p1:storage` attaches a network to.
+/// Name of the hosts' transport, as in `--pool p1:storage`.
 pub const TRANSPORT: &str = "storage";
-/// Bytes of an IP packet that the fabric carries.
+/// IP MTU of the fabric.
 const UNDERLAY_MTU: u32 = 1500;
-/// Time that fresh replicas may take to listen, on a machine that builds something meanwhile.
+/// Time for new replicas to start listening, with a margin for a busy machine.
 const READY: Duration = Duration::from_secs(30);
 
 impl Lab {
-    /// Makes the controllers one cluster, and registers all pools and hosts with it.
+    /// Initializes the cluster and registers all pools and hosts.
     ///
     /// # Errors
     /// When the replicas do not listen within 30 s, or refuse something.
@@ -41,7 +40,7 @@ impl Lab {
         self.bootstrap_cluster_of(&self.controllers().map(Controller::node).collect::<Vec<_>>())
     }
 
-    /// The same with some of the controllers; the others wait to be added.
+    /// Like [`Lab::bootstrap_cluster`], with only these controllers as members.
     ///
     /// # Errors
     /// When the replicas do not listen within 30 s, or refuse something.
@@ -57,11 +56,10 @@ impl Lab {
         self.xapi.keys().try_for_each(|pool| self.register_xapi_pool(*pool))
     }
 
-    /// Tells the controllers of a pool behind a XAPI, by its master's address, and waits until they list its
-    /// hosts.
+    /// Registers a XAPI pool by its master's address and waits until the controllers list its hosts.
     ///
     /// # Errors
-    /// When they refuse, or don't list them within 30 s.
+    /// When the controllers refuse, or do not list the hosts within 30 s.
     pub fn register_xapi_pool(&self, pool: u8) -> Result<()> {
         let (name, url) = (format!("p{pool}"), xapi::url(HostName::new(pool, 1)));
         let password = self.dir.join("xapi-password");
@@ -80,13 +78,13 @@ impl Lab {
         })
     }
 
-    /// What `network create` attaches a network to in a pool: `p1:xenbr0`, `p3:storage`.
+    /// The pool's `--pool` argument for `network create`: `p1:xenbr0`, `p3:storage`.
     pub fn attachment(&self, pool: u8) -> String {
         let transport = if self.xapi.contains_key(&pool) { TRANSPORT_BRIDGE } else { TRANSPORT };
         format!("p{pool}:{transport}")
     }
 
-    /// Makes the controllers one cluster, with nothing in it.
+    /// Initializes an empty cluster.
     ///
     /// # Errors
     /// When the replicas do not listen within 30 s, or refuse.
@@ -95,7 +93,7 @@ impl Lab {
     }
 
     fn init_cluster_of(&self, nodes: &[u8]) -> Result<()> {
-        // Chosen here, so that a second try is known for one.
+        // A fixed id lets the replicas recognize a retry.
         let id = random_cluster_id()?;
         let members: Vec<String> = self
             .controllers()
@@ -110,18 +108,18 @@ impl Lab {
         self.wait_for_leader(READY).map(drop)
     }
 
-    /// Tells the controllers of a host; its pool must be known.
+    /// Registers a host. Its pool must be registered already.
     ///
     /// # Errors
-    /// When they refuse.
+    /// When the controllers refuse.
     pub fn register_host(&self, name: HostName) -> Result<()> {
         self.register_host_at(name, &self.ovsdb_remote(name)?)
     }
 
-    /// The same, of a host whose OVSDB is to be reached at `remote`.
+    /// Registers a host whose OVSDB is at `remote`.
     ///
     /// # Errors
-    /// When they refuse.
+    /// When the controllers refuse.
     pub fn register_host_at(&self, name: HostName, remote: &str) -> Result<()> {
         let transport = format!("{TRANSPORT}={},mtu={UNDERLAY_MTU}", name.transport());
         let words = ["host", "add", &name.to_string(), "--ovsdb", remote, "--transport", &transport];
@@ -129,10 +127,10 @@ impl Lab {
             .map(drop)
     }
 
-    /// Waits until a replica leads, and gives its number.
+    /// Waits until a replica leads, and returns its number.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] with what the replicas said last.
+    /// [`LabError::Deadline`] with the last status of the replicas.
     pub fn wait_for_leader(&self, deadline: Duration) -> Result<u8> {
         until("a leader", deadline, || {
             let status = self.cluster_status().map_err(|error| error.chain())?;
@@ -146,11 +144,11 @@ impl Lab {
         })
     }
 
-    /// Waits until all replicas answer and have applied the same log to the same state; gives that state's
+    /// Waits until all replicas answer and have applied the same log to the same state; returns that state's
     /// revision.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] with how far each is.
+    /// [`LabError::Deadline`] with the progress of each replica.
     pub fn wait_for_all_replicas(&self, deadline: Duration) -> Result<u64> {
         until("all replicas hold the same state", deadline, || {
             let status = self.cluster_status().map_err(|error| error.chain())?;
@@ -166,7 +164,7 @@ impl Lab {
         })
     }
 
-    /// What role a replica says that it has; `None` while it cannot be asked.
+    /// The role that a replica reports; `None` while it is unreachable.
     ///
     /// # Errors
     /// When no replica answers.
@@ -176,7 +174,7 @@ impl Lab {
         Ok(replica.and_then(|replica| replica.status).map(|state| state.role))
     }
 
-    /// What the leader sees of a host.
+    /// The leader's view of a host.
     ///
     /// # Errors
     /// When no replica answers, or there is no such host.
@@ -184,7 +182,7 @@ impl Lab {
         let answer: HostAnswer = self.ask_json(&["host", "show", &name.to_string()])?;
         answer.status.ok_or_else(|| LabError::Unreadable {
             what: format!("asterctl host show {name}"),
-            problem: "it has no status".into(),
+            problem: "the status is missing".into(),
         })
     }
 
@@ -206,10 +204,10 @@ impl Lab {
         self.ask_json(&["topology", network])
     }
 
-    /// Who holds the places of a network: the star-center of each pool, by the pool's name.
+    /// The star-centers of a network, by pool name.
     ///
     /// # Errors
-    /// When no replica answers, or a name is none of the laboratory's.
+    /// When no replica answers, or a host name is invalid.
     pub fn star_centers(&self, network: &str) -> Result<BTreeMap<String, HostName>> {
         let stars = self.topology(network)?.stars.into_iter();
         stars
@@ -218,7 +216,7 @@ impl Lab {
             .collect()
     }
 
-    /// The hosts in the middle of a network: all star-centers and their standbys.
+    /// All star-centers and standbys of a network.
     ///
     /// # Errors
     /// As [`Lab::star_centers`].
@@ -228,7 +226,7 @@ impl Lab {
         role_holders.flatten().map(|host| host.parse()).collect()
     }
 
-    /// The fences that the running hosts keep, by host; a host without one is left out.
+    /// The fence of each running host that has one.
     ///
     /// # Errors
     /// When a host's database does not answer.
@@ -243,11 +241,10 @@ impl Lab {
         fences.collect()
     }
 
-    /// Waits until every host that had a fence in `before`, and runs, holds one of a later epoch: a new
-    /// leader has come to it.
+    /// Waits until a new leader has claimed every running host in `before`, which raises the fence's epoch.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] naming the hosts that it has not come to.
+    /// [`LabError::Deadline`] with the unclaimed hosts.
     pub fn wait_for_new_epoch(&self, before: &BTreeMap<HostName, Fence>, deadline: Duration) -> Result<()> {
         until("a new leader claims every host", deadline, || {
             let after = self.fences().map_err(|error| error.chain())?;
@@ -262,12 +259,12 @@ impl Lab {
 
     pub(crate) fn ask_json<T: DeserializeOwned>(&self, words: &[&str]) -> Result<T> {
         let mut document = self.ask_document(words)?;
-        // One thing by name comes alone, or as a list of one.
+        // A single object is printed either directly or as a list of one.
         let alone = document.get_mut("items").and_then(|items| items.get_mut(0)).map(serde_json::Value::take);
         parse_answer(words, alone.unwrap_or(document))
     }
 
-    /// All things of a kind.
+    /// Runs a list command and parses its items.
     pub(crate) fn ask_json_list<T: DeserializeOwned>(&self, words: &[&str]) -> Result<Vec<T>> {
         let mut document = self.ask_document(words)?;
         let items = document.get_mut("items").map(serde_json::Value::take);
@@ -289,13 +286,13 @@ fn unreadable(words: &[&str], problem: &str) -> LabError {
     LabError::Unreadable { what: format!("asterctl {} -o json", words.join(" ")), problem: problem.into() }
 }
 
-/// What is asked of a listed host.
+/// An item of the host list.
 #[derive(serde::Deserialize)]
 struct NamedHost {
     name: String,
 }
 
-/// 32 hexadecimal digits from the kernel.
+/// 32 random hexadecimal digits.
 fn random_cluster_id() -> Result<String> {
     let uuid = std::fs::read_to_string("/proc/sys/kernel/random/uuid")
         .map_err(|source| LabError::io("reading a random id", source))?;

@@ -1,6 +1,6 @@
 //! A controller replica: a real `asterismd` in a namespace of its own on the management network.
 //!
-//! Its data, configuration, certificate and log stand in its directory, and stay through kill and start.
+//! Its directory holds data, configuration, certificate and log, and survives a restart.
 
 use std::{
     fs,
@@ -25,13 +25,13 @@ use crate::{
     tool::Tool,
 };
 
-/// Time that a replica may take to hand leadership over and end.
+/// Time for a replica to transfer leadership and exit.
 const STOP_DEADLINE: Duration = Duration::from_secs(15);
 
-/// Where its data stands in its directory.
+/// Name of the data subdirectory.
 const DATA: &str = "data";
 
-/// What state a replica's process is in.
+/// State of a replica's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ControllerState {
     Running,
@@ -39,14 +39,14 @@ pub enum ControllerState {
     Stopped,
 }
 
-/// How replicas speak with hosts, as far as it is not built into them.
+/// The replicas' settings for connections to hosts and pools.
 #[derive(Debug)]
 pub struct HostSessions {
-    /// Whom they show themselves as, over TLS; plain TCP without it.
+    /// TLS client identity; `None` for plain TCP.
     pub identity: Option<Identity>,
-    /// How long they wait for answers and signs of life.
+    /// Timeout for replies and keepalives.
     pub timeout: Option<Duration>,
-    /// With what they seal the passwords of pools.
+    /// The key that encrypts pool passwords.
     pub cluster_key: PathBuf,
 }
 
@@ -59,7 +59,7 @@ impl HostSessions {
         });
         let tls = self.identity.as_ref().map(|client| {
             let (ca, cert, key) = (client.ca.display(), client.cert.display(), client.key.display());
-            // One authority vouches for hosts and controllers alike.
+            // One CA signs the certificates of both hosts and controllers.
             format!(
                 "\n[ovsdb.tls]\nca = \"{ca}\"\nauthority = \"{ca}\"\ncert = \"{cert}\"\nkey = \"{key}\"\n"
             )
@@ -77,17 +77,17 @@ pub struct Controller {
     dir: PathBuf,
     certificate: PathBuf,
     environment: Vec<(String, String)>,
-    /// The one beside the laboratory's own programs, unless another is named.
+    /// `None` selects the `asterismd` of the current build.
     program: Option<PathBuf>,
     daemon: Option<Daemon>,
     paused: bool,
 }
 
 impl Controller {
-    /// Makes namespace, certificate and configuration. The process is not started yet.
+    /// Creates namespace, certificate and configuration without starting the process.
     ///
     /// # Errors
-    /// When one of them cannot be made.
+    /// When one of them cannot be created.
     pub fn prepare(
         node: u8,
         fabric: &Fabric,
@@ -98,7 +98,7 @@ impl Controller {
     ) -> Result<Self> {
         let data = dir.join(DATA);
         fs::create_dir_all(&data)
-            .map_err(|source| LabError::io(format!("making {}", data.display()), source))?;
+            .map_err(|source| LabError::io(format!("creating {}", data.display()), source))?;
         let netns = Netns::create(&format!("c{node}"))?;
         let address = address::controller(node);
         fabric.attach(&netns, Underlay::Management, "eth0", address)?;
@@ -132,12 +132,12 @@ impl Controller {
         SocketAddrV4::new(address::controller(self.node), CONTROLLER_PORT)
     }
 
-    /// As `asterctl` takes it: `4=10.30.0.4:7400`.
+    /// The member argument for `asterctl`: `4=10.30.0.4:7400`.
     pub fn as_member(&self) -> String {
         format!("{}={}", self.node, self.endpoint())
     }
 
-    /// Runs `asterismd recover` on the data of a replica that is stopped; gives what it said.
+    /// Runs `asterismd recover` on a stopped replica's data and returns the output.
     ///
     /// # Errors
     /// When it runs, or there is nothing to recover.
@@ -161,17 +161,17 @@ impl Controller {
         })
     }
 
-    /// Where its files stand; its process works there.
+    /// The replica's working directory, which holds its files.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// The file of the certificate that it shows, PEM.
+    /// The replica's certificate file (PEM).
     pub fn certificate(&self) -> &Path {
         &self.certificate
     }
 
-    /// Further environment of its process, from the next start on.
+    /// Sets additional environment variables for later starts.
     pub fn set_environment(&mut self, environment: Vec<(String, String)>) {
         self.environment = environment;
     }
@@ -194,15 +194,15 @@ impl Controller {
         }
     }
 
-    /// Another asterismd is run from the next start on: an older one, or a newer one.
+    /// Selects the `asterismd` program for later starts.
     pub fn install(&mut self, program: PathBuf) {
         self.program = Some(program);
     }
 
-    /// Makes it a new certificate and key, in the place of those that it shows. It takes them up by itself.
+    /// Replaces the certificate and key. The replica reloads them by itself.
     ///
     /// # Errors
-    /// When they cannot be made or written.
+    /// When they cannot be created or written.
     pub fn renew_certificate(&self, authority: &Authority) -> Result<()> {
         issue(self.node, authority).map(drop)
     }
@@ -239,7 +239,7 @@ impl Controller {
         Ok(())
     }
 
-    /// SIGSTOP: it stands still, and believes afterwards that no time has passed.
+    /// Pauses the process with SIGSTOP.
     ///
     /// # Errors
     /// When it is not running.
@@ -259,7 +259,7 @@ impl Controller {
         Ok(())
     }
 
-    /// Lets it run for `share` percent of each tenth of a second, until the ration is dropped.
+    /// Limits the process to `share` percent of every 100 ms until the quota is dropped.
     ///
     /// # Errors
     /// When it is not running.
@@ -305,7 +305,7 @@ impl Controller {
     }
 }
 
-/// A certificate of a node, in that node's files.
+/// Issues a node's certificate and writes it to the node's files.
 fn issue(node: u8, authority: &Authority) -> Result<Identity> {
     let names = ["controller.asterism".to_owned(), format!("node-{node}.asterism")];
     authority.issue(&format!("node-{node}"), &names, &[address::controller(node)])

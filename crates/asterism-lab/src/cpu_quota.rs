@@ -1,5 +1,4 @@
-//! A process on short rations: it runs for a part of each tenth of a second only, as a container whose quota
-//! is used up.
+//! Throttles a process like a container's CPU quota: it runs for only a part of every 100 ms.
 
 use std::{
     sync::{
@@ -15,10 +14,10 @@ use nix::{
     unistd::Pid,
 };
 
-/// `cpu.max` of control groups counts in these by default.
+/// The default period of the cgroup setting `cpu.max`.
 const PERIOD: Duration = Duration::from_millis(100);
 
-/// Lasts until it is dropped; then the process runs freely.
+/// Throttles a process until dropped.
 #[derive(Debug)]
 pub struct CpuQuota {
     is_over: Arc<AtomicBool>,
@@ -32,7 +31,7 @@ impl CpuQuota {
         let (asked, pid) = (is_over.clone(), Pid::from_raw(pid.cast_signed()));
         let runs = PERIOD * share.min(100) / 100;
         let throttler = thread::spawn(move || {
-            // A process that is gone needs no ration.
+            // The loop ends when the process exits.
             while kill(pid, Signal::SIGSTOP).is_ok() {
                 thread::sleep(PERIOD.saturating_sub(runs));
                 if kill(pid, Signal::SIGCONT).is_err() || asked.load(Ordering::Relaxed) {
@@ -49,7 +48,7 @@ impl Drop for CpuQuota {
     fn drop(&mut self) {
         self.is_over.store(true, Ordering::Relaxed);
         if let Some(throttler) = self.throttler.take() {
-            // It has nothing to say.
+            // The thread returns no result.
             drop(throttler.join());
         }
     }

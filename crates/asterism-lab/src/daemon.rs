@@ -1,7 +1,6 @@
-//! A long-lived child process: started in a namespace with a log file, signalled, killed, asked whether it
-//! lives.
+//! A long-lived child process in a namespace, with a log file.
 //!
-//! Dropping it kills it: no daemon outlives the thing that it belongs to.
+//! Dropping the handle kills the process, so no daemon outlives its owner.
 
 use std::{
     fs::OpenOptions,
@@ -30,7 +29,7 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// Starts `command` in `netns`; what it prints goes to the end of `log`.
+    /// Starts `command` in `netns` and appends its output to `log`.
     ///
     /// # Errors
     /// When the log cannot be opened or the program not be started.
@@ -72,16 +71,16 @@ impl Daemon {
         kill(Pid::from_raw(self.child.id().cast_signed()), signal).map_err(|errno| LabError::io(doing, errno))
     }
 
-    /// `kill -9`, and waits until the process is gone. Quiet when it is gone already.
+    /// Sends SIGKILL and waits for the exit. Does nothing if the process has exited.
     pub fn kill(&mut self) {
         drop(self.child.kill());
         drop(self.child.wait());
     }
 
-    /// Asks it to end (SIGTERM) and gives its exit status.
+    /// Sends SIGTERM and returns the exit status.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] when it is still there then; it is left running.
+    /// [`LabError::Deadline`] when the process does not exit in time. It is left running.
     pub fn stop(&mut self, deadline: Duration) -> Result<ExitStatus> {
         self.signal(Signal::SIGTERM)?;
         wait_for_exit(&mut self.child, deadline)

@@ -1,16 +1,15 @@
-//! What can go wrong in the laboratory, by name.
+//! The laboratory's error type.
 //!
-//! A variant exists where a caller acts differently or a reader needs other words; the cause stays in
-//! `source`.
+//! Errors get separate variants if callers handle them differently or they need different messages.
 
 use std::{io, time::Duration};
 
 use crate::sandbox::SandboxError;
 
-/// Every way in which a laboratory operation fails.
+/// An error of a laboratory operation.
 #[derive(Debug, thiserror::Error)]
 pub enum LabError {
-    /// The XAPI of a pool.
+    /// A XAPI operation failed.
     #[error("{what}")]
     Xapi {
         what: String,
@@ -26,22 +25,22 @@ pub enum LabError {
     Command { doing: String, command: String, status: String, stderr: String },
 
     /// A helper program did not end in time, and was killed.
-    #[error("{doing}: `{command}` did not end within {deadline:?}")]
+    #[error("{doing}: `{command}` timed out after {deadline:?}")]
     CommandDeadline { doing: String, command: String, deadline: Duration },
 
-    /// A state that was waited for did not come.
-    #[error("{what}: not within {deadline:?}; last seen: {last}")]
+    /// A wait timed out.
+    #[error("{what}: timed out after {deadline:?}; last seen: {last}")]
     Deadline { what: String, deadline: Duration, last: String },
 
     /// A name that the laboratory does not know.
     #[error("no {kind} named {name}; there are: {known}")]
     Unknown { kind: &'static str, name: String, known: String },
 
-    /// A name or size outside of what the address plan holds.
+    /// A name or size outside the address plan.
     #[error("{what}")]
     Invalid { what: String },
 
-    /// The operation does not fit the state that the thing is in.
+    /// The operation is invalid in the current state.
     #[error("{what} is {state}: {hint}")]
     WrongState { what: String, state: String, hint: &'static str },
 
@@ -61,7 +60,7 @@ pub enum LabError {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
 
-    /// What a program printed could not be understood.
+    /// A program's output could not be parsed.
     #[error("{what}: {problem}")]
     Unreadable { what: String, problem: String },
 }
@@ -75,7 +74,7 @@ impl LabError {
         Self::Io { doing: doing.into(), source: source.into() }
     }
 
-    /// The whole chain of causes in one line, for reports that have one line.
+    /// Formats the error and all its causes on one line.
     pub fn chain(&self) -> String {
         let mut text = self.to_string();
         let mut cause = std::error::Error::source(self);

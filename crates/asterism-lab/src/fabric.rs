@@ -1,8 +1,8 @@
 //! The fabric: two Linux bridges in a namespace of their own, the underlay that joins all hosts.
 //!
-//! One carries the tunnels (transport), one the management traffic (OVSDB, controllers), so that either can
-//! fail alone. A node's *port* is the fabric's end of its cable. Faults live here too: a cable pulled
-//! (carrier gone), or frames that vanish on the way (carrier stays), in one direction or between two nodes.
+//! One bridge carries tunnels (transport), the other OVSDB and controller traffic (management), so either can
+//! fail alone. A node's *port* is the fabric's end of its link. The fabric also injects faults: it takes
+//! links down, or drops frames in one direction or between two nodes while the links stay up.
 
 use std::{collections::BTreeSet, fmt, net::Ipv4Addr, str::FromStr};
 
@@ -58,22 +58,22 @@ impl FromStr for Underlay {
             "transport" => Ok(Self::Transport),
             "management" => Ok(Self::Management),
             _ => Err(LabError::Invalid {
-                what: format!("{text} is no underlay: valid are transport and management"),
+                what: format!("invalid underlay {text}: expected transport or management"),
             }),
         }
     }
 }
 
-/// Frames that vanish in the fabric while every carrier stays up.
+/// A rule that drops frames while all links stay up.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Loss {
-    /// All that this node sends.
+    /// All frames from this node.
     From { node: String, underlay: Underlay },
-    /// All that is meant for this node.
+    /// All frames to this node.
     To { node: String, underlay: Underlay },
-    /// IPv4 from the one to the other.
+    /// IPv4 packets from this node to one address.
     Between { node: String, underlay: Underlay, to: Ipv4Addr },
-    /// So many of a hundred frames that this node sends, by chance.
+    /// A random percentage of the frames from this node.
     Some { node: String, underlay: Underlay, percent: u8 },
 }
 
@@ -101,7 +101,7 @@ impl Loss {
     }
 }
 
-/// Both underlay networks and what is wrong with them.
+/// Both underlay networks and their active faults.
 #[derive(Debug)]
 pub struct Fabric {
     netns: Netns,
@@ -110,7 +110,7 @@ pub struct Fabric {
 
 impl Fabric {
     /// # Errors
-    /// When the namespace or the bridges cannot be made.
+    /// When the namespace or the bridges cannot be created.
     pub fn build() -> Result<Self> {
         let netns = Netns::create("fabric")?;
         let lines: String = Underlay::BOTH
@@ -123,7 +123,7 @@ impl Fabric {
                 )
             })
             .concat();
-        netns.ip("making the underlay bridges", lines)?;
+        netns.ip("creating the underlay bridges", lines)?;
         Ok(Self { netns, losses: BTreeSet::new() })
     }
 
@@ -134,7 +134,7 @@ impl Fabric {
     /// Plugs `node` into an underlay: `interface` appears in its namespace, without an address there.
     ///
     /// # Errors
-    /// When `ip` refuses.
+    /// When `ip` fails.
     pub fn plug(&self, node: &Netns, underlay: Underlay, interface: &str, address: Ipv4Addr) -> Result<()> {
         let (port, mac) = (port(node.name(), underlay), mac_of(address));
         let lines = format!(
@@ -149,7 +149,7 @@ impl Fabric {
     /// Plugs `node` in and gives the interface its address there.
     ///
     /// # Errors
-    /// When `ip` refuses.
+    /// When `ip` fails.
     pub fn attach(&self, node: &Netns, underlay: Underlay, interface: &str, address: Ipv4Addr) -> Result<()> {
         self.plug(node, underlay, interface, address)?;
         node.ip(
@@ -174,8 +174,7 @@ impl Fabric {
         self.set_link(node, underlay, "up")
     }
 
-    /// Lets a node have no more than so many kilobits a second, queued for half a second at most; `None`
-    /// lifts that.
+    /// Limits a node's rate in kbit/s, with a queue of at most 500 ms. `None` removes the limit.
     ///
     /// # Errors
     /// When the kernel has no token bucket filter (`sch_tbf`), or the node no such cable.
@@ -186,30 +185,30 @@ impl Fabric {
             None => format!("qdisc del dev {port} root"),
         };
         let tool = Tool::new("tc").args(line.split(' ')).inside(&self.netns);
-        tool.run(format!("setting the pace of {node}")).map(drop)
+        tool.run(format!("setting the rate limit of {node}")).map(drop)
     }
 
-    /// Lets frames vanish, in addition to what vanishes already.
+    /// Adds a rule that drops frames while the links stay up.
     ///
     /// # Errors
-    /// When nftables refuses.
+    /// When nftables fails.
     pub fn lose(&mut self, loss: Loss) -> Result<()> {
         self.losses.insert(loss);
         self.apply_losses()
     }
 
-    /// Ends every loss that starts at `node`, or that takes all that is meant for it.
+    /// Removes the rules that drop frames from `node`, or all frames to it.
     ///
     /// # Errors
-    /// When nftables refuses.
+    /// When nftables fails.
     pub fn stop_losing(&mut self, node: &str) -> Result<()> {
         self.end_losses(|loss| loss.touches(node))
     }
 
-    /// Ends the losses that `which` chooses.
+    /// Removes the drop rules that `which` selects.
     ///
     /// # Errors
-    /// When nftables refuses.
+    /// When nftables fails.
     pub fn end_losses(&mut self, which: impl Fn(&Loss) -> bool) -> Result<()> {
         self.losses.retain(|loss| !which(loss));
         self.apply_losses()
@@ -220,7 +219,7 @@ impl Fabric {
         self.netns.ip(&format!("setting the {underlay} cable of {node} {state}"), line)
     }
 
-    /// Writes the whole rule set anew, in one nftables transaction: it cannot drift from what we hold.
+    /// Replaces the whole rule set in one nftables transaction, so it always matches `losses`.
     fn apply_losses(&self) -> Result<()> {
         let rules: String = self.losses.iter().map(|loss| format!("    {};\n", loss.rule())).collect();
         let script = format!(

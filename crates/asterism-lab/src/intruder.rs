@@ -1,5 +1,4 @@
-//! A machine on the transport network that is no host: it sends encapsulated frames with the right VNI from a
-//! foreign address.
+//! An unregistered machine on the transport network that sends encapsulated frames with a valid VNI.
 
 use std::net::{Ipv4Addr, UdpSocket};
 
@@ -13,7 +12,7 @@ use crate::{
 /// UDP port of VXLAN (RFC 7348 section 5).
 const VXLAN_PORT: u16 = 4789;
 
-/// The outsider; its address is [`INTRUDER`].
+/// The machine at the address [`INTRUDER`]. Its node name in commands is `outsider`.
 #[derive(Debug)]
 pub struct Intruder {
     netns: Netns,
@@ -21,7 +20,7 @@ pub struct Intruder {
 
 impl Intruder {
     /// # Errors
-    /// When its namespace or cable cannot be made.
+    /// When its namespace or cable cannot be created.
     pub fn build(fabric: &Fabric) -> Result<Self> {
         let netns = Netns::create("outsider")?;
         fabric.attach(&netns, Underlay::Transport, "eth0", INTRUDER)?;
@@ -71,8 +70,7 @@ fn vxlan_packet(vni: u32, frame: &[u8]) -> Vec<u8> {
     packet
 }
 
-/// An Ethernet frame with IPv4 and UDP to everybody: what a listener in a VM would surely see, were it let
-/// through.
+/// Builds an Ethernet frame with a UDP broadcast, which any listening VM would accept.
 pub fn broadcast_frame(from: Ipv4Addr, to: Ipv4Addr, port: u16, payload: &[u8]) -> Vec<u8> {
     let udp_len = u16::try_from(8 + payload.len()).expect("payloads of tests are short");
     let mut ip = vec![0x45, 0];

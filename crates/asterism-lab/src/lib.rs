@@ -2,11 +2,11 @@
 //!
 //! The demo, the end-to-end tests, the chaos harness and the benchmarks build on it. A program calls
 //! [`sandbox::enter`] first (a test: [`in_sandbox`]) and then [`Lab::builder`]; nothing here touches the
-//! machine's own network, and nothing outlives the process. Blocking throughout: a laboratory waits for
+//! machine's own network, and nothing outlives the process. All calls block, because a laboratory waits for
 //! processes, not for sockets.
 //!
-//! Knows nothing of the controllers' inside: it runs `asterismd` and `asterctl` as programs, and reads OVSDB
-//! with Open vSwitch's own tools, so that it can bear witness.
+//! The controllers are a black box. The laboratory runs `asterismd` and `asterctl` as programs and reads
+//! OVSDB with Open vSwitch's tools, so its observations are independent of the product.
 
 mod address;
 mod answers;

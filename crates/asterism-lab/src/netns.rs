@@ -1,8 +1,6 @@
-//! Network namespaces: made by `ip netns` (so that its other commands see them), entered by threads of our
-//! own.
+//! Network namespaces. They are created with `ip netns`, so that other `ip` commands see them.
 //!
-//! A thread that enters a namespace ends with the closure that it was made for, so no thread of the caller
-//! ever changes its namespace.
+//! Each closure runs in a new thread that enters the namespace, so the caller's namespace never changes.
 
 use std::{fs::File, io, net::IpAddr, path::Path, sync::Arc, thread};
 
@@ -21,13 +19,12 @@ pub struct Netns {
 }
 
 impl Netns {
-    /// Makes a namespace with loopback up and IPv6 off (so that nothing but what was asked for is on the
-    /// wire).
+    /// Creates a namespace with loopback up. IPv6 is disabled to avoid unsolicited traffic.
     ///
     /// # Errors
     /// When `ip netns add` refuses, as for a name that is taken.
     pub fn create(name: &str) -> Result<Self> {
-        Tool::new("ip").args(["netns", "add", name]).run(format!("making namespace {name}"))?;
+        Tool::new("ip").args(["netns", "add", name]).run(format!("creating namespace {name}"))?;
         let path = Path::new("/run/netns").join(name);
         let file = File::open(&path)
             .map_err(|source| LabError::io(format!("opening namespace {}", path.display()), source))?;
@@ -62,7 +59,7 @@ impl Netns {
     /// Runs lines of `ip -batch` inside.
     ///
     /// # Errors
-    /// The first line that fails, as `ip` words it.
+    /// The message of `ip` for the first line that fails.
     pub fn ip(&self, doing: &str, lines: impl Into<String>) -> Result<()> {
         Tool::new("ip")
             .args(["-n", &self.name, "-batch", "-"])
@@ -91,7 +88,7 @@ impl Netns {
         Ok(output.status.success())
     }
 
-    /// Takes the name away; the namespace goes when its last process and file are gone.
+    /// Removes the name. The namespace lasts until its last process and file descriptor are gone.
     ///
     /// # Errors
     /// When `ip netns del` refuses.

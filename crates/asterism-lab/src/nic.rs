@@ -1,5 +1,4 @@
-//! The NIC of a VM: `eth0` inside, and the host's end, which stands in one namespace at a time, under one
-//! name.
+//! A VM's NIC: a veth pair with `eth0` in the VM and a host end that moves between namespaces.
 
 use std::{
     fs, io,
@@ -16,9 +15,8 @@ use crate::{
 /// The name of the host's end before it was plugged in anywhere.
 const UNPLUGGED: &str = "unplugged";
 
-/// Packets that wait for a neighbour whose MAC is asked for. By default it is as many as one socket may have
-/// under way, and a socket that sends to a dead VM too could send to nobody until the kernel gives up that
-/// one.
+/// Packets queued per unresolved neighbour. The default fills a socket's whole send buffer, so one dead VM
+/// would block all sends until the kernel gives up on it.
 const WAITING_FOR_NEIGHBOUR: u8 = 4;
 
 /// Whether ARP entries are dropped when the carrier goes; Linux 5.16 and later.
@@ -39,7 +37,7 @@ struct End {
 }
 
 impl Nic {
-    /// Makes it, with the host's end in the VM's namespace at first.
+    /// Creates the pair with both ends in the VM's namespace.
     pub fn build(vm: &Netns, mac: String, cidr: Cidr, mtu: u16) -> Result<Self> {
         let lines = format!(
             "link add eth0 mtu {mtu} address {mac} type veth peer name {UNPLUGGED} mtu {mtu}\n\
@@ -47,16 +45,16 @@ impl Nic {
              ntable change name arp_cache dev eth0 queue {WAITING_FOR_NEIGHBOUR}\n",
             cidr.broadcast()
         );
-        vm.ip("making the NIC", lines)?;
-        // Checksums left to a NIC that does not exist never get written: pings would pass, TCP would hang.
+        vm.ip("creating the NIC", lines)?;
+        // No hardware computes offloaded checksums here: pings would pass, but TCP would hang.
         Tool::new("ethtool").args(["-K", "eth0", "tx", "off"]).inside(vm).run("turning offload off")?;
-        // A guest that is moved keeps its neighbours: its driver goes on elsewhere, and no cable was pulled.
-        // Here one is.
+        // A real guest keeps its ARP cache during migration. Here the carrier drops, which would flush the
+        // cache.
         match vm.enter(|| fs::write(KEEP_NEIGHBOURS, "0")).and_then(|written| written) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(LabError::io(format!("writing {KEEP_NEIGHBOURS}"), error));
             }
-            // An older kernel: a moved VM asks for its peers anew, which may take it a second.
+            // On an older kernel a moved VM resolves its peers again, which can take a second.
             Ok(()) | Err(_) => {}
         }
         let end = End { netns: vm.clone(), device: UNPLUGGED.to_owned() };
@@ -67,7 +65,7 @@ impl Nic {
         &self.mac
     }
 
-    /// Puts the host's end into a namespace, under this name, and up. Where it was before it is no more.
+    /// Moves the host end into a namespace, renames it and sets it up.
     pub fn move_to(&self, netns: &Netns, device: &str) -> Result<()> {
         let mut end = self.end();
         if (end.netns.name(), end.device.as_str()) != (netns.name(), device) {

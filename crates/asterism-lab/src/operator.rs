@@ -15,7 +15,7 @@ use crate::{
     tool::{Output, Tool},
 };
 
-/// Longest that one `asterctl` may take: a little more than its own `--wait` would.
+/// Timeout of one `asterctl` run; slightly longer than that of its `--wait`.
 const DEADLINE: Duration = Duration::from_secs(90);
 
 /// The operator.
@@ -27,12 +27,12 @@ pub struct Operator {
 
 impl Operator {
     /// # Errors
-    /// When namespace or certificate cannot be made.
+    /// When namespace or certificate cannot be created.
     pub fn build(fabric: &Fabric, authority: &Authority) -> Result<Self> {
         let netns = Netns::create("operator")?;
         fabric.attach(&netns, Underlay::Management, "eth0", OPERATOR)?;
         let name = "operator".parse().expect("a name of letters is valid");
-        // Of the role that may do all: the laboratory changes the cluster itself, too.
+        // The laboratory also changes the cluster itself, which needs the admin role.
         let subject = Subject::Caller { name, role: AccessRole::Admin };
         let identity = authority.issue_to("operator", &subject)?;
         Ok(Self { netns, identity })
@@ -42,12 +42,12 @@ impl Operator {
         &self.netns
     }
 
-    /// What it shows to the controllers: it may do all.
+    /// The operator's admin certificate.
     pub fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// Runs `asterctl` with these words against these endpoints, whatever its exit code.
+    /// Runs `asterctl` with these arguments against these endpoints, whatever its exit code.
     ///
     /// # Errors
     /// When the program is not built, or does not end within 90 s.
@@ -58,10 +58,10 @@ impl Operator {
         tool.output(format!("asterctl {}", args.join(" ")))
     }
 
-    /// The same, and a failure is an error; gives what it printed on standard output.
+    /// Runs `asterctl` and returns its standard output. A non-zero exit code is an error.
     ///
     /// # Errors
-    /// As above, and [`LabError::Command`] with what it said on standard error.
+    /// As [`Self::asterctl`], and [`LabError::Command`] with the standard error output.
     pub fn asterctl_ok(&self, endpoints: &[SocketAddrV4], args: &[&str]) -> Result<String> {
         let output = self.asterctl(endpoints, args)?;
         if output.status.success() {

@@ -1,7 +1,6 @@
 //! Certificates of a laboratory: one authority for the controllers' mutual TLS, one for the hosts' OVSDB.
 //!
-//! Made afresh at each start and kept in the sandbox's own memory file system: nothing here is a secret for
-//! longer than a run.
+//! Keys are generated at each start and stay on the sandbox's tmpfs, so none outlives a run.
 
 use std::{
     fs,
@@ -16,7 +15,7 @@ use crate::error::{LabError, Result};
 
 /// Ciphers with which XCP-ng 8.3 starts its ovsdb-server: static RSA throughout.
 pub const XCP_NG_CIPHERS: &str = "AES256-SHA256:AES256-SHA:AES128-GCM-SHA256:AES128-SHA256:AES128-SHA";
-/// The only protocol that it offers.
+/// The only protocol that XCP-ng 8.3 offers.
 pub const XCP_NG_PROTOCOLS: &str = "TLSv1.2";
 /// Size of the hosts' RSA keys, as XCP-ng makes them.
 const RSA_BITS: u32 = 2048;
@@ -38,7 +37,7 @@ pub struct OvsdbTls {
 }
 
 impl OvsdbTls {
-    /// As XCP-ng starts its server: files as the table `SSL` names them.
+    /// Options that take the file names from the table `SSL`, as on XCP-ng.
     pub(crate) fn options_from_database(&self) -> [String; 5] {
         let column = |option: &str, column: &str| format!("--{option}=db:Open_vSwitch,SSL,{column}");
         [
@@ -79,23 +78,23 @@ pub enum Keys {
 }
 
 impl Authority {
-    /// Makes an authority and writes its `ca.pem` into `dir`.
+    /// Creates an authority and writes its `ca.pem` into `dir`.
     ///
     /// # Errors
-    /// When keys cannot be made or files not be written.
+    /// When keys cannot be created or files not be written.
     pub fn create(dir: &Path, name: &str, keys: Keys) -> Result<Self> {
         fs::create_dir_all(dir)
-            .map_err(|source| LabError::io(format!("making {}", dir.display()), source))?;
+            .map_err(|source| LabError::io(format!("creating {}", dir.display()), source))?;
         let authority = asterism_pki::Authority::create_timeless(name, keys.kind())
-            .map_err(failed("making the authority"))?;
+            .map_err(failed("creating the authority"))?;
         write(&dir.join("ca.pem"), authority.certificate_pem())?;
         Ok(Self { dir: dir.to_owned(), authority, keys })
     }
 
-    /// Makes a certificate for server and client use and writes it as `<file>.pem` and `<file>.key`.
+    /// Creates a certificate for server and client use and writes it as `<file>.pem` and `<file>.key`.
     ///
     /// # Errors
-    /// When keys cannot be made or files not be written.
+    /// When keys cannot be created or files not be written.
     pub fn issue(&self, file: &str, names: &[String], addresses: &[Ipv4Addr]) -> Result<Identity> {
         let addresses = addresses.iter().map(Ipv4Addr::to_string);
         let subject = Subject::Other {
@@ -106,12 +105,12 @@ impl Authority {
         self.issue_to(file, &subject)
     }
 
-    /// The same for whom the controllers know.
+    /// Like [`Self::issue`], for a subject that the controllers authenticate.
     ///
     /// # Errors
     /// As above.
     pub fn issue_to(&self, file: &str, subject: &Subject) -> Result<Identity> {
-        let issued = self.authority.issue_timeless(subject).map_err(failed("making a certificate"))?;
+        let issued = self.authority.issue_timeless(subject).map_err(failed("creating a certificate"))?;
         let identity = Identity {
             ca: self.dir.join("ca.pem"),
             cert: self.dir.join(format!("{file}.pem")),

@@ -1,4 +1,4 @@
-//! What processes use, as /proc tells.
+//! Reads the memory and CPU use of processes from /proc.
 
 use std::{fs, time::Duration};
 

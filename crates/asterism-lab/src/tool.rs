@@ -1,5 +1,4 @@
-//! Running helper programs (`ip`, `ovs-vsctl`, `nft` ...) with a deadline, in a namespace, with errors that
-//! name them.
+//! Runs helper programs (`ip`, `ovs-vsctl`, `nft` ...) in a namespace, with a deadline.
 //!
 //! Never runs a shell. Long-lived daemons are not started here but in [`crate::daemon`].
 
@@ -17,10 +16,10 @@ use crate::{
     netns::Netns,
 };
 
-/// Time that a helper program may take: generous, since the machine may be building something meanwhile.
+/// Timeout of a helper program, with a margin for a busy machine.
 const DEADLINE: Duration = Duration::from_secs(40);
 
-/// What a helper program left.
+/// Exit status and output of a helper program.
 #[derive(Clone, Debug)]
 pub struct Output {
     pub status: ExitStatus,
@@ -94,7 +93,7 @@ impl Tool {
         self
     }
 
-    /// Runs it and gives what it printed on standard output.
+    /// Runs the program and returns its standard output.
     ///
     /// # Errors
     /// [`LabError::Command`] when it fails, [`LabError::CommandDeadline`] when it takes too long.
@@ -113,7 +112,7 @@ impl Tool {
         })
     }
 
-    /// Runs it, whatever its exit status.
+    /// Runs the program and accepts any exit status.
     ///
     /// # Errors
     /// When it cannot be started, or does not end in time (it is killed then).
@@ -192,7 +191,7 @@ mod tests {
     fn a_program_that_hangs_is_killed_and_named() {
         let error =
             Tool::new("sleep").arg("60").deadline(Duration::from_millis(20)).run("napping").unwrap_err();
-        assert_eq!(error.to_string(), "napping: `sleep 60` did not end within 20ms");
+        assert_eq!(error.to_string(), "napping: `sleep 60` timed out after 20ms");
     }
 
     #[test]

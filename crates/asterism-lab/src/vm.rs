@@ -1,8 +1,7 @@
 //! A virtual machine: a network namespace with one NIC, plugged into a private bridge of a host.
 //!
-//! Its port on the bridge is a row that is not the controllers': on a host of a static pool it is made here
-//! with `ovs-vsctl`, on one behind a XAPI by the pool ([`crate::xapi`]). A move to another host keeps the
-//! VM's namespace, MAC, address and open sockets.
+//! The controllers do not own the VM's port. In a static pool this module creates it with `ovs-vsctl`; in a
+//! XAPI pool the pool does ([`crate::xapi`]). A moved VM keeps its namespace, MAC, address and open sockets.
 
 use std::{
     fmt,
@@ -37,7 +36,7 @@ impl Cidr {
         Self { address, prefix }
     }
 
-    /// The address that reaches everybody in the subnet.
+    /// The subnet's broadcast address.
     pub fn broadcast(self) -> Ipv4Addr {
         let host_bits = u32::MAX.checked_shr(u32::from(self.prefix)).unwrap_or(0);
         Ipv4Addr::from_bits(self.address.to_bits() | host_bits)
@@ -60,12 +59,14 @@ impl FromStr for Cidr {
             Some(Self { address: address.parse().ok()?, prefix })
         };
         parse().ok_or_else(|| LabError::Invalid {
-            what: format!("{text} is no address with prefix: valid is such as 192.168.7.1/24"),
+            what: format!(
+                "invalid address {text}: expected an address with prefix length, such as 192.168.7.1/24"
+            ),
         })
     }
 }
 
-/// What a VM is to be.
+/// Configuration of a VM.
 #[derive(Clone, Debug)]
 pub struct VmSpec {
     /// Lower-case letters, digits and dashes; at most 11 bytes.
@@ -75,11 +76,11 @@ pub struct VmSpec {
     pub network: String,
     pub bridge: BridgeRef,
     pub cidr: Cidr,
-    /// Bytes of an IP packet that leave its NIC in one piece.
+    /// IP MTU of the NIC.
     pub mtu: u16,
 }
 
-/// A VM that exists.
+/// A running VM.
 #[derive(Debug)]
 pub struct Vm {
     spec: VmSpec,
@@ -88,10 +89,10 @@ pub struct Vm {
 }
 
 impl Vm {
-    /// Makes the VM, plugged in nowhere. `number` makes its MAC.
+    /// Creates a detached VM. Its MAC is derived from `number`.
     ///
     /// # Errors
-    /// When the name does not fit.
+    /// When the name is invalid.
     pub(crate) fn build(spec: VmSpec, number: u16) -> Result<Self> {
         check_name(&spec.name)?;
         let netns = Netns::create(&format!("vm-{}", spec.name))?;
@@ -104,10 +105,10 @@ impl Vm {
         }
     }
 
-    /// Takes a VM away that was plugged in nowhere, so that its name is free again.
+    /// Removes a detached VM and frees its name.
     ///
     /// # Errors
-    /// When its namespace stays.
+    /// When the namespace cannot be removed.
     pub(crate) fn discard(self) -> Result<()> {
         self.netns.remove()
     }
@@ -140,12 +141,12 @@ impl Vm {
         &self.nic
     }
 
-    /// It runs on another host from now on.
+    /// Records the VM's new host.
     pub(crate) fn now_on(&mut self, host: HostName) {
         self.spec.host = host;
     }
 
-    /// Plugs it in on a host of a static pool, once its bridge is there.
+    /// Attaches the VM on a host of a static pool, after waiting for the bridge.
     ///
     /// # Errors
     /// When the bridge is not there within 60 s.
@@ -155,7 +156,7 @@ impl Vm {
         host.vsctl().run(&format!("--may-exist add-port {bridge} {port}")).map(drop)
     }
 
-    /// Takes its port on a host of a static pool away.
+    /// Removes the VM's port from a host of a static pool.
     ///
     /// # Errors
     /// When the host's database does not answer.
@@ -192,7 +193,7 @@ fn check_name(name: &str) -> Result<()> {
         return Ok(());
     }
     Err(LabError::Invalid {
-        what: format!("{name:?} is no name for a VM: 1 to 11 lower-case letters, digits and dashes"),
+        what: format!("invalid VM name {name:?}: expected 1 to 11 lower-case letters, digits and dashes"),
     })
 }
 

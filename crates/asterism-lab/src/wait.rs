@@ -1,7 +1,7 @@
-//! Waiting for a state: poll a condition until it holds or its deadline passes.
+//! Polls a condition until it holds or its deadline passes.
 //!
-//! The only place of the laboratory that sleeps. A wait has a name, a deadline, and remembers what it saw
-//! last, so that a test that runs out of time says what was missing.
+//! Only this module sleeps. Each wait has a name and keeps its last observation, so a timeout explains what
+//! was missing.
 
 use std::{
     thread,
@@ -10,16 +10,16 @@ use std::{
 
 use crate::error::{LabError, Result};
 
-/// First pause between two looks; grows by half each time up to [`PAUSE_MAX`].
+/// First pause between two polls; grows by half each time up to [`PAUSE_MAX`].
 const PAUSE_FIRST: Duration = Duration::from_millis(2);
 /// Longest pause: short enough that a wait adds little to what it waits for.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
 
-/// Polls `look` until it gives a value. `look` answers `Err(why not yet)` to be asked again.
+/// Polls `look` until it returns `Ok`. An `Err` holds the reason to keep waiting.
 ///
 /// # Errors
-/// [`LabError::Deadline`] with the last reason when `deadline` has passed. `look` is asked at least once, and
-/// once more after the deadline, so that a starved machine does not fail a state that did come.
+/// [`LabError::Deadline`] with the last reason. `look` runs at least once, and once more after the deadline,
+/// so that an overloaded machine does not miss a state that was reached.
 pub fn until<T>(
     what: impl Into<String>,
     deadline: Duration,
@@ -28,7 +28,7 @@ pub fn until<T>(
     poll(what.into(), deadline, (PAUSE_FIRST, PAUSE_MAX), look)
 }
 
-/// The same with a steady pause between two looks, for looks that cost something.
+/// Like [`until`] with a fixed interval, for expensive polls.
 ///
 /// # Errors
 /// As [`until`].
@@ -41,7 +41,7 @@ pub fn until_every<T>(
     poll(what.into(), deadline, (pause, pause), look)
 }
 
-/// Lets time pass that is itself what is tried out (a fault that lasts a minute); never in place of a wait
+/// Sleeps when the duration itself is under test, such as a fault that lasts a minute. Do not use it to wait
 /// for a state.
 pub fn pause(time: Duration) {
     thread::sleep(time);
@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn a_wait_that_runs_out_says_what_it_saw_last() {
         let error = until::<()>("the moon", Duration::from_millis(5), || Err("a cloud".into())).unwrap_err();
-        assert_eq!(error.to_string(), "the moon: not within 5ms; last seen: a cloud");
+        assert_eq!(error.to_string(), "the moon: timed out after 5ms; last seen: a cloud");
     }
 
     #[test]

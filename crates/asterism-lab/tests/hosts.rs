@@ -245,7 +245,7 @@ fn a_vm_that_cannot_be_plugged_in_leaves_its_name_free() {
             host.vsctl().add_bridge("net")?;
             let nowhere = BridgeRef::Named("nowhere".into());
             let error = host.vsctl().wait_for_bridge(&nowhere, Duration::ZERO).unwrap_err().to_string();
-            assert_eq!(error, "bridge nowhere on p1/h1: not within 0ns; last seen: no such bridge");
+            assert_eq!(error, "bridge nowhere on p1/h1: timed out after 0ns; last seen: no such bridge");
             // Somebody else's interface has the name of its port.
             host.netns().ip("standing in the way", "link add vm-va type veth peer name other\n")?;
             lab.add_vm(vm("va", A, 1)).unwrap_err();

@@ -11,12 +11,12 @@ use super::Size;
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
   asterism-lab demo
-  asterism-lab demo --xapi 0                          plain Open vSwitch hosts alone
-  asterism-lab demo --tls --keep /tmp/demo            OVSDB over TLS; logs and databases are kept")]
+  asterism-lab demo --xapi 0                          use only plain Open vSwitch hosts
+  asterism-lab demo --tls --keep /tmp/demo            use OVSDB over TLS; keep logs and databases")]
 pub(crate) struct Demo {
     #[command(flatten)]
     size: Size,
-    /// Copy logs, configurations and databases here in the end
+    /// Copy logs, configurations and databases to this directory at the end
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
 }
@@ -26,9 +26,9 @@ impl Demo {
         let Size { pools, hosts, controllers, .. } = self.size;
         ensure!(
             pools >= 3 && hosts >= 3,
-            "the story needs 3 pools of 3 hosts at least, not {pools} of {hosts}"
+            "the demo needs at least 3 pools of 3 hosts, not {pools} of {hosts}"
         );
-        ensure!(controllers >= 3, "the story kills the leader: it needs 3 controllers, not {controllers}");
+        ensure!(controllers >= 3, "the demo kills the leader, so it needs 3 controllers, not {controllers}");
         sandbox::enter()?;
         let held = crate::demo::run(self.size.builder(1), self.keep)?;
         Ok(if held { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -1,7 +1,6 @@
 //! Commands that enter a node of a running laboratory: `exec`, `ctl`, `logs`.
 //!
-//! They go in through the namespaces of the sandbox's pid 1 with `nsenter`, so terminals, signals and exit
-//! codes are those of the command itself.
+//! They use `nsenter` on the sandbox's pid 1, so terminals, signals and exit codes work as usual.
 
 use std::{
     ffi::OsString,
@@ -22,11 +21,11 @@ use super::wire::{self, Answer, Location, Request};
   asterism-lab exec v1 -- ping -c 3 192.168.7.2
   asterism-lab exec c1 -- ss -tnp
   asterism-lab exec fabric -- bridge fdb
-  asterism-lab exec p2/h1                             a shell")]
+  asterism-lab exec p2/h1                             open a shell")]
 pub(crate) struct Exec {
-    /// A host (p1/h2), a VM, a controller (c1), `operator`, `intruder` or `fabric`
+    /// A host (p1/h2), a VM, a controller (c1), `operator`, `outsider` or `fabric`
     node: String,
-    /// The command; a shell when there is none
+    /// Command to run (default: a shell)
     #[arg(last = true)]
     command: Vec<OsString>,
 }
@@ -43,7 +42,7 @@ impl Exec {
   asterism-lab ctl -- cluster status
   asterism-lab ctl -- topology")]
 pub(crate) struct Ctl {
-    /// Words for asterctl
+    /// Arguments for asterctl
     #[arg(last = true)]
     words: Vec<OsString>,
 }
@@ -60,7 +59,7 @@ impl Ctl {
 pub(crate) struct Logs {
     /// A controller (c1) or a host (p1/h2)
     node: String,
-    /// Go on as the log grows
+    /// Keep printing new lines
     #[arg(long, short)]
     follow: bool,
     #[arg(long, short = 'n', default_value_t = 40)]
@@ -71,7 +70,7 @@ impl Logs {
     pub(super) fn run(self, lab: &str) -> Result<ExitCode> {
         let location = locate(lab, self.node.clone())?;
         let Some(log) = &location.log else {
-            bail!("{} keeps no log: controllers (c1) and hosts (p1/h1) do", self.node)
+            bail!("{} has no log; expected a controller (c1) or a host (p1/h1)", self.node)
         };
         let mut command = vec![OsString::from("tail"), format!("--lines={}", self.lines).into(), log.into()];
         if self.follow {
@@ -84,11 +83,11 @@ impl Logs {
 fn locate(lab: &str, node: String) -> Result<Location> {
     match wire::ask(lab, &Request::Locate { node })? {
         Answer::Located(location) => Ok(location),
-        Answer::Text(_) | Answer::Refused(_) => bail!("the laboratory is of another version"),
+        Answer::Text(_) | Answer::Refused(_) => bail!("the laboratory runs a different version"),
     }
 }
 
-/// Becomes the command inside; returns only on failure.
+/// Replaces this process with the command, inside the node. Returns only on failure.
 fn enter(location: &Location, command: &[OsString]) -> Result<ExitCode> {
     let mut nsenter = Command::new("nsenter");
     nsenter

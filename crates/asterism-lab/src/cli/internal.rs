@@ -11,12 +11,12 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Internal {
-    /// Run a command inside a sandbox of its own, without any laboratory.
+    /// Run a command in a new, empty sandbox
     Sandbox {
         #[arg(last = true, required = true)]
         command: Vec<OsString>,
     },
-    /// Run a scenario file once, in a sandbox of its own; what was seen goes to standard output as JSON.
+    /// Run a scenario file once in a new sandbox and print the results as JSON
     Scenario(super::scenario::Once),
 }
 

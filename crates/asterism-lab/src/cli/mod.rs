@@ -1,4 +1,4 @@
-//! The command line: what the words mean. Each command stands in a file of its own.
+//! Defines the command line and dispatches to the commands.
 
 mod demo;
 mod exec;
@@ -24,40 +24,38 @@ use clap::{Args, Parser, Subcommand};
 
 const EXAMPLES: &str = "\
 Examples:
-  asterism-lab check                                  what is missing on this machine, if anything
-  asterism-lab up --pools 3 --hosts 3                 start; stays until Ctrl-C, leaves nothing behind
+  asterism-lab check                                  check the prerequisites
+  asterism-lab up --pools 3 --hosts 3                 run a laboratory until Ctrl-C
 
-and then, from another terminal:
+Then, from another terminal:
   asterism-lab status
   asterism-lab ctl -- network create blue --pool p1:storage --pool p2:storage --wait=programmed
   asterism-lab vm add v1 --host p1/h1 --network blue --address 192.168.7.1/24
   asterism-lab vm add v2 --host p2/h1 --network blue --address 192.168.7.2/24
-  asterism-lab probe --seconds 5                      all pairs of VMs, every 10 ms
+  asterism-lab probe --seconds 5                      probe all pairs of VMs, every 10 ms
   asterism-lab exec p1/h1 -- ovs-vsctl show
   asterism-lab exec v1 -- ping -c 3 192.168.7.2
-  asterism-lab cut p1/h1 --link transport             pull a cable; `restore` puts it back
-  asterism-lab kill c1                                kill -9 of a controller; `start c1` brings it back
-  asterism-lab reboot p1/h1                           its OVSDB comes back empty
-  asterism-lab demo                                   the whole story by itself, with figures
-  asterism-lab scenario FILE --runs 10                one promise, ten times, with medians and worst cases
-  asterism-lab upgrade --from OLD/asterismd           two versions of the controllers, side by side
-  asterism-lab scale --pools 50 --hosts 16            what many pools cost: time, CPU, memory, calls";
+  asterism-lab cut p1/h1 --link transport             disconnect a link; `restore` reconnects it
+  asterism-lab kill c1                                kill a controller; `start c1` restarts it
+  asterism-lab reboot p1/h1                           reboot a host with an empty OVSDB
+  asterism-lab demo                                   run the demo
+  asterism-lab scenario FILE --runs 10                repeat a scenario; show medians and worst cases
+  asterism-lab upgrade --from OLD/asterismd           test a rolling upgrade
+  asterism-lab scale --pools 50 --hosts 16            measure time, CPU, memory and XAPI calls";
 
-/// A laboratory of real Open vSwitch hosts, VMs and Asterism controllers, all inside this one machine.
+/// Run real Open vSwitch hosts, VMs and Asterism controllers on this machine.
 ///
-/// Everything lives in namespaces of its own: the machine's network is out of reach, and nothing is left
-/// behind however the laboratory ends. Runs as root, or as an ordinary user where the system allows user
-/// namespaces.
+/// The laboratory runs in its own namespaces. It cannot reach the machine's network and leaves nothing
+/// behind, even when killed. It needs root, or a system that allows unprivileged user namespaces.
 #[derive(Debug, Parser)]
 #[command(version, after_help = EXAMPLES, max_term_width = 110)]
 struct Cli {
-    /// Which laboratory, where several run at once.
+    /// Name of the laboratory, if several run at once
     #[arg(long, global = true, default_value = "lab", value_name = "NAME")]
     lab: String,
 
-    /// Start hosts with the Open vSwitch of this directory, in place of the machine's (or name it in
-    /// ASTERISM_LAB_OPENVSWITCH): where Debian's packages were unpacked, or where `make install DESTDIR=`
-    /// wrote
+    /// Use the Open vSwitch in this directory: unpacked Debian packages, or the result of
+    /// `make install DESTDIR=` (also set by ASTERISM_LAB_OPENVSWITCH)
     #[arg(long, global = true, value_name = "DIR")]
     open_vswitch: Option<PathBuf>,
 
@@ -67,60 +65,59 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Look whether this machine can run a laboratory, and say what to do if not
+    /// Check whether this machine can run a laboratory, and suggest fixes
     Check,
-    /// Start a laboratory; it stays until Ctrl-C
+    /// Start a laboratory and run it until Ctrl-C
     Up(up::Up),
     /// Show hosts, VMs and controllers
     Status,
-    /// Run a command inside a host, VM, controller, `operator`, `intruder` or `fabric`
+    /// Run a command inside a host, VM, controller, `operator`, `outsider` or `fabric`
     Exec(exec::Exec),
-    /// Run asterctl on the operator's machine of the laboratory
+    /// Run asterctl against the laboratory's controllers
     Ctl(exec::Ctl),
     /// Show the end of a controller's or host's log
     Logs(exec::Logs),
-    /// VMs: add, move
+    /// Add or move VMs
     #[command(subcommand)]
     Vm(remote::VmCommand),
-    /// Probe pairs of VMs for a while, and report losses and gaps
+    /// Probe pairs of VMs and report packet loss and gaps
     Probe(probe::ProbeCommand),
-    /// Pull a cable of a host (both ends lose carrier), or cut off a controller (c1)
+    /// Disconnect a link of a host (both ends lose carrier), or isolate a controller
     Cut(remote::Cable),
-    /// Put a cable back
+    /// Reconnect a host or controller
     Restore(remote::Cable),
-    /// Stop the daemons of a host, or a controller, where they stand (SIGSTOP)
+    /// Pause a host's daemons or a controller (SIGSTOP)
     Freeze(remote::Freeze),
-    /// Let a frozen host or controller go on (SIGCONT)
+    /// Resume a frozen host or controller (SIGCONT)
     Thaw(remote::Node),
-    /// Kill a host (both daemons, both cables) or a controller with SIGKILL
+    /// Kill a controller or a host's daemons (SIGKILL); a host also loses both links
     Kill(remote::Node),
-    /// Start a killed host or controller again, on the data that it had
+    /// Start a killed host or controller with its existing data
     Start(remote::Node),
-    /// Reboot a host: its OVSDB comes back empty, its VMs are plugged in again once their bridges are back
+    /// Reboot a host with an empty OVSDB, and reattach its VMs when their bridges are back
     Reboot(remote::Node),
     /// Add a host to a pool
     AddHost(remote::AddHost),
-    /// Show the rows of a host's OVSDB, without what the switch counts and reports
+    /// Show a host's OVSDB rows, without counters and status
     Rows(remote::Node),
-    /// End the laboratory
+    /// Stop the laboratory
     Down,
-    /// Run the demonstration: every promise under constant probing, with figures
+    /// Run the demo: inject failures and measure their effect on VM traffic
     Demo(demo::Demo),
-    /// Run scenario files, each run in a laboratory of its own, and show what was seen of their promises
+    /// Run scenario files, each in a new laboratory, and check their promises
     Scenario(scenario::ScenarioCommand),
-    /// Run an older version of the controllers beside this one: forward, back, and forward for good, with
-    /// figures
+    /// Test a rolling upgrade from an older version, including rollback
     Upgrade(upgrade::Upgrade),
-    /// Measure what many hosts and pools behind a XAPI cost the controllers
+    /// Measure the controllers' resource use with many hosts and XAPI pools
     Scale(scale::Scale),
-    /// Parts that the laboratory runs itself through
+    /// Run an internal command
     #[command(hide = true, subcommand)]
     Internal(internal::Internal),
 }
 
 pub(crate) use up::show_logs;
 
-/// Reads the command line and does what it says.
+/// Parses the command line and runs the command.
 pub(crate) fn run() -> Result<ExitCode> {
     let cli = Cli::parse();
     if let Some(dir) =
@@ -157,21 +154,20 @@ pub(crate) fn run() -> Result<ExitCode> {
     remote::ask_and_print(lab, &request)
 }
 
-/// Becomes this program once more with the directory in its environment, which sandboxes and runs of
-/// scenarios inherit.
+/// Re-executes this program with the directory in its environment, which sandboxes and scenario runs inherit.
 fn reexec_with(open_vswitch: &Path) -> Result<ExitCode> {
-    let own = std::env::current_exe().context("finding the own executable")?;
+    let own = std::env::current_exe().context("finding the current executable")?;
     let mut again = std::process::Command::new(own);
     again.args(std::env::args_os().skip(1)).env(OPEN_VSWITCH, open_vswitch);
-    Err(again.exec()).context("starting again with another Open vSwitch")
+    Err(again.exec()).context("restarting with the selected Open vSwitch")
 }
 
-#[expect(clippy::print_stdout, reason = "the report is what was asked for")]
+#[expect(clippy::print_stdout, reason = "this is the command's output")]
 fn check() -> ExitCode {
     let findings = sandbox::check();
     for finding in &findings {
         match &finding.problem {
-            None => println!("{:<16} fine", finding.need),
+            None => println!("{:<16} ok", finding.need),
             Some(problem) => println!("{:<16} {problem}", finding.need),
         }
     }
@@ -182,7 +178,7 @@ fn check() -> ExitCode {
     }
 }
 
-/// How many of what; shared by `up` and `demo`.
+/// Size options of `up` and `demo`.
 #[derive(Clone, Copy, Debug, Args)]
 struct Size {
     /// Number of pools
@@ -191,20 +187,20 @@ struct Size {
     /// Number of hosts in each pool
     #[arg(long, default_value_t = 3)]
     hosts: u8,
-    /// Number of controllers (0: hosts alone)
+    /// Number of controllers (0: hosts only)
     #[arg(long, default_value_t = 3)]
     controllers: u8,
-    /// OVSDB over TLS with the ciphers of XCP-ng 8.3, in place of plain TCP
+    /// Use OVSDB over TLS with the ciphers of XCP-ng 8.3 instead of plain TCP
     #[arg(long)]
     tls: bool,
-    /// How many of the pools are behind a XAPI, the first ones; the others are static (default: 0, in the
-    /// demonstration 1)
+    /// Number of pools with a simulated XAPI, starting at p1; the others are static (default: 0, for the demo
+    /// 1)
     #[arg(long, value_name = "POOLS")]
     xapi: Option<u8>,
 }
 
 impl Size {
-    /// `xapi` pools are behind a XAPI, unless told otherwise.
+    /// `xapi` is the default number of XAPI pools.
     fn builder(self, xapi: u8) -> asterism_lab::LabBuilder {
         let builder = asterism_lab::Lab::builder()
             .pools(self.pools)

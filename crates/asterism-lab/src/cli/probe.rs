@@ -17,10 +17,10 @@ pub(crate) struct ProbeCommand {
     /// Milliseconds between two probes of a pair
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
     interval_ms: u64,
-    /// Only this pair of VMs (may be repeated)
+    /// Probe only this pair of VMs (may be repeated)
     #[arg(long, value_name = "FROM:TO", value_parser = pair)]
     pair: Vec<(String, String)>,
-    /// Each VM to the next of its network, in place of all pairs
+    /// Probe from each VM to the next one in its network instead of all pairs
     #[arg(long, conflicts_with = "pair")]
     ring: bool,
 }

@@ -1,4 +1,4 @@
-//! Commands that only pass a request on to the running laboratory and print its answer.
+//! Commands that send one request to the running laboratory and print the answer.
 
 use std::process::ExitCode;
 
@@ -7,8 +7,8 @@ use clap::{Args, Subcommand, ValueEnum};
 
 use super::wire::{self, Answer, Request};
 
-/// Asks, prints the answer, succeeds.
-#[expect(clippy::print_stdout, reason = "the answer is what was asked for")]
+/// Sends the request and prints the answer.
+#[expect(clippy::print_stdout, reason = "this is the command's output")]
 pub(super) fn ask_and_print(lab: &str, request: &Request) -> Result<ExitCode> {
     match wire::ask(lab, request)? {
         Answer::Text(text) if text.is_empty() => {}
@@ -36,7 +36,7 @@ enum Link {
 pub(crate) struct Cable {
     /// A host (p1/h2) or a controller (c1)
     node: String,
-    /// Which cable of a host
+    /// Link of the host
     #[arg(long, value_enum, default_value = "both")]
     link: Link,
 }
@@ -56,7 +56,7 @@ impl Cable {
 pub(crate) struct Freeze {
     /// A host (p1/h2) or a controller (c1)
     node: String,
-    /// Of a host, only the database: it forwards on
+    /// Pause only the host's database; the switch keeps forwarding
     #[arg(long)]
     ovsdb_only: bool,
 }
@@ -71,10 +71,10 @@ impl Freeze {
 pub(crate) struct AddHost {
     /// The pool, such as p1
     pool: String,
-    /// A host whose OVSDB accepts connections and never answers
+    /// Add a host whose OVSDB accepts connections and never answers
     #[arg(long)]
     mute: bool,
-    /// Do not tell the controllers of it
+    /// Do not register the host with the controllers
     #[arg(long)]
     unregistered: bool,
 }
@@ -87,7 +87,7 @@ impl AddHost {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VmCommand {
-    /// Make a VM and plug it into the private bridge of its network
+    /// Create a VM and attach it to the bridge of its network
     #[command(
         after_help = "Example:\n  asterism-lab vm add v1 --host p1/h1 --network blue --address 192.168.7.1/24"
     )]
@@ -96,10 +96,10 @@ pub(crate) enum VmCommand {
         name: String,
         #[arg(long)]
         host: String,
-        /// The private network, by the name that the controllers know
+        /// Name of the private network
         #[arg(long)]
         network: String,
-        /// A bridge made by hand, in place of the network's
+        /// Attach to this manually created bridge instead of the network's bridge
         #[arg(long)]
         bridge: Option<String>,
         /// Address with prefix length
@@ -108,7 +108,7 @@ pub(crate) enum VmCommand {
         #[arg(long, default_value_t = asterism_lab::MTU_DEFAULT)]
         mtu: u16,
     },
-    /// Move a VM to another host, of whatever pool
+    /// Move a VM to another host in any pool
     Move {
         name: String,
         #[arg(long)]

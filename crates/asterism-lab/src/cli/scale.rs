@@ -10,22 +10,22 @@ use crate::scale::{self, Hosts};
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  asterism-lab scale --pools 50 --hosts 16            XAPIs alone; their hosts have no Open vSwitch
+  asterism-lab scale --pools 50 --hosts 16            XAPI only; hosts have no Open vSwitch
   asterism-lab scale --pools 1 --hosts 64 --real      every host runs a real Open vSwitch (25 MB each)")]
 pub(crate) struct Scale {
-    /// Number of pools, all behind a XAPI
+    /// Number of XAPI pools
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u8).range(1..=249))]
     pools: u8,
     /// Number of hosts in each pool
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u8).range(2..=254))]
     hosts: u8,
-    /// Hosts with a real Open vSwitch, in place of addresses where no OVSDB listens
+    /// Run Open vSwitch on every host; by default hosts exist only in XAPI
     #[arg(long)]
     real: bool,
-    /// How long the steady state is looked at
+    /// Seconds for which to measure the steady state
     #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(5..))]
     steady: u64,
-    /// Copy logs, configurations and databases here in the end
+    /// Copy logs, configurations and databases to this directory at the end
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
 }
@@ -34,7 +34,7 @@ impl Scale {
     pub(super) fn run(self) -> Result<ExitCode> {
         ensure!(
             !self.real || u32::from(self.pools) * u32::from(self.hosts) <= 200,
-            "{} x {} real hosts: at most 200 fit",
+            "{} x {} real hosts: the limit is 200",
             self.pools,
             self.hosts
         );

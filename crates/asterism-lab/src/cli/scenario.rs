@@ -1,5 +1,4 @@
-//! `asterism-lab scenario`: each run in a process and a sandbox of its own, so that no run sees another's
-//! leftovers.
+//! `asterism-lab scenario`. Each run has its own process and sandbox, so runs cannot affect each other.
 
 use std::{
     fs,
@@ -20,21 +19,21 @@ use clap::Args;
   asterism-lab scenario crates/asterism-lab/scenarios/center-dies.txt
   asterism-lab scenario crates/asterism-lab/scenarios --runs 10 --long --out target/bench
 
-Exits with 1 where a promise did not hold. The format of the files is described in crates/asterism-lab/scenarios/README.md.")]
+Exits with 1 if a promise is violated. The format of the files is described in crates/asterism-lab/scenarios/README.md.")]
 pub(crate) struct ScenarioCommand {
     /// Scenario files, or directories of them
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// How often to run each
+    /// Number of runs per scenario
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     runs: u32,
-    /// Of two times given for a fault that lasts (`10s|60s`), take the longer
+    /// Use the longer duration where a scenario gives two (`10s|60s`)
     #[arg(long)]
     long: bool,
-    /// Write the table, the plots (SVG) and all figures (JSON) here
+    /// Write the table, plots (SVG) and measurements (JSON) to this directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Copy logs, configurations and databases of each run here, to NAME-RUN
+    /// Copy each run's logs, configurations and databases to NAME-RUN in this directory
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
 }
@@ -50,10 +49,10 @@ pub(crate) struct Once {
 }
 
 impl ScenarioCommand {
-    #[expect(clippy::print_stdout, reason = "the table is what was asked for")]
+    #[expect(clippy::print_stdout, reason = "this is the command's output")]
     pub(super) fn run(self) -> Result<ExitCode> {
         let files = self.files.iter().map(|path| scenario_files(path)).collect::<Result<Vec<_>>>()?.concat();
-        // All are read before any is run: a slip in the last would be found after an hour.
+        // Parse all files first, or a typo in the last one would show only after an hour.
         let scenarios = files.iter().map(|file| Ok((file, read(file)?))).collect::<Result<Vec<_>>>()?;
         let start = Instant::now();
         let mut results = Results::default();
@@ -66,7 +65,7 @@ impl ScenarioCommand {
                     Ok(seen) => results.add(scenario, seen),
                     Err(error) => results.failures.push(format!("{name}, run {run}: {error:#}")),
                 }
-                // What is there is written at once: an hour of figures does not hang on its last run.
+                // Save partial results, so that a late failure does not lose them.
                 self.write(&results)?;
             }
         }
@@ -75,17 +74,17 @@ impl ScenarioCommand {
     }
 
     fn run_once(&self, file: &Path, keep: Option<PathBuf>) -> Result<Vec<Measured>> {
-        let mut command = Command::new(std::env::current_exe().context("finding the own executable")?);
+        let mut command = Command::new(std::env::current_exe().context("finding the current executable")?);
         command.args(["internal", "scenario"]).arg(file).args(self.long.then_some("--long"));
         command.args(keep.into_iter().flat_map(|dir| ["--keep".into(), dir]));
         let output = command.stderr(Stdio::inherit()).output().context("starting a run")?;
         ensure!(output.status.success(), "the run ended with {}; see above", output.status);
-        serde_json::from_slice(&output.stdout).context("reading what the run saw")
+        serde_json::from_slice(&output.stdout).context("reading the results of the run")
     }
 
     fn write(&self, results: &Results) -> Result<()> {
         let Some(dir) = &self.out else { return Ok(()) };
-        fs::create_dir_all(dir).with_context(|| format!("making {}", dir.display()))?;
+        fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
         let json = serde_json::to_string_pretty(results)? + "\n";
         let files =
             [("scenarios.json".to_owned(), json), ("scenarios.txt".to_owned(), scenario::table(results))];
@@ -98,7 +97,7 @@ impl ScenarioCommand {
 }
 
 impl Once {
-    #[expect(clippy::print_stdout, reason = "what was seen is data")]
+    #[expect(clippy::print_stdout, reason = "this is the command's output")]
     pub(super) fn run(self) -> Result<ExitCode> {
         sandbox::enter()?;
         let scenario = read(&self.file)?;
@@ -110,7 +109,8 @@ impl Once {
 }
 
 fn read(file: &Path) -> Result<Scenario> {
-    let name = file.file_stem().with_context(|| format!("{} is no file", file.display()))?.to_string_lossy();
+    let name =
+        file.file_stem().with_context(|| format!("{} is not a file", file.display()))?.to_string_lossy();
     let text = fs::read_to_string(file).with_context(|| format!("reading {}", file.display()))?;
     scenario::parse(&name, &text).map_err(|problem| anyhow!(problem))
 }
@@ -126,7 +126,7 @@ fn scenario_files(path: &Path) -> Result<Vec<PathBuf>> {
         paths.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "txt")).collect();
     files.sort();
     if files.is_empty() {
-        bail!("{} holds no scenario (*.txt)", path.display());
+        bail!("{} contains no scenario (*.txt)", path.display());
     }
     Ok(files)
 }

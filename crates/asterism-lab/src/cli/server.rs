@@ -1,5 +1,4 @@
-//! Answers the commands that come from other terminals, one thread each, one at a time on the laboratory
-//! itself.
+//! Serves commands from other terminals. Each has its own thread; a lock serializes access to the laboratory.
 
 use std::{
     fmt::Write as _,
@@ -37,8 +36,7 @@ impl Server {
     }
 
     fn handle(&self, stream: &UnixStream) {
-        // An abstract socket has no permissions: whoever started the laboratory is user 0 inside, whoever
-        // else is not.
+        // An abstract socket has no permissions. Only the user who started the laboratory maps to uid 0.
         if !getsockopt(stream, PeerCredentials).is_ok_and(|peer| peer.uid() == 0) {
             drop(wire::send(stream, &Answer::Refused("this laboratory belongs to another user".into())));
             return;
@@ -49,7 +47,7 @@ impl Server {
             Ok((answer, ends))
         });
         let (answer, ends) = answer.unwrap_or_else(|error| (Answer::Refused(format!("{error:#}")), false));
-        // A terminal that is gone has no use for its answer.
+        // The client may have disconnected.
         drop(wire::send(stream, &answer));
         if ends {
             process::exit(0); // the sandbox goes with us
@@ -86,22 +84,22 @@ impl Server {
             }
             Request::Thaw { node } => {
                 self.each(&node, Lab::thaw, |lab, node| lab.controller_mut(node)?.resume())?;
-                format!("{node} goes on")
+                format!("{node} resumed")
             }
             Request::Kill { node } => {
                 self.each(&node, Lab::kill_host, |lab, node| lab.controller_mut(node)?.kill())?;
-                format!("{node} is dead")
+                format!("{node} killed")
             }
             Request::Start { node } => {
                 self.each(&node, Lab::revive_host, |lab, node| lab.controller_mut(node)?.start())?;
-                format!("{node} runs")
+                format!("{node} is running")
             }
             Request::Reboot { node } => self.reboot(&node)?,
             Request::AddHost { pool, mute, register } => self.add_host(&pool, mute, register)?,
             Request::Rows { node } => {
                 serde_json::to_string_pretty(&self.lab().host(node.parse()?)?.rows()?.tables)?
             }
-            Request::Down => "ended; nothing is left behind".into(),
+            Request::Down => "laboratory stopped".into(),
         };
         Ok(Answer::Text(text))
     }
@@ -198,7 +196,7 @@ impl Server {
     ) -> Result<String> {
         let interval = Duration::from_millis(interval_ms);
         let length = Duration::try_from_secs_f64(seconds).ok().filter(|length| length.as_secs() < 3600);
-        let length = length.with_context(|| format!("--seconds {seconds}: valid is 0 to 3600"))?;
+        let length = length.with_context(|| format!("--seconds {seconds}: expected 0 to 3600"))?;
         let probe = {
             let lab = self.lab();
             let plan = match (pairs, ring) {
@@ -209,12 +207,12 @@ impl Server {
                 }
             };
             if plan.flows().is_empty() {
-                bail!("there are no two VMs of one network to probe: add some with `asterism-lab vm add`");
+                bail!("probing needs two VMs in one network; add them with `asterism-lab vm add`");
             }
             lab.probe(&plan)?
         };
         let start = probe.mark();
-        // Others may work on the laboratory meanwhile: that is what one probes for.
+        // The lock is not held here, so other commands can inject faults during the probe.
         drop(wait::until("the end of the probing", length, || Err::<(), _>(String::new())));
         Ok(probe.report(start).to_string())
     }
@@ -242,21 +240,21 @@ impl Server {
         lab.reboot_host(name)?;
         let count = lab.vms().filter(|vm| vm.host() == name).count();
         lab.replug_vms(name)?;
-        Ok(format!("{name} is back with an empty OVSDB; {count} VMs plugged in again"))
+        Ok(format!("{name} rebooted with an empty OVSDB; {count} VMs reattached"))
     }
 
     fn add_host(&self, pool: &str, mute: bool, register: bool) -> Result<String> {
         let number = pool.strip_prefix('p').and_then(|number| number.parse().ok());
-        let number = number.with_context(|| format!("{pool} is no pool: pools are written p1, p2 ..."))?;
+        let number = number.with_context(|| format!("invalid pool {pool}: expected p1, p2 ..."))?;
         let mut lab = self.lab();
         let name = if mute { lab.add_mute_host(number)?.name() } else { lab.add_host(number)? };
         if register && lab.controllers().next().is_some() && !lab.is_behind_xapi(number) {
             lab.register_host(name)?;
         }
-        Ok(format!("{name} runs"))
+        Ok(format!("{name} is running"))
     }
 
-    /// Does one thing to a host or another to a controller, as the name says.
+    /// Applies the host action or the controller action, depending on the node's name.
     fn each(
         &self,
         node: &str,

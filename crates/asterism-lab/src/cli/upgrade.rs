@@ -8,13 +8,13 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:
-  make upgrade-test FROM=v0.1.0                       builds that version's asterismd once, and runs this
+  make upgrade-test FROM=v0.1.0                       build that version once and run this test
   asterism-lab upgrade --from /usr/bin/asterismd")]
 pub(crate) struct Upgrade {
-    /// The older asterismd
+    /// Path of the older asterismd
     #[arg(long, value_name = "PROGRAM")]
     from: PathBuf,
-    /// Copy logs, configurations and databases here in the end
+    /// Copy logs, configurations and databases to this directory at the end
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
 }

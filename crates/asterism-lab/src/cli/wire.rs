@@ -1,8 +1,7 @@
-//! What a command says to a running laboratory and what that answers: one JSON line each way on an abstract
-//! Unix socket.
+//! The control protocol of a running laboratory: one JSON line each way on an abstract Unix socket.
 //!
-//! The socket lives in the network namespace of the machine and vanishes with the laboratory: there is no
-//! file to leave behind, and a second laboratory of the same name is refused by the kernel.
+//! The socket is in the machine's network namespace and closes with the laboratory. It leaves no file behind,
+//! and the kernel refuses a second laboratory of the same name.
 
 use std::{
     io::{self, BufRead, BufReader, Write},
@@ -17,11 +16,11 @@ use asterism_lab::sandbox::SandboxError;
 use nix::unistd::getuid;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// What one can ask of a running laboratory.
+/// A request to a running laboratory.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Request {
     Status,
-    /// Where a node is to be entered.
+    /// Asks for a node's [`Location`].
     Locate {
         node: String,
     },
@@ -75,16 +74,16 @@ pub(crate) enum Request {
     Down,
 }
 
-/// What it answers.
+/// The answer to a [`Request`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Answer {
-    /// For a person to read.
+    /// Text for the user.
     Text(String),
     Located(Location),
     Refused(String),
 }
 
-/// Where a node is to be entered from outside.
+/// The information needed to enter a node from outside the sandbox.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Location {
     /// pid 1 of the sandbox, as numbered outside.
@@ -98,22 +97,25 @@ fn address(lab: &str) -> io::Result<SocketAddr> {
     SocketAddr::from_abstract_name(format!("asterism-lab/{}/{lab}", getuid()))
 }
 
-/// Makes the socket of a new laboratory.
+/// Creates the socket of a new laboratory.
 pub(crate) fn bind(lab: &str) -> Result<UnixListener, SandboxError> {
     address(lab).and_then(|address| UnixListener::bind_addr(&address)).map_err(|error| SandboxError::Socket {
         what: if error.kind() == io::ErrorKind::AddrInUse {
-            format!("a laboratory named {lab} runs already: end it (`asterism-lab down`), or name this one with --lab")
+            format!(
+                "laboratory {lab} is already running: stop it with `asterism-lab down`, or choose another \
+             name with --lab"
+            )
         } else {
-            format!("making the control socket of laboratory {lab}: {error}")
+            format!("creating the control socket of laboratory {lab}: {error}")
         },
     })
 }
 
-/// Asks a running laboratory. A refusal is an error.
+/// Sends a request to a running laboratory. A refusal is an error.
 pub(crate) fn ask(lab: &str, request: &Request) -> Result<Answer> {
     let stream = address(lab)
         .and_then(|address| UnixStream::connect_addr(&address))
-        .with_context(|| format!("no laboratory named {lab} runs: start one with `asterism-lab up`"))?;
+        .with_context(|| format!("laboratory {lab} is not running: start it with `asterism-lab up`"))?;
     send(&stream, request)?;
     match receive(&stream)? {
         Answer::Refused(why) => bail!(why),
@@ -124,11 +126,11 @@ pub(crate) fn ask(lab: &str, request: &Request) -> Result<Answer> {
 pub(crate) fn send(mut stream: &UnixStream, message: &impl Serialize) -> Result<()> {
     let mut line = serde_json::to_string(message).context("writing a message")?;
     line.push('\n');
-    stream.write_all(line.as_bytes()).context("the laboratory hung up")
+    stream.write_all(line.as_bytes()).context("the laboratory closed the connection")
 }
 
 pub(crate) fn receive<T: DeserializeOwned>(stream: &UnixStream) -> Result<T> {
     let mut line = String::new();
-    BufReader::new(stream).read_line(&mut line).context("the laboratory hung up")?;
-    serde_json::from_str(&line).context("the laboratory ended, or is of another version")
+    BufReader::new(stream).read_line(&mut line).context("the laboratory closed the connection")?;
+    serde_json::from_str(&line).context("the laboratory has stopped or runs a different version")
 }

@@ -1,4 +1,4 @@
-//! Chapters about the middle of the stars: a star-center dies, the root dies, and each comes back.
+//! Demo steps in which a star-center and the root fail and recover.
 
 use std::time::Duration;
 
@@ -10,46 +10,45 @@ use super::{
     testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed, announce},
 };
 
-/// How soon the living must reach one another again: the switches see to that by themselves.
+/// Time limit for the switches to fail over by themselves.
 const HEALED_WITHIN: Duration = Duration::from_millis(500);
 
-/// The star-center of a pool that does not hold the root.
+/// Kills the star-center of a pool other than the root's.
 pub(super) fn kill_star_center(testbed: &mut Testbed) -> Result<StepResult> {
     let root = root(testbed)?;
     let centers = testbed.lab.star_centers(BLUE)?;
-    // Of the pool with both networks, unless the root stands there.
+    // Prefer the pool that has both networks, unless it contains the root.
     let other = |host: &&HostName| host.pool != root.pool;
     let center = centers.values().filter(other).max_by_key(|host| host.pool == GREEN_POOL);
     kill(testbed, *center.context("every star-center is in the root's pool")?, root)
 }
 
-/// The root: star-center of the pool-center.
+/// Kills the root: the star-center of the pool-center.
 pub(super) fn kill_root(testbed: &mut Testbed) -> Result<StepResult> {
     let root = root(testbed)?;
     kill(testbed, root, root)
 }
 
-/// The host that died comes back, with the database that it had: stale tunnels, and another in its place.
+/// Restarts the dead host with its old database. Its tunnels are stale, and another host has its role.
 pub(super) fn revive(testbed: &mut Testbed) -> Result<StepResult> {
     let host = testbed.dead.take().context("no host is dead")?;
     let before = testbed.before()?;
     testbed.lab.revive_host(host)?;
-    // One of a pool behind a XAPI boots with an empty switch.
+    // A host of a XAPI pool boots with an empty switch.
     testbed.lab.replug_vms(host)?;
-    // All pairs again, its own VMs included; losses of these are those of a machine that boots.
+    // This includes the host's own VMs, which lose packets while it boots.
     let healed = testbed.wait_until_calm(&before)?;
     let own: Vec<String> =
         testbed.lab.vms().filter(|vm| vm.host() == host).map(|vm| vm.name().to_owned()).collect();
     let probes = testbed.probes_of(&before, |flow| !own.contains(&flow.from) && !own.contains(&flow.to))?;
-    // Where the star has another center by now, its ends toward the revived host change too; no star moves
-    // back.
+    // A new center also changes its tunnels to the restarted host. No role moves back.
     let (needed, _) = testbed.rows_since(&before, |_| true)?;
     let moved_back = testbed.lab.star_centers(BLUE)?.values().any(|center| *center == host);
     Ok(StepResult::new(&probes)
         .nothing_lost()
         .rows_needed(needed)
-        .promise(!moved_back, || format!("{host} became a center again though nobody asked for it"))
-        .took("all pairs, its own too", healed, None))
+        .promise(!moved_back, || format!("{host} unexpectedly became a center again"))
+        .took("all VMs reachable", healed, None))
 }
 
 fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepResult> {
@@ -62,8 +61,8 @@ fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepRes
     let probes = testbed.probes_since(&before)?;
     announce(testbed.lab.asterctl_ok(&["topology", BLUE])?.trim_end());
     wait_for_another(testbed, host)?;
-    // A star-center's death concerns its pool, the root and the root's standby; the root's, all that lead up
-    // to these.
+    // A star-center's failure affects its pool, the root and the root's standby. The root's failure affects
+    // all hosts with uplinks to these two.
     let role_holders = &heads_before | &testbed.lab.role_holders(BLUE)?;
     let concerned = |name: HostName| {
         let is_head = role_holders.contains(&name);
@@ -73,11 +72,11 @@ fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepRes
     Ok(StepResult::new(&probes)
         .no_row_changed(&needless)
         .rows_needed(needed)
-        .took("living pairs reach one another", healed, Some(HEALED_WITHIN))
+        .took("surviving VMs reachable", healed, Some(HEALED_WITHIN))
         .note(format!("{host} was killed")))
 }
 
-/// Waits until nobody takes the dead host for a center any more.
+/// Waits until the dead host is no longer a center.
 fn wait_for_another(testbed: &Testbed, dead: HostName) -> Result<()> {
     let replaced = || {
         let centers = testbed.lab.star_centers(BLUE).map_err(|error| error.chain())?;

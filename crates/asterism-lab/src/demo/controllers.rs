@@ -1,4 +1,4 @@
-//! Chapters about the controllers: whatever becomes of them, no packet is lost and no row is written.
+//! Demo steps in which controllers fail. No packet may be lost and no row written.
 
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use super::{
 /// How soon a new leader must accept writes.
 const WRITES_WITHIN: Duration = Duration::from_secs(1);
 
-/// `kill -9` of the leader; a write is asked for at once.
+/// Kills the leader and immediately requests a write.
 pub(super) fn kill_leader(testbed: &mut Testbed) -> Result<StepResult> {
     let leader = testbed.lab.wait_for_leader(TIMEOUT)?;
     let fences = testbed.lab.fences()?;
@@ -26,7 +26,7 @@ pub(super) fn kill_leader(testbed: &mut Testbed) -> Result<StepResult> {
     Ok(step.took("writes accepted", writable, Some(WRITES_WITHIN)).note(format!("the leader was c{leader}")))
 }
 
-/// All replicas are killed; the networks go on alone; the replicas come back.
+/// Kills all replicas, lets the networks run without them, and restarts them.
 pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
     let nodes: Vec<u8> = testbed.lab.controllers().map(asterism_lab::Controller::node).collect();
     let fences = testbed.lab.fences()?;
@@ -34,7 +34,7 @@ pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
     for node in &nodes {
         testbed.lab.controller_mut(*node)?.kill()?;
     }
-    testbed.wait_until_calm(&before)?; // nobody leads: the networks forward
+    testbed.wait_until_calm(&before)?; // networks forward without a leader
     let start = Instant::now();
     for node in &nodes {
         testbed.lab.controller_mut(*node)?.start()?;
@@ -43,10 +43,10 @@ pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
     let led = start.elapsed();
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    Ok(untouched(testbed, &before)?.took("a leader again", led, None))
+    Ok(untouched(testbed, &before)?.took("leader elected", led, None))
 }
 
-/// The leader stands still until another one leads, and wakes up believing that it leads still.
+/// Pauses the leader until another is elected. The old leader resumes unaware that it was deposed.
 pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
     let old = testbed.lab.wait_for_leader(TIMEOUT)?;
     let fences = testbed.lab.fences()?;
@@ -63,12 +63,12 @@ pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
         claimed.iter().filter(|(host, fence)| after.get(host).is_none_or(|now| now.epoch < fence.epoch));
     let backward: Vec<String> = backward.map(|(host, _)| host.to_string()).collect();
     Ok(step
-        .promise(backward.is_empty(), || format!("the fence went backward on {}", backward.join(", ")))
+        .promise(backward.is_empty(), || format!("the fence decreased on {}", backward.join(", ")))
         .took("writes accepted", writable, None)
         .note(format!("c{old} was paused; now c{} leads", testbed.lab.wait_for_leader(TIMEOUT)?)))
 }
 
-/// Time until a write is answered as committed. The write concerns no host.
+/// Measures the time to commit a write that affects no host.
 fn time_to_write(testbed: &Testbed, pool: &str) -> Result<Duration> {
     let start = Instant::now();
     testbed.lab.asterctl_ok(&["pool", "add", pool, "--wait", "committed"])?;
@@ -77,7 +77,7 @@ fn time_to_write(testbed: &Testbed, pool: &str) -> Result<Duration> {
     Ok(took)
 }
 
-/// The two zeros: nothing lost, nothing written.
+/// Checks that no packet was lost and no row written.
 fn untouched(testbed: &Testbed, before: &Baseline) -> Result<StepResult> {
     testbed.wait_until_calm(before)?;
     let written = testbed.written_since(before)?;

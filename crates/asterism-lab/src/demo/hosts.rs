@@ -1,4 +1,4 @@
-//! Chapters about single hosts: mute, frozen, new, rebooted. The others go on as if nothing were.
+//! Demo steps in which one host hangs, joins or reboots. Other hosts must be unaffected.
 
 use std::time::{Duration, Instant};
 
@@ -10,18 +10,16 @@ use super::{
     testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed},
 };
 
-/// A network that comes and goes, to see that hosts are programmed.
+/// A temporary network that shows whether hosts are being programmed.
 const RED: &str = "red";
 /// A pool whose hosts are listed by the operator.
 const STATIC_POOL: u8 = 3;
 
-/// What a bridge that comes or goes may cost the other networks of its host. Zero is not to be had: the
-/// userspace switch itself drops a packet or two then, as it does when the bridge is made by hand with
-/// `ovs-vsctl`.
+/// Longest gap that adding or removing a bridge may cause in the host's other networks. The userspace switch
+/// drops a packet or two then, even with plain `ovs-vsctl`.
 const BRIDGE_GAP: Duration = Duration::from_millis(100);
 
-/// A host whose OVSDB accepts connections and never answers is registered; everybody else is programmed all
-/// the same.
+/// Registers a host whose OVSDB never answers. The other hosts must still be programmed.
 pub(super) fn mute(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
     let name = testbed.lab.add_mute_host(STATIC_POOL)?.name();
@@ -31,10 +29,10 @@ pub(super) fn mute(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.asterctl_ok(&["host", "remove", &name.to_string(), "--force", "--wait", "committed"])?;
     testbed.wait_until_calm(&before)?;
     let probes = testbed.probes_since(&before)?;
-    Ok(StepResult::new(&probes).no_gap_above(BRIDGE_GAP).took("the others programmed", took, None))
+    Ok(StepResult::new(&probes).no_gap_above(BRIDGE_GAP).took("other hosts programmed", took, None))
 }
 
-/// A host's database is stopped; the others are programmed; it is brought to target when it goes on.
+/// Pauses a host's database. The other hosts must be programmed, and this host after it resumes.
 pub(super) fn frozen(testbed: &mut Testbed) -> Result<StepResult> {
     let name = leaf(testbed, STATIC_POOL)?;
     let before = testbed.before()?;
@@ -51,7 +49,7 @@ pub(super) fn frozen(testbed: &mut Testbed) -> Result<StepResult> {
     let probes = testbed.probes_since(&before)?;
     Ok(StepResult::new(&probes)
         .no_gap_above(BRIDGE_GAP)
-        .took("brought to target", took, None)
+        .took("resumed host programmed", took, None)
         .note(format!("{name} was frozen")))
 }
 
@@ -76,7 +74,7 @@ pub(super) fn add(testbed: &mut Testbed) -> Result<StepResult> {
         .nothing_lost()
         .no_row_changed(&needless)
         .rows_needed(needed)
-        .took("from power-on to a VM's ping", took, None)
+        .took("power-on to first ping", took, None)
         .note(format!("{name} was added")))
 }
 
@@ -98,11 +96,11 @@ pub(super) fn reboot(testbed: &mut Testbed) -> Result<StepResult> {
         .nothing_lost()
         .no_row_changed(&needless)
         .rows_needed(needed)
-        .took("from its return to its VMs' traffic", took, None)
+        .took("boot to VM traffic", took, None)
         .note(format!("{name} rebooted")))
 }
 
-/// A running host of this pool that is nobody's center; nobody's standby either, if there is one.
+/// A running host of the pool that is not a center and, if possible, not a standby.
 pub(super) fn leaf(testbed: &Testbed, pool: u8) -> Result<HostName> {
     let mut centers: Vec<HostName> = testbed.lab.star_centers(BLUE)?.into_values().collect();
     centers.extend(testbed.lab.star_centers(super::testbed::GREEN)?.into_values());
@@ -110,9 +108,7 @@ pub(super) fn leaf(testbed: &Testbed, pool: u8) -> Result<HostName> {
     let hosts = testbed.lab.hosts().map(asterism_lab::Host::name);
     let hosts = hosts.filter(|host| host.pool == pool && !centers.contains(host));
     let found = hosts.min_by_key(|host| (role_holders.contains(host), *host));
-    found.with_context(|| {
-        format!("pool p{pool} has no host that is not a center (green lives in p{GREEN_POOL})")
-    })
+    found.with_context(|| format!("all hosts of pool p{pool} are centers (green is in p{GREEN_POOL})"))
 }
 
 /// Creates a network over one pool and waits until every host of it but `except` has its bridge.
@@ -128,17 +124,17 @@ fn create_and_see(testbed: &Testbed, network: &str, pool: u8, except: &[HostName
     Ok(start.elapsed())
 }
 
-/// Deletes it and waits until no host but `except` has its bridge.
+/// Deletes the network and waits until no host but `except` has its bridge.
 fn remove_and_see(testbed: &Testbed, network: &str, except: &[HostName]) -> Result<()> {
     let id = testbed.lab.network(network)?.id;
     testbed.lab.asterctl_ok(&["network", "delete", network, "--wait", "committed"])?;
     for host in testbed.lab.hosts().filter(|host| !except.contains(&host.name())) {
         let gone = || match host.vsctl().bridge_of(id) {
             Ok(None) => Ok(()),
-            Ok(Some(bridge)) => Err(format!("{bridge} is there")),
+            Ok(Some(bridge)) => Err(format!("{bridge} still exists")),
             Err(error) => Err(error.chain()),
         };
-        wait::until(format!("the bridge of {network} leaves {}", host.name()), TIMEOUT, gone)?;
+        wait::until(format!("the bridge of {network} is removed from {}", host.name()), TIMEOUT, gone)?;
     }
     Ok(())
 }

@@ -1,8 +1,7 @@
-//! The demonstration: one story on real switches, each chapter a promise, told with figures.
+//! The demo: a sequence of steps on real switches, each of which checks one guarantee.
 //!
-//! A chapter does something to the laboratory under constant probing and says what it saw
-//! ([`report::StepResult`]); whether a promise broke is decided there, from figures alone. The story stops at an
-//! error (something did not come at all), not at a broken promise.
+//! A step changes the laboratory under constant probing and returns its measurements and checks
+//! ([`report::StepResult`]). An error, such as a timeout, stops the demo; a failed check does not.
 
 mod centers;
 mod controllers;
@@ -22,44 +21,44 @@ use asterism_lab::LabBuilder;
 use report::{Report, StepResult};
 use testbed::Testbed;
 
-/// What a chapter does.
+/// One step of the demo.
 type Step<'a> = &'a dyn Fn(&mut Testbed) -> Result<StepResult>;
 
-/// By their titles.
+/// The steps and their titles.
 const STEPS: &[(&str, Step)] = &[
-    ("networks created, all pairs pinged", &setup::create_networks),
-    ("broadcast, isolation, a stranger", &setup::isolation),
-    ("leader killed (kill -9)", &controllers::kill_leader),
-    ("all controllers killed, started again", &controllers::kill_all),
-    ("leader paused, deposed, resumed", &controllers::pause_leader),
-    ("a host that accepts and never answers", &hosts::mute),
-    ("a frozen host", &hosts::frozen),
-    ("a star-center dies", &centers::kill_star_center),
-    ("the dead star-center returns", &centers::revive),
-    ("the root dies", &centers::kill_root),
-    ("the dead root returns", &centers::revive),
-    ("a host is added", &hosts::add),
-    ("a host reboots with an empty OVSDB", &hosts::reboot),
-    ("a VM moves to another pool", &vms::move_to_another_pool),
-    ("a pool's XAPI goes, another master comes", &pools::change_master),
+    ("create networks, ping all VM pairs", &setup::create_networks),
+    ("check broadcasts and isolation", &setup::isolation),
+    ("kill the leader (kill -9)", &controllers::kill_leader),
+    ("kill and restart all controllers", &controllers::kill_all),
+    ("pause the leader until it is replaced", &controllers::pause_leader),
+    ("add a host that never answers", &hosts::mute),
+    ("freeze a host's OVSDB", &hosts::frozen),
+    ("kill a star-center", &centers::kill_star_center),
+    ("restart the former star-center", &centers::revive),
+    ("kill the root", &centers::kill_root),
+    ("restart the former root", &centers::revive),
+    ("add a host", &hosts::add),
+    ("reboot a host with an empty OVSDB", &hosts::reboot),
+    ("move a VM to another pool", &vms::move_to_another_pool),
+    ("fail over the master of a XAPI pool", &pools::change_master),
 ];
 
-/// Tells the story on a fresh laboratory (inside the sandbox). Gives whether every promise held. `keep` is
-/// where logs and databases are copied to in the end.
+/// Runs the demo in a new laboratory, inside the sandbox. Returns whether all checks passed. Copies logs and
+/// databases to `keep` at the end.
 pub(crate) fn run(builder: LabBuilder, keep: Option<PathBuf>) -> Result<bool> {
     let start = Instant::now();
     let testbed = Testbed::build(builder)?;
     run_steps(testbed, STEPS, start, keep)
 }
 
-/// One chapter after the other, and the table in the end.
+/// Runs the steps in order and prints the result table.
 fn run_steps(
     mut testbed: Testbed,
     story: &[(&str, Step)],
     start: Instant,
     keep: Option<PathBuf>,
 ) -> Result<bool> {
-    testbed::announce(&format!("hosts and controllers run after {:.1} s", start.elapsed().as_secs_f64()));
+    testbed::announce(&format!("started hosts and controllers in {:.1} s", start.elapsed().as_secs_f64()));
     let mut report = Report::default();
     for (title, step) in story {
         testbed::announce(&format!("\n== {title}"));

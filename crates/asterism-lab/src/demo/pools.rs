@@ -1,5 +1,4 @@
-//! A chapter about a pool's own management: its XAPI goes and comes back under another master. No network
-//! notices.
+//! The demo step in which a XAPI pool gets a new master. Networks must be unaffected.
 
 use std::time::Instant;
 
@@ -11,21 +10,21 @@ use super::{
     testbed::{TIMEOUT, Testbed, announce},
 };
 
-/// The pool that is behind a XAPI, where one is.
+/// The XAPI pool, if the laboratory has one.
 const POOL: u8 = 1;
 
-/// The toolstack of the master ends, that of a slave begins as master, and it is told what it lacks.
+/// Stops the master's toolstack and promotes a slave, which the controllers must bring up to date.
 pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
     if !testbed.lab.is_behind_xapi(POOL) {
         testbed.wait_until_calm(&before)?;
         return Ok(StepResult::new(&testbed.probes_since(&before)?)
             .nothing_lost()
-            .note("no pool is behind a XAPI"));
+            .note("there is no XAPI pool"));
     }
     let xapi = testbed.lab.xapi(POOL)?.simulator().clone();
     xapi.stop_toolstack("h1");
-    wait::until("the controllers notice", TIMEOUT, || shows(testbed, "lost since"))?;
+    wait::until("the controllers detect the lost master", TIMEOUT, || shows(testbed, "lost since"))?;
     announce(testbed.lab.asterctl_ok(&["pool", "show", "p1"])?.trim_end());
     let start = Instant::now();
     xapi.back_up();
@@ -40,11 +39,11 @@ pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
     Ok(StepResult::new(&probes)
         .nothing_lost()
         .no_row_changed(&needless)
-        .took("from the new master to its session", took, None)
+        .took("connected to the new master", took, None)
         .note("p1/h2 became master of p1"))
 }
 
-/// Whether `pool show` says so.
+/// Checks that the output of `pool show` contains `what`.
 fn shows(testbed: &Testbed, what: &str) -> Result<(), String> {
     let shown = testbed.lab.asterctl_ok(&["pool", "show", "p1"]).map_err(|error| error.to_string())?;
     if shown.contains(what) { Ok(()) } else { Err(shown) }

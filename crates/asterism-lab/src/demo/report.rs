@@ -1,26 +1,26 @@
-//! What the story saw, chapter by chapter, and the one table in the end.
+//! The results of the demo's steps and the final table.
 //!
-//! Pure but for the printing.
+//! Pure, except for printing.
 
 use std::{fmt::Write as _, time::Duration};
 
 use asterism_lab::probe::{ProbeReport, ProbeTotals};
 
-/// Pairs named where packets were lost.
+/// Number of pairs with packet loss to list.
 const WORST_SHOWN: usize = 3;
 
-/// What one chapter saw.
+/// Measurements and failed checks of one step.
 #[derive(Debug, Default)]
 pub(super) struct StepResult {
-    /// Of the pairs of VMs that should have been spared, or that should heal.
+    /// Totals of the VM pairs that should be unaffected or should recover.
     probes: ProbeTotals,
     /// Rows changed on hosts where none had to change.
     rows_needless: usize,
     /// Rows changed where that was needed.
     rows_needed: usize,
-    /// How long what the chapter is about took.
+    /// Label and value of the step's measured time.
     took: Option<(&'static str, Duration)>,
-    /// Promises that did not hold, in words.
+    /// Messages of the failed checks.
     broken: Vec<String>,
     notes: Vec<String>,
 }
@@ -40,23 +40,23 @@ impl StepResult {
     #[must_use]
     pub(super) fn nothing_lost(self) -> Self {
         let lost = self.probes.lost;
-        self.promise(lost == 0, || format!("{lost} packets lost, promised 0"))
+        self.promise(lost == 0, || format!("{lost} packets lost, expected 0"))
     }
 
-    /// No pair may have been without an answer for longer.
+    /// No pair may have a gap longer than `limit`.
     #[must_use]
     pub(super) fn no_gap_above(self, limit: Duration) -> Self {
         let gap = self.probes.longest_gap;
         self.promise(gap <= limit, || {
-            format!("a gap of {} ms, promised {} ms at most", gap.as_millis(), limit.as_millis())
+            format!("gap of {} ms exceeds the limit of {} ms", gap.as_millis(), limit.as_millis())
         })
     }
 
-    /// No row may have changed: `changes` in words, one each.
+    /// No row may have changed. `changes` describes each changed row.
     #[must_use]
     pub(super) fn no_row_changed(mut self, changes: &[String]) -> Self {
         self.rows_needless = changes.len();
-        self.promise(changes.is_empty(), || format!("rows changed that need not: {}", changes.join("; ")))
+        self.promise(changes.is_empty(), || format!("unexpected row changes: {}", changes.join("; ")))
     }
 
     /// Rows that had to change.
@@ -66,13 +66,13 @@ impl StepResult {
         self
     }
 
-    /// What took how long, and how long it may take (`None`: shown, not promised).
+    /// Records a measured time and checks it against `at_most`, if given.
     #[must_use]
     pub(super) fn took(mut self, what: &'static str, time: Duration, at_most: Option<Duration>) -> Self {
         self.took = Some((what, time));
         match at_most {
             Some(limit) => self.promise(time <= limit, || {
-                format!("{what} took {} ms, promised {} ms", time.as_millis(), limit.as_millis())
+                format!("{what}: {} ms exceeds the limit of {} ms", time.as_millis(), limit.as_millis())
             }),
             None => self,
         }
@@ -92,7 +92,7 @@ impl StepResult {
         self
     }
 
-    /// A few lines to read while the story goes on.
+    /// The progress lines that are printed after the step.
     pub(super) fn summary(&self) -> String {
         let mut text = format!("   probes: {}", self.probes);
         if let Some((what, time)) = self.took {
@@ -102,7 +102,7 @@ impl StepResult {
             let _ = write!(text, "\n   {note}");
         }
         for broken in &self.broken {
-            let _ = write!(text, "\n   BROKEN: {broken}");
+            let _ = write!(text, "\n   FAILED: {broken}");
         }
         text
     }
@@ -119,19 +119,19 @@ impl StepResult {
             format!("{} + {}", self.rows_needed, self.rows_needless),
             took,
             what,
-            if self.broken.is_empty() { "held".into() } else { "BROKEN".into() },
+            if self.broken.is_empty() { "ok".into() } else { "FAILED".into() },
         ]
     }
 }
 
-/// The whole story.
+/// The results of all steps.
 #[derive(Debug, Default)]
 pub(super) struct Report {
     rows: Vec<(String, [String; 6])>,
     broken: Vec<String>,
 }
 
-const HEAD: [&str; 7] = ["WHAT HAPPENED", "LOST/SENT", "LONGEST GAP", "ROWS", "TIME", "OF WHAT", "PROMISE"];
+const HEAD: [&str; 7] = ["STEP", "LOST/SENT", "LONGEST GAP", "ROWS", "TIME", "TIME MEASURES", "RESULT"];
 
 impl Report {
     pub(super) fn add(&mut self, title: &str, step: StepResult) {
@@ -141,7 +141,7 @@ impl Report {
 
     pub(super) fn fail(&mut self, title: &str, error: &anyhow::Error) {
         let [a, b, c, d, e] = ["-", "-", "-", "", ""].map(str::to_owned);
-        self.rows.push((title.to_owned(), [a, b, c, d, e, "FAILED".into()]));
+        self.rows.push((title.to_owned(), [a, b, c, d, e, "ERROR".into()]));
         self.broken.push(format!("{title}: {error:#}"));
     }
 
@@ -153,22 +153,22 @@ impl Report {
         self.broken.is_empty()
     }
 
-    #[expect(clippy::print_stdout, reason = "the table is what the demonstration is for")]
+    #[expect(clippy::print_stdout, reason = "this is the command's output")]
     pub(super) fn print(&self, untold: usize, took: Duration) {
         println!("\n{}", self.table());
         println!(
-            "LOST/SENT: probes between VMs, one each 10 ms and pair. ROWS: OVSDB rows changed where needed + where not \
-             (fence apart)."
+            "LOST/SENT: probes between VMs, one per pair every 10 ms.\nROWS: expected + unexpected OVSDB \
+             row changes, excluding fences."
         );
         for broken in &self.broken {
-            println!("BROKEN  {broken}");
+            println!("FAILED  {broken}");
         }
         let verdict = match (self.all_held(), untold) {
-            (true, 0) => "every promise held".to_owned(),
-            (_, 0) => format!("{} promises broke", self.broken.len()),
-            (_, untold) => format!("{} promises broke, {untold} chapters were not told", self.broken.len()),
+            (true, 0) => "all checks passed".to_owned(),
+            (_, 0) => format!("failed checks: {}", self.broken.len()),
+            (_, untold) => format!("failed checks: {}, skipped steps: {untold}", self.broken.len()),
         };
-        println!("{verdict} (the whole story took {:.0} s)", took.as_secs_f64());
+        println!("{verdict} (total time {:.0} s)", took.as_secs_f64());
     }
 
     fn table(&self) -> String {
@@ -222,13 +222,13 @@ mod tests {
         assert!(!report.all_held());
         assert_eq!(
             report.broken,
-            ["storm: 3 packets lost, promised 0", "storm: healing took 2000 ms, promised 1000 ms"]
+            ["storm: 3 packets lost, expected 0", "storm: healing: 2000 ms exceeds the limit of 1000 ms"]
         );
         assert_eq!(
             report.table(),
-            "WHAT HAPPENED  LOST/SENT  LONGEST GAP  ROWS   TIME     OF WHAT  PROMISE\n\
-             calm           0/100      0 ms         0 + 0                    held\n\
-             storm          3/100      30 ms        0 + 0  2000 ms  healing  BROKEN\n"
+            "STEP   LOST/SENT  LONGEST GAP  ROWS   TIME     TIME MEASURES  RESULT\n\
+             calm   0/100      0 ms         0 + 0                          ok\n\
+             storm  3/100      30 ms        0 + 0  2000 ms  healing        FAILED\n"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! The opening: two networks through `asterctl`, VMs with the same addresses in both, and who hears whom.
+//! The first demo steps: create two networks whose VMs share addresses, and check their isolation.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::{
     testbed::{BLUE, GREEN, GREEN_POOL, TIMEOUT, Testbed, announce},
 };
 
-/// How long nothing must come before all that was sent counts as heard.
+/// Idle time after which no more frames are expected.
 const QUIET: Duration = Duration::from_millis(500);
 
 /// Creates the networks, shows their topology, starts a VM on each host and pings all pairs.
@@ -31,14 +31,14 @@ pub(super) fn create_networks(testbed: &mut Testbed) -> Result<StepResult> {
     }
     testbed.probe_all()?;
     testbed.wait_until_calm_since(testbed.probe()?.mark())?;
-    // Neighbours are known and paths learned: from here on nothing may be lost.
+    // ARP caches and MAC tables are filled, so no packet may be lost from here on.
     let before = testbed.before()?;
     testbed.wait_until_calm(&before)?;
     let probes = testbed.probes_since(&before)?;
     Ok(StepResult::new(&probes).nothing_lost().took("both networks verified", took, None))
 }
 
-/// Broadcasts arrive once, networks with equal addresses do not hear one another, a stranger reaches nobody.
+/// Checks that broadcasts arrive once, that networks are isolated, and that an intruder reaches no VM.
 pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
     let lab = &testbed.lab;
@@ -60,13 +60,13 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
             let payload = format!("from {}", from.name()).into_bytes();
             let copies = heard[to.name()].get(&payload).copied().unwrap_or(0);
             let same = to.spec().network == from.spec().network;
-            // Whether a host hears its own broadcast is its own affair.
+            // It does not matter whether a VM receives its own broadcast.
             if copies != usize::from(same) && to.name() != from.name() {
-                wrong.push(format!("{} heard {} {copies} times", to.name(), from.name()));
+                wrong.push(format!("{} received the broadcast of {} {copies} times", to.name(), from.name()));
             }
         }
         if heard[to.name()].contains_key(b"from a stranger".as_slice()) {
-            wrong.push(format!("{} heard the stranger", to.name()));
+            wrong.push(format!("{} received the intruder's frame", to.name()));
         }
     }
     let probes = testbed.probes_since(&before)?;

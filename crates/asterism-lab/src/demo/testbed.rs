@@ -1,5 +1,4 @@
-//! The stage of the demonstration: the laboratory, its VMs, the probing that never stops, and the measuring
-//! around an event.
+//! The demo's laboratory with its VMs and constant probing, and the measurements around each event.
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
@@ -18,26 +17,26 @@ pub(super) const GREEN: &str = "green";
 pub(super) const GREEN_POOL: u8 = 2;
 /// Time between two probes of a pair.
 pub(super) const TICK: Duration = Duration::from_millis(10);
-/// How long nothing may be lost before a network counts as healed: many times BFD's and OVSDB's own delays.
+/// Loss-free time after which a network counts as recovered. Far longer than BFD and OVSDB delays.
 pub(super) const CALM: Duration = Duration::from_secs(1);
-/// Longest that anything in this story may take before it counts as not coming at all.
+/// Timeout of every wait.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Testbed {
     pub(super) lab: Lab,
     probe: Option<Probe>,
-    /// The host that died last and is to return.
+    /// The host that was killed last and will be restarted.
     pub(super) dead: Option<HostName>,
 }
 
-/// How things stood before an event.
+/// The state before an event.
 pub(super) struct Baseline {
     mark: Mark,
     rows: AllRows,
     journals: BTreeMap<HostName, Journal>,
 }
 
-/// Tells the audience; the table on standard output comes last.
+/// Prints progress to standard error. Standard output is for the final table.
 pub(super) fn announce(text: &str) {
     eprintln!("{text}");
 }
@@ -47,12 +46,12 @@ impl Testbed {
         let lab = builder.build().context("building the laboratory")?;
         if let Err(error) = lab.bootstrap_cluster() {
             crate::cli::show_logs(&lab);
-            return Err(error).context("founding the cluster");
+            return Err(error).context("initializing the cluster");
         }
         Ok(Self { lab, probe: None, dead: None })
     }
 
-    /// A VM of a network on a host; its address follows from its number.
+    /// Adds a VM whose address is derived from `number`.
     pub(super) fn add_vm(&mut self, name: &str, network: &str, host: HostName, number: u8) -> Result<()> {
         let bridge = BridgeRef::OfNetwork(self.lab.network(network)?.id);
         let cidr = Cidr::new([192, 168, 7, number].into(), 24);
@@ -61,7 +60,7 @@ impl Testbed {
         self.lab.add_vm(spec).with_context(|| format!("adding VM {name}"))
     }
 
-    /// Probes all pairs of all networks from here on, whatever VMs there are.
+    /// Starts probing all current VM pairs of all networks.
     pub(super) fn probe_all(&mut self) -> Result<()> {
         self.probe = None;
         self.probe = Some(self.lab.probe(&ProbePlan::new().all_pairs(self.lab.vms(), TICK))?);
@@ -69,17 +68,17 @@ impl Testbed {
     }
 
     pub(super) fn probe(&self) -> Result<&Probe> {
-        self.probe.as_ref().context("the probing has not begun: an earlier chapter failed")
+        self.probe.as_ref().context("probing has not started because an earlier step failed")
     }
 
-    /// Looks before an event: from here on losses, rows and transactions count.
+    /// Takes the baseline from which losses, row changes and transactions are counted.
     pub(super) fn before(&self) -> Result<Baseline> {
         let (rows, journals) = (self.lab.rows()?, self.lab.journals()?);
         Ok(Baseline { mark: self.probe()?.mark(), rows, journals })
     }
 
-    /// Waits until the pairs of all VMs on running hosts have lost nothing for a while; gives the time from
-    /// `before` until then began.
+    /// Waits until the VMs on running hosts stop losing probes. Returns the time from `before` to the start
+    /// of the loss-free period.
     pub(super) fn wait_until_calm(&self, before: &Baseline) -> Result<Duration> {
         self.wait_until_calm_since(before.mark)
     }
@@ -89,32 +88,31 @@ impl Testbed {
         Ok(self.probe()?.wait_until_calm(mark, CALM, TIMEOUT, |flow| living(flow))?)
     }
 
-    /// What the probes of all VMs on running hosts saw since.
+    /// Probe results since `before`, for VMs on running hosts.
     pub(super) fn probes_since(&self, before: &Baseline) -> Result<ProbeReport> {
         self.probes_of(before, |_| true)
     }
 
-    /// The same, of some of these pairs.
+    /// Like [`Self::probes_since`], for the pairs that `which` selects.
     pub(super) fn probes_of(&self, before: &Baseline, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
         let living = self.living();
         let report = self.probe()?.report(before.mark);
         Ok(report.only(|flow| living(flow) && which(flow)))
     }
 
-    /// What was written since: rows that differ, and transactions, fences apart; one sentence each.
+    /// Describes each row change and transaction since `before`, excluding fences.
     pub(super) fn written_since(&self, before: &Baseline) -> Result<Vec<String>> {
         let rows = self.lab.rows_changed_since(&before.rows)?;
         let changed = rows.iter().flat_map(RowDiff::with_host);
         let mut written: Vec<String> = changed.map(|(host, row)| format!("{host}: {row}")).collect();
         if written.is_empty() {
             let writes = self.lab.writes_since(&before.journals)?;
-            written
-                .extend(writes.iter().map(|(host, entry)| format!("{host}: rewritten as it was: {entry}")));
+            written.extend(writes.iter().map(|(host, entry)| format!("{host}: redundant write: {entry}")));
         }
         Ok(written)
     }
 
-    /// Rows changed since, on hosts that had to change or to forget, and sentences for all others.
+    /// Counts the expected row changes, including MAC flushes, and describes the unexpected ones.
     pub(super) fn rows_since(
         &self,
         before: &Baseline,
@@ -139,7 +137,7 @@ impl Testbed {
         Ok(())
     }
 
-    /// Chooses pairs whose VMs both sit on running hosts.
+    /// Selects pairs whose VMs are both on running hosts.
     fn living(&self) -> impl Fn(&Flow) -> bool + use<> {
         let runs = |name: HostName| self.lab.host(name).is_ok_and(|host| host.state() == HostState::Running);
         let alive: std::collections::BTreeSet<String> =

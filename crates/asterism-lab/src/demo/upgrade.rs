@@ -1,8 +1,7 @@
-//! Another story: from an older version of the controllers to this one, back, and forward for good, under the
-//! same probing.
+//! The upgrade test: upgrades from an older version, rolls back and upgrades again, under constant probing.
 //!
-//! Two real programs, and not one that plays two parts. Replicas of both must come to the same state after
-//! each entry, each version must be able to lead the other, and hosts must not notice.
+//! Both versions are real builds. Their replicas must have the same state after each entry, each version must
+//! be able to lead the other, and hosts must be unaffected.
 
 use std::{
     path::{Path, PathBuf},
@@ -20,10 +19,10 @@ use super::{
     testbed::{BLUE, TIMEOUT, Testbed, announce},
 };
 
-/// Whose data an older program is started on when there is no way back any more.
+/// The replica on whose data the older version is started after finalization.
 const LEFT_BEHIND: u8 = 3;
 
-/// Tells it on a fresh laboratory (inside the sandbox). Gives whether every promise held.
+/// Runs the test in a new laboratory, inside the sandbox. Returns whether all checks passed.
 pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
     let start = Instant::now();
     let newer = find_program("asterismd")?;
@@ -34,30 +33,30 @@ pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
     let back = |testbed: &mut Testbed| roll(testbed, older, has_lower_level);
     let left_behind = |testbed: &mut Testbed| start_left_behind(testbed, older, &newer);
     let mut story: Vec<(&str, Step)> = vec![
-        ("a network, made by the older version", &open),
-        ("each controller gets the newer version", &forward),
-        ("each goes back to the older one", &back),
-        ("and forward again", &forward),
-        ("the upgrade is finalized", &finalize),
+        ("create a network with the old version", &open),
+        ("upgrade each controller", &forward),
+        ("roll back each controller", &back),
+        ("upgrade each controller again", &forward),
+        ("finalize the upgrade", &finalize),
     ];
     if has_lower_level {
-        story.push(("the older version on what it can't read", &left_behind));
+        story.push(("start the old version on upgraded data", &left_behind));
     } else {
         announce(
-            "both versions know the same feature level: nothing waits for the end of the upgrade, and there is always a way back",
+            "both versions have the same feature level: there is nothing to finalize, and rollback \
+             remains possible",
         );
     }
     run_steps(testbed, &story, start, keep)
 }
 
-/// Whether the older version, which runs now, can't read all that this one may write. Only then has an
-/// upgrade to be finalized.
+/// Whether the running, older version has a lower feature level. Only then must the upgrade be finalized.
 fn has_lower_level(lab: &Lab) -> Result<bool> {
     let told = lab.asterctl_ok(&["upgrade", "status", "-o", "json"])?;
     let told: serde_json::Value =
-        serde_json::from_str(&told).context("reading what `upgrade status` tells")?;
+        serde_json::from_str(&told).context("parsing the output of `upgrade status`")?;
     let level = told.pointer("/replicas/0/feature_level").and_then(serde_json::Value::as_u64);
-    let level = level.with_context(|| format!("no replica tells its feature level: {told}"))?;
+    let level = level.with_context(|| format!("no replica reports its feature level: {told}"))?;
     Ok(level < u64::from(FeatureLevel::HIGHEST.number()))
 }
 
@@ -76,8 +75,8 @@ fn open(testbed: &mut Testbed) -> Result<StepResult> {
     untouched(testbed, &before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
 }
 
-/// One replica after the other is stopped, and started as that program. In each mixture a replica of either
-/// version leads once, takes a write, and all come to the same state.
+/// Restarts the replicas one by one with `program`. In each mix of versions, both versions lead once and
+/// accept a write, and all replicas must reach the same state.
 fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> Result<StepResult> {
     let before = testbed.before()?;
     let start = Instant::now();
@@ -108,7 +107,7 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
     })
 }
 
-/// A write that concerns no host; taken back.
+/// Makes and reverts a change that affects no host.
 fn write(lab: &Lab, pool: &str) -> Result<()> {
     lab.asterctl_ok(&["pool", "add", pool, "--wait", "committed"])?;
     lab.asterctl_ok(&["pool", "remove", pool, "--wait", "committed"])?;
@@ -121,7 +120,7 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
-    // From then on the tunnels' own BFD is told from that of guests.
+    // After finalization, the tunnels' own BFD is distinguished from that of guests.
     let written = testbed.written_since(&before)?.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| change.contains("bfd_remote_dst_mac"));
@@ -129,31 +128,31 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     Ok(step.rows_needed(needed.len()).note(told.trim_end()))
 }
 
-/// Somebody puts the older program back all the same: it has to end by itself, and the newer one to go on
-/// from its data.
+/// Starts the older version after finalization. It must exit, and the newer version must still run on its
+/// data.
 fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Result<StepResult> {
     let before = testbed.before()?;
     let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.stop()?;
     controller.install(older.to_owned());
     controller.start()?;
-    wait::until("the older version ends by itself", TIMEOUT, || {
+    wait::until("the old version exits", TIMEOUT, || {
         let controller = testbed.lab.controller_mut(LEFT_BEHIND).map_err(|error| error.chain())?;
         match controller.state() {
             ControllerState::Stopped => Ok(()),
-            ControllerState::Running | ControllerState::Paused => Err("it runs".to_owned()),
+            ControllerState::Running | ControllerState::Paused => Err("still running".to_owned()),
         }
     })?;
     let log = std::fs::read_to_string(testbed.lab.controller_mut(LEFT_BEHIND)?.log())?;
-    let last = log.lines().last().context("it said nothing")?.to_owned();
+    let last = log.lines().last().context("no output")?.to_owned();
     let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.install(newer.to_owned());
     controller.start()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    untouched(testbed, &before).map(|step| step.note(format!("it said: {last}")))
+    untouched(testbed, &before).map(|step| step.note(format!("last output: {last}")))
 }
 
-/// Nothing lost, no row written.
+/// Checks that no packet was lost and no row written.
 fn untouched(testbed: &Testbed, before: &super::testbed::Baseline) -> Result<StepResult> {
     testbed.wait_until_calm(before)?;
     let written = testbed.written_since(before)?;

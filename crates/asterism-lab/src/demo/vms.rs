@@ -10,7 +10,7 @@ use super::{
     testbed::{BLUE, Testbed},
 };
 
-/// The VM's own gap is that of being unplugged here and plugged in there; no row but its ports changes.
+/// The VM is unreachable only between unplugging and plugging. Only the rows of its ports may change.
 pub(super) fn move_to_another_pool(testbed: &mut Testbed) -> Result<StepResult> {
     let (from, to) = (leaf(testbed, 1)?, leaf(testbed, 3)?);
     let vm = testbed.lab.vms().find(|vm| vm.host() == from && vm.spec().network == BLUE);

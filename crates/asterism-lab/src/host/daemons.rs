@@ -1,4 +1,4 @@
-//! Starting the two daemons of a host, and what their userspace datapath needs of the namespace around it.
+//! Starts a host's two daemons and prepares the namespace for the userspace datapath.
 
 use std::{fs, net::Ipv4Addr, os::unix::net::UnixStream, path::PathBuf, process::Command, time::Duration};
 
@@ -12,11 +12,11 @@ use crate::{
     wait::until,
 };
 
-/// Time that a daemon may take to be there, on a machine that builds something meanwhile.
+/// Time for a daemon to start, with a margin for a busy machine.
 const START_DEADLINE: Duration = Duration::from_secs(30);
 
-/// How long a switch may go on to learn from what it counted before a change: as OPERATIONS.md advises for
-/// every host.
+/// Limits how long a switch learns MACs from flow statistics that predate a change. OPERATIONS.md recommends
+/// this value for every host.
 const REVALIDATOR_MS: u32 = 100;
 
 impl Host {
@@ -27,7 +27,7 @@ impl Host {
         Tool::new("ovsdb-tool")
             .arg("create")
             .arg(&file) // with the schema that belongs to the program
-            .run(format!("making the database of {}", self.name))?;
+            .run(format!("creating the database of {}", self.name))?;
         Ok(())
     }
 
@@ -53,7 +53,7 @@ impl Host {
         let mut daemon = Daemon::start(format!("ovsdb-server of {}", self.name), command, &self.netns, &log)?;
         until(format!("ovsdb-server of {} listens", self.name), START_DEADLINE, || {
             if let Some(status) = daemon.ended() {
-                return Err(format!("it ended ({status}): {}", daemon.log_tail(3)));
+                return Err(format!("exited ({status}): {}", daemon.log_tail(3)));
             }
             UnixStream::connect(&socket).map_err(|error| error.to_string())
         })?;
@@ -64,8 +64,8 @@ impl Host {
     pub(super) fn start_vswitchd(&mut self) -> Result<()> {
         let name = self.name;
         let mac = mac_of(name.transport());
-        // Before the switch runs: one transaction, with a counter that the switch repeats once it has taken
-        // it all up.
+        // One transaction before the switch starts. The switch echoes the counter when it has applied
+        // everything.
         let counter = self.vsctl().run_without_switch("init -- get Open_vSwitch . next_cfg")?;
         let counter = counter.trim().parse::<i64>().unwrap_or(0) + 1;
         let version = switch_version()?;
@@ -81,13 +81,12 @@ impl Host {
         command.arg(format!("unix:{}", self.database_socket().display()));
         let log = self.dir.join("ovs-vswitchd.out");
         let daemon = Daemon::start(format!("ovs-vswitchd of {name}"), command, &self.netns, &log)?;
-        // Where `ovs-appctl` looks for it, so that a person needs no flags.
+        // `ovs-appctl` looks here by default, so users need no flags.
         let link = self.dir.join(format!("ovs-vswitchd.{}.ctl", daemon.pid()));
         drop(std::os::unix::fs::symlink("ovs-vswitchd.ctl", link));
         self.vswitchd = Some(daemon);
         self.wait_for_switch(counter)?;
-        // The bridge's own port is a tap device made by the switch, and kept through its restart, address and
-        // all.
+        // The bridge's internal port is a tap device. It survives a restart of the switch, with its address.
         let add = |address| format!("addr replace {address}/{PREFIX} dev {TRANSPORT_BRIDGE}\n");
         let addresses: String = self.addresses.iter().map(add).collect();
         let lines = format!("link set eth0 up\n{addresses}link set {TRANSPORT_BRIDGE} up\n");
@@ -100,7 +99,7 @@ impl Host {
         self.vsctl().run_without_switch(&line).map(drop).map_err(|error| {
             let log = self.vswitchd.as_ref().map(|daemon| daemon.log_tail(3)).unwrap_or_default();
             LabError::Deadline {
-                what: format!("ovs-vswitchd of {} takes up its database", self.name),
+                what: format!("ovs-vswitchd of {} applies its configuration", self.name),
                 deadline: START_DEADLINE,
                 last: format!("{} {log}", error.chain()),
             }
@@ -129,18 +128,18 @@ impl Host {
 
     pub(super) fn install_neighbours(&self) -> Result<()> {
         const AGING: &str = "tnl/neigh/aging";
-        const AGING_MAX_S: &str = "3600"; // the longest that it accepts; each use starts it anew
+        const AGING_MAX_S: &str = "3600"; // the maximum; each use of an entry restarts its timer
         let entry = |(address, peer): (&Ipv4Addr, &HostName)| {
             let mac = mac_of(peer.transport());
             ("tnl/neigh/set", vec![TRANSPORT_BRIDGE.to_owned(), address.to_string(), mac])
         };
-        // Before 2.17 it was a quarter of an hour, always.
+        // Before 2.17 the aging time was fixed at 15 minutes.
         let aging = self.switch_knows(AGING)?.then(|| (AGING, vec![AGING_MAX_S.to_owned()]));
         let commands: Vec<_> = aging.into_iter().chain(self.neighbours.iter().map(entry)).collect();
         unixctl::ask(&self.switch_control(), &commands).map(drop)
     }
 
-    /// Whether its switch has this command of `ovs-appctl`, which is for some versions to say.
+    /// Whether this version of the switch has the `ovs-appctl` command.
     pub(crate) fn switch_knows(&self, command: &str) -> Result<bool> {
         let all = unixctl::ask(&self.switch_control(), &[("list-commands", Vec::new())])?;
         Ok(all
@@ -155,8 +154,8 @@ impl Host {
     }
 }
 
-/// Keeps the kernel's own stack from what arrives on a NIC. The userspace datapath only gets a copy (a packet
-/// socket, which sees frames before this hook), so the kernel would answer everything a second time.
+/// Hides a NIC's incoming frames from the kernel's stack, which would otherwise answer them a second time.
+/// The userspace datapath gets its copy from a packet socket, before this hook.
 pub(super) fn leave_to_the_switch(netns: &Netns, nic: &str) -> Result<()> {
     let rules = format!(
         "table netdev nic {{\n  chain in {{\n    type filter hook ingress device \"{nic}\" priority 0;\n    drop;\n  }}\n}}\n"
@@ -175,6 +174,6 @@ fn switch_version() -> Result<String> {
     let version = text.lines().next().and_then(|line| line.rsplit(' ').next());
     version.map(str::to_owned).ok_or_else(|| LabError::Unreadable {
         what: "ovs-vswitchd --version".into(),
-        problem: "it printed nothing".into(),
+        problem: "no output".into(),
     })
 }

@@ -46,21 +46,21 @@ pub enum OvsdbListen {
     Tcp,
     /// TLS with the given files and ciphers, as `pssl:6640`.
     Tls(OvsdbTls),
-    /// Not at all until its pool's XAPI has an SDN controller introduced; then as the pool says, with these
+    /// Listens only after the pool's XAPI introduces an SDN controller, with the pool's settings and these
     /// ciphers.
     ConfiguredByPool(OvsdbTls),
 }
 
-/// Which daemons of a host are meant.
+/// Selects the daemons of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Daemons {
-    /// The whole host hangs: neither management nor forwarding goes on.
+    /// Management and forwarding both stop.
     Both,
-    /// Only the database hangs: forwarding goes on.
+    /// Only the database stops; forwarding continues.
     Ovsdb,
 }
 
-/// What state a host is in.
+/// State of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HostState {
     Running,
@@ -78,20 +78,20 @@ pub struct Host {
     state: HostState,
     ovsdb: Option<Daemon>,
     vswitchd: Option<Daemon>,
-    /// Transport addresses of others, whose MAC the switch is told.
+    /// Transport addresses of other hosts, installed in the switch's neighbour cache.
     neighbours: BTreeMap<Ipv4Addr, HostName>,
     /// Its own transport addresses.
     addresses: BTreeSet<Ipv4Addr>,
 }
 
 impl Host {
-    /// Makes the namespace, plugs it into both underlays and starts Open vSwitch. Its files stand in `dir`.
+    /// Creates the namespace, plugs it into both underlays and starts Open vSwitch. Its files are in `dir`.
     ///
     /// # Errors
-    /// When a program fails or a daemon is not there within 30 s.
+    /// When a program fails or a daemon does not start within 30 s.
     pub fn build(name: HostName, fabric: &Fabric, dir: &Path, listen: OvsdbListen) -> Result<Self> {
         fs::create_dir_all(dir)
-            .map_err(|source| LabError::io(format!("making {}", dir.display()), source))?;
+            .map_err(|source| LabError::io(format!("creating {}", dir.display()), source))?;
         let netns = Netns::create(&name.flat())?;
         fabric.plug(&netns, Underlay::Transport, "eth0", name.transport())?;
         daemons::leave_to_the_switch(&netns, "eth0")?;
@@ -154,7 +154,7 @@ impl Host {
         Vsctl::new(self)
     }
 
-    /// All rows of its database, without what the switch itself counts and reports.
+    /// All rows of the database, without the switch's counters and status.
     ///
     /// # Errors
     /// When the database does not answer.
@@ -170,12 +170,11 @@ impl Host {
         Journal::read(&self.database_file())
     }
 
-    /// Tells the switch the transport MAC of other hosts.
+    /// Installs the transport MACs of other hosts in the switch's neighbour cache.
     ///
-    /// The userspace datapath asks for a tunnel neighbour's MAC only when it translates a new flow: a request
-    /// that is lost while the neighbour is dead is not repeated as long as traffic keeps that flow. Kernels
-    /// do repeat it, and no hypervisor runs the userspace datapath, so the laboratory leaves ARP on the
-    /// transport out of the picture.
+    /// The userspace datapath resolves a tunnel neighbour only when it translates a new flow. It does not
+    /// repeat an ARP request that a dead neighbour missed while traffic keeps the flow alive. Hypervisors use
+    /// the kernel datapath, which does retry, so the laboratory avoids ARP on the transport.
     ///
     /// # Errors
     /// When the switch does not answer.
@@ -183,7 +182,7 @@ impl Host {
         self.meet(peers.into_iter().map(|peer| (peer.transport(), peer)))
     }
 
-    /// The same for transport addresses.
+    /// Like [`Host::introduce`], for explicit transport addresses.
     ///
     /// # Errors
     /// When the switch does not answer.
@@ -193,21 +192,21 @@ impl Host {
         if self.state == HostState::Running { self.install_neighbours() } else { Ok(()) }
     }
 
-    /// Gives it a transport address beside those that it has.
+    /// Adds another transport address to the host.
     ///
     /// # Errors
-    /// When `ip` refuses.
+    /// When `ip` fails.
     pub(crate) fn add_address(&mut self, address: Ipv4Addr) -> Result<()> {
         self.addresses.insert(address);
-        // As systemd has it: the first address of a network may go, and the others stay.
+        // As under systemd, secondary addresses stay when the primary one is removed.
         let file = "/proc/sys/net/ipv4/conf/all/promote_secondaries";
         let written = self.netns.enter(|| fs::write(file, "1")).and_then(|written| written);
-        written.map_err(|source| LabError::io("having second addresses stay", source))?;
+        written.map_err(|source| LabError::io("enabling promote_secondaries", source))?;
         let line = format!("addr replace {address}/{PREFIX} dev {TRANSPORT_BRIDGE}\n");
         self.netns.ip("adding a transport address", line)
     }
 
-    /// Takes a transport address away.
+    /// Removes a transport address.
     ///
     /// # Errors
     /// When it is not there.
@@ -227,7 +226,7 @@ impl Host {
     /// Starts what [`Host::kill`] killed, with the database as it was left.
     ///
     /// # Errors
-    /// When a daemon is not there within 30 s.
+    /// When a daemon does not start within 30 s.
     pub fn start(&mut self) -> Result<()> {
         self.expect(HostState::Dead, "kill it first")?;
         self.start_ovsdb()?;
@@ -248,7 +247,7 @@ impl Host {
         self.start()
     }
 
-    /// Stops the given daemons where they stand (SIGSTOP): connections stay open and nothing answers.
+    /// Pauses the daemons with SIGSTOP. Connections stay open but get no answers.
     ///
     /// # Errors
     /// When the host is not running.
@@ -259,7 +258,7 @@ impl Host {
         Ok(())
     }
 
-    /// Lets a frozen host go on.
+    /// Resumes a frozen host.
     ///
     /// # Errors
     /// When the host is not frozen.
@@ -282,7 +281,7 @@ impl Host {
         self.start_vswitchd()
     }
 
-    /// Resident memory of both daemons in KiB, for the figures.
+    /// Resident memory of both daemons in KiB.
     pub fn memory_kib(&self) -> u64 {
         let daemons = [&self.ovsdb, &self.vswitchd];
         daemons.into_iter().flatten().map(|daemon| resident_kib(daemon.pid())).sum()

@@ -1,5 +1,4 @@
-//! A host whose OVSDB accepts connections and never says a word: what a hung management stack looks like from
-//! afar.
+//! A host whose OVSDB accepts connections and never answers, like a hung management stack.
 
 use std::{
     net::{SocketAddrV4, TcpListener},
@@ -35,7 +34,7 @@ pub struct MuteHost {
 
 impl MuteHost {
     /// # Errors
-    /// When the namespace or the listener cannot be made.
+    /// When the namespace or the listener cannot be created.
     pub fn build(name: HostName, fabric: &Fabric) -> Result<Self> {
         let netns = Netns::create(&name.flat())?;
         fabric.attach(&netns, Underlay::Transport, "eth0", name.transport())?;

@@ -1,5 +1,4 @@
-//! What a host's database is told and answers, overheard: a witness of refused writes that is not their
-//! writer.
+//! Counts refused writes from the database's side, independently of the writer.
 //!
 //! Reads the debug log of `ovsdb-server`'s JSON-RPC (`ovs-appctl(8)`, `vlog/set`), which has each message
 //! with its peer.
@@ -10,7 +9,7 @@ use super::{Host, unixctl};
 use crate::error::{LabError, Result};
 
 impl Host {
-    /// From here on its database writes every message into its log.
+    /// Makes the database log every message from now on.
     ///
     /// # Errors
     /// When the database does not answer.
@@ -19,8 +18,8 @@ impl Host {
         unixctl::ask(&socket, &[("vlog/set", vec!["jsonrpc:file:dbg".to_owned()])]).map(drop)
     }
 
-    /// How many transactions of this client its database has refused at their first operation, the guard,
-    /// since [`Host::log_database_rpc`].
+    /// Counts the client's transactions since [`Host::log_database_rpc`] that failed at their first
+    /// operation, the fence condition.
     ///
     /// # Errors
     /// When the log cannot be read.
@@ -37,7 +36,7 @@ fn is_refusal(line: &str, client: Ipv4Addr) -> bool {
     let Some((_, result)) = reply.and_then(|(_, rest)| rest.split_once(": send reply, result=[{")) else {
         return false;
     };
-    // `wait` alone can time out (RFC 7047 section 5.2.6), and only guards are waited for.
+    // Only `wait` can time out (RFC 7047 section 5.2.6), and only fence conditions use it.
     result.split('}').next().is_some_and(|first| first.contains(r#""error":"timed out""#))
 }
 

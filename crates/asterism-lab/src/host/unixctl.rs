@@ -1,5 +1,4 @@
-//! Asks a running Open vSwitch daemon something through its control socket, as `ovs-appctl` does, without a
-//! process each time.
+//! Sends commands to an Open vSwitch daemon's control socket, like `ovs-appctl` but without a new process.
 //!
 //! The protocol is JSON-RPC 1.0 over a Unix socket (`ovs-appctl(8)`, `lib/unixctl.c` of Open vSwitch).
 
@@ -14,10 +13,10 @@ use serde_json::{Deserializer, Value, json};
 
 use crate::error::{LabError, Result};
 
-/// A daemon that does not answer by then is frozen or busy beyond use.
+/// A daemon that takes longer is frozen or overloaded.
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// Sends several commands over one connection and gives their answers.
+/// Sends several commands over one connection and returns their answers.
 ///
 /// # Errors
 /// When the daemon cannot be reached, does not answer within 20 s, or refuses a command.
@@ -36,7 +35,7 @@ pub(super) fn ask(socket: &Path, commands: &[(&str, Vec<String>)]) -> Result<Vec
         let reply = match replies.next() {
             Some(Ok(reply)) => reply,
             Some(Err(error)) => return Err(unreadable(error.to_string())),
-            None => return Err(unreadable("it hung up".into())),
+            None => return Err(unreadable("connection closed".into())),
         };
         if let Some(error) = reply["error"].as_str() {
             return Err(unreadable(error.to_owned()));

@@ -1,7 +1,6 @@
-//! What an administrator does on a host by hand: `ovs-vsctl` on the local socket.
+//! Runs `ovs-vsctl` on a host's local socket, as an administrator would.
 //!
-//! The laboratory uses it for what is *not* the controllers' (VM ports, hand-made tunnels in tests), never
-//! for their rows.
+//! Used for VM ports and manual tunnels in tests, never for rows that the controllers own.
 
 use std::{fmt, time::Duration};
 
@@ -42,15 +41,15 @@ impl<'a> Vsctl<'a> {
         Self { host }
     }
 
-    /// Runs a command line (split at blanks) and waits until the switch has taken it up.
+    /// Runs a command line, split at spaces, and waits until the switch has applied it.
     ///
     /// # Errors
-    /// As `ovs-vsctl` words it; or when it does not answer in 30 s.
+    /// When `ovs-vsctl` fails or takes more than 30 s.
     pub fn run(&self, line: &str) -> Result<String> {
         self.tool().args(line.split_whitespace()).run(format!("ovs-vsctl on {}", self.host.name))
     }
 
-    /// The same without waiting for the switch, which may not run.
+    /// Like [`Vsctl::run`], without waiting for the switch, which may be stopped.
     pub(super) fn run_without_switch(&self, line: &str) -> Result<String> {
         let tool = self.tool().arg("--no-wait").args(line.split_whitespace());
         tool.run(format!("ovs-vsctl on {}", self.host.name))
@@ -77,7 +76,7 @@ impl<'a> Vsctl<'a> {
         .map(drop)
     }
 
-    /// Waits for a bridge and gives its name.
+    /// Waits for a bridge and returns its name.
     ///
     /// # Errors
     /// [`crate::LabError::Deadline`] when it is not there in time.
@@ -97,7 +96,7 @@ impl<'a> Vsctl<'a> {
         Ok(found.lines().find(|line| !line.is_empty()).map(str::to_owned))
     }
 
-    /// The fence that the last leader left, as it stands in the root row; `None` where no leader came yet.
+    /// The fence in the root row; `None` if no leader has claimed the host.
     ///
     /// # Errors
     /// As [`Vsctl::run`].

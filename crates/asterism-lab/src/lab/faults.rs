@@ -1,4 +1,4 @@
-//! Every fault by name: of hosts, of cables, of a controller's reach. Each has its way back.
+//! Injects and repairs faults of hosts, links and controller connectivity.
 
 use std::net::Ipv4Addr;
 
@@ -12,8 +12,8 @@ use crate::{
 };
 
 impl Lab {
-    /// A host dies as by a power failure: both cables pulled, then both daemons killed. In this order, since
-    /// a machine without power closes no connections.
+    /// Simulates a power failure. The links go down before the daemons are killed, because a machine without
+    /// power closes no connections.
     ///
     /// # Errors
     /// When there is no such host.
@@ -26,8 +26,8 @@ impl Lab {
         Ok(())
     }
 
-    /// A dead host comes back with the database that it had; one of a pool behind a XAPI with an empty one,
-    /// as it keeps it in memory.
+    /// Restarts a dead host with its old database. A host of a XAPI pool keeps its database in memory and so
+    /// restarts with an empty one.
     ///
     /// # Errors
     /// When it is not dead, or does not start.
@@ -46,7 +46,7 @@ impl Lab {
     /// When it does not come back.
     pub fn reboot_host(&mut self, name: HostName) -> Result<()> {
         if let Some(pool) = self.xapi.get(&name.pool) {
-            // In good order: the pool knows before it happens.
+            // An orderly shutdown notifies the pool first.
             pool.simulator().shut_down_host(&xapi::label(name));
         }
         Underlay::BOTH.into_iter().try_for_each(|underlay| self.cut(name, underlay))?;
@@ -54,8 +54,8 @@ impl Lab {
         self.boot(name)
     }
 
-    /// A host is taken out of its pool, its VMs stopped: it reboots as the master of a pool of its own, with
-    /// the same password, and its switch knows of nothing any more.
+    /// Ejects a host from its pool and stops its VMs. The host reboots as the master of its own pool, with
+    /// the same password and an empty switch.
     ///
     /// # Errors
     /// When its pool is a static one, or it does not come back.
@@ -65,7 +65,7 @@ impl Lab {
         self.host_mut(name)?.reboot()
     }
 
-    /// A host starts with an empty database; its pool, if it is behind a XAPI, sees to its bridges.
+    /// Starts a host with an empty database. A XAPI pool then creates its bridges.
     fn boot(&mut self, name: HostName) -> Result<()> {
         Underlay::BOTH.into_iter().try_for_each(|underlay| self.restore(name, underlay))?;
         self.host_mut(name)?.reboot()?;
@@ -101,7 +101,7 @@ impl Lab {
         self.fabric.pull(&self.node(&name.flat())?, underlay)
     }
 
-    /// Puts it back, and ends losses on the way from and to this host.
+    /// Reconnects a link and removes the host's drop rules.
     ///
     /// # Errors
     /// When there is no such host.
@@ -111,23 +111,23 @@ impl Lab {
         self.fabric.put_back(&node, underlay)
     }
 
-    /// Lets frames vanish in the fabric without any carrier going.
+    /// Adds a rule that drops frames while the links stay up.
     ///
     /// # Errors
-    /// When nftables refuses.
+    /// When nftables fails.
     pub fn lose(&mut self, loss: Loss) -> Result<()> {
         self.fabric.lose(loss)
     }
 
-    /// Ends the losses that `which` chooses.
+    /// Removes the drop rules that `which` selects.
     ///
     /// # Errors
-    /// When nftables refuses.
+    /// When nftables fails.
     pub fn end_losses(&mut self, which: impl Fn(&Loss) -> bool) -> Result<()> {
         self.fabric.end_losses(which)
     }
 
-    /// Cuts a controller off from everybody.
+    /// Disconnects a controller from all other nodes.
     ///
     /// # Errors
     /// When there is no such controller.
@@ -135,8 +135,8 @@ impl Lab {
         self.fabric.pull(&self.node(&controller_node(node))?, Underlay::Management)
     }
 
-    /// Cuts a controller off from the other controllers, both ways. Hosts and the operator still reach it,
-    /// and it them.
+    /// Partitions a controller from the other controllers in both directions. Hosts and the operator stay
+    /// reachable.
     ///
     /// # Errors
     /// When there is no such controller.
@@ -150,9 +150,8 @@ impl Lab {
         Ok(())
     }
 
-    /// Lets vanish what a controller sends to the hosts. What it has sent already and is not acknowledged
-    /// stays with its kernel, which repeats it until it arrives: a write that is under way for as long as one
-    /// likes.
+    /// Drops a controller's packets to the hosts. Its kernel keeps retransmitting unacknowledged data, so a
+    /// write can be delayed for any length of time.
     ///
     /// # Errors
     /// When there is no such controller.
@@ -165,7 +164,7 @@ impl Lab {
     /// Lets through what [`Lab::hold_back_writes`] held back.
     ///
     /// # Errors
-    /// When nftables refuses.
+    /// When nftables fails.
     pub fn release_writes(&mut self, node: u8) -> Result<()> {
         let hosts: Vec<HostName> = self.hosts.keys().copied().collect();
         let held: Vec<Loss> =
@@ -191,7 +190,7 @@ fn controller_node(node: u8) -> String {
     format!("c{node}")
 }
 
-/// One node's frames to one address on the management network vanish.
+/// A rule that drops a node's frames to one management address.
 fn silence(node: String, to: Ipv4Addr) -> Loss {
     Loss::Between { node, underlay: Underlay::Management, to }
 }

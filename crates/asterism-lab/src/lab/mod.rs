@@ -1,8 +1,8 @@
-//! The laboratory as a whole: what there is, by name. Faults stand in [`faults`], VMs in [`vms`], measuring
-//! in [`watch`].
+//! The running laboratory and lookup of its nodes. See [`faults`] for faults, [`vms`] for VMs and [`watch`]
+//! for measurements.
 //!
-//! One per sandbox. Everything that waits has a deadline; everything that fails says what and where. Dropping
-//! it kills its daemons; the sandbox's end takes the rest.
+//! A sandbox holds one laboratory. Every wait has a deadline, and every error names the operation and the
+//! node. Dropping the laboratory kills its daemons; the rest ends with the sandbox.
 
 mod faults;
 mod vms;
@@ -45,7 +45,7 @@ pub struct Lab {
     pub(crate) vms: BTreeMap<String, Vm>,
     pub(crate) vms_made: u16,
     pub(crate) controllers: BTreeMap<u8, Controller>,
-    /// Of the controllers and their operator.
+    /// The CA of the controllers and the operator.
     pub(crate) authority: Authority,
     pub(crate) operator: Operator,
     pub(crate) intruder: Intruder,
@@ -54,15 +54,15 @@ pub struct Lab {
 /// How the OVSDBs of hosts listen.
 #[derive(Debug)]
 pub(crate) struct Listening {
-    /// The first so many pools are behind a XAPI.
+    /// Number of XAPI pools, starting at `p1`.
     pub xapi_pools: u8,
-    /// Whether those of static pools listen with TLS.
+    /// Whether hosts of static pools use TLS.
     pub is_tls: bool,
     pub authority: Option<OvsdbAuthority>,
 }
 
 impl Lab {
-    /// Says what the laboratory is to consist of.
+    /// Starts configuring a laboratory.
     pub fn builder() -> LabBuilder {
         LabBuilder::default()
     }
@@ -78,7 +78,7 @@ impl Lab {
     /// When they cannot be copied.
     pub fn keep_files(&self, to: &Path) -> Result<()> {
         std::fs::create_dir_all(to)
-            .map_err(|source| LabError::io(format!("making {}", to.display()), source))?;
+            .map_err(|source| LabError::io(format!("creating {}", to.display()), source))?;
         let from = format!("{}/.", self.dir.display());
         Tool::new("cp").args(["--recursive", "--no-dereference"]).arg(from).arg(to).run("copying").map(drop)
     }
@@ -98,15 +98,15 @@ impl Lab {
     }
 
     /// # Errors
-    /// [`LabError::Unknown`] with the names that there are.
+    /// [`LabError::Unknown`] with the valid names.
     pub fn host(&self, name: HostName) -> Result<&Host> {
         self.hosts.get(&name).ok_or_else(|| unknown("host", name, self.hosts.keys()))
     }
 
-    /// For faults of one host that need no more than the host.
+    /// Mutable access, for faults that involve only this host.
     ///
     /// # Errors
-    /// [`LabError::Unknown`] with the names that there are.
+    /// [`LabError::Unknown`] with the valid names.
     pub fn host_mut(&mut self, name: HostName) -> Result<&mut Host> {
         let known: Vec<HostName> = self.hosts.keys().copied().collect();
         self.hosts.get_mut(&name).ok_or_else(|| unknown("host", name, known))
@@ -115,7 +115,7 @@ impl Lab {
     /// Where the OVSDB of a host, mute or not, is reached over the management network, as OVS writes it.
     ///
     /// # Errors
-    /// [`LabError::Unknown`] with the names that there are.
+    /// [`LabError::Unknown`] with the valid names.
     pub fn ovsdb_remote(&self, name: HostName) -> Result<String> {
         match self.mutes.get(&name) {
             Some(mute) => Ok(mute.ovsdb_remote()),
@@ -134,11 +134,11 @@ impl Lab {
     /// [`LabError::Unknown`] with the pools that have one.
     pub fn xapi(&self, pool: u8) -> Result<&XapiPool> {
         let known = self.xapi.keys().map(|pool| format!("p{pool}"));
-        self.xapi.get(&pool).ok_or_else(|| unknown("pool behind a XAPI", format!("p{pool}"), known))
+        self.xapi.get(&pool).ok_or_else(|| unknown("XAPI pool", format!("p{pool}"), known))
     }
 
-    /// Adds a running host with the next free number of a pool (which may be new). To one behind a XAPI it is
-    /// joined.
+    /// Starts a host with the next free number in a new or existing pool. The host joins the pool's XAPI, if
+    /// any.
     ///
     /// # Errors
     /// When it does not start.
@@ -154,10 +154,10 @@ impl Lab {
         Ok(name)
     }
 
-    /// Gives a host another transport address beside those that it has.
+    /// Adds another transport address to the host.
     ///
     /// # Errors
-    /// When there is no such host, or `ip` refuses.
+    /// When there is no such host, or `ip` fails.
     pub fn add_address(&mut self, name: HostName, address: Ipv4Addr) -> Result<()> {
         self.host_mut(name)?.add_address(address)?;
         self.hosts.values_mut().try_for_each(|host| host.meet([(address, name)]))
@@ -166,7 +166,7 @@ impl Lab {
     /// Adds a host whose OVSDB accepts connections and never answers.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// When it cannot be created.
     pub fn add_mute_host(&mut self, pool: u8) -> Result<&MuteHost> {
         let name = self.free_name(pool)?;
         let mute = MuteHost::build(name, &self.fabric)?;
@@ -180,7 +180,7 @@ impl Lab {
     }
 
     /// # Errors
-    /// [`LabError::Unknown`] with the numbers that there are.
+    /// [`LabError::Unknown`] with the valid numbers.
     pub fn controller_mut(&mut self, node: u8) -> Result<&mut Controller> {
         let known: Vec<String> = self.controllers.keys().map(|node| format!("c{node}")).collect();
         self.controllers.get_mut(&node).ok_or_else(|| unknown("controller", format!("c{node}"), known))
@@ -194,7 +194,7 @@ impl Lab {
         self.operator.asterctl(&self.endpoints(), args)
     }
 
-    /// The same; a failure of `asterctl` is an error. Gives its standard output.
+    /// Runs `asterctl` and returns its standard output. A non-zero exit code is an error.
     ///
     /// # Errors
     /// As [`Lab::asterctl`], and when it fails.
@@ -202,7 +202,7 @@ impl Lab {
         self.operator.asterctl_ok(&self.endpoints(), args)
     }
 
-    /// Who signs certificates for the controllers and their operator; for tests with others.
+    /// The CA of the controllers and the operator.
     pub fn authority(&self) -> &Authority {
         &self.authority
     }
@@ -212,7 +212,7 @@ impl Lab {
         self.operator.environment(&self.endpoints())
     }
 
-    /// Who works with the controllers: where, and with which certificate.
+    /// The operator's namespace and certificate.
     pub fn operator(&self) -> &Operator {
         &self.operator
     }
@@ -224,7 +224,7 @@ impl Lab {
 
     // Names.
 
-    /// Namespace of anything that has one: `p1/h1`, `c1`, `operator`, `intruder`, `fabric`, or a VM's name.
+    /// Namespace of anything that has one: `p1/h1`, `c1`, `operator`, `outsider`, `fabric`, or a VM's name.
     ///
     /// # Errors
     /// [`LabError::Unknown`] with all names.
@@ -263,12 +263,12 @@ impl Lab {
         let taken = |name: &HostName| self.hosts.contains_key(name) || self.mutes.contains_key(name);
         let mut names = (1..=crate::address::HOSTS_MAX).map(|host| HostName::new(pool, host));
         let free = names.find(|name| !taken(name));
-        // Through the parser, which knows the limits of the plan.
+        // The parser checks the limits of the address plan.
         free.ok_or_else(|| LabError::Invalid { what: format!("pool p{pool} is full") })?.to_string().parse()
     }
 }
 
-/// Lets every host know every other.
+/// Fills each host's neighbour cache with all other hosts.
 pub(crate) fn introduce_all(hosts: &mut BTreeMap<HostName, Host>) -> Result<()> {
     let names: Vec<HostName> = hosts.keys().copied().collect();
     hosts.values_mut().try_for_each(|host| host.introduce(names.iter().copied()))

@@ -1,4 +1,4 @@
-//! VMs: made, plugged in by whoever does so on their host, moved.
+//! Creates, attaches and moves VMs, in static and XAPI pools.
 
 use std::time::Duration;
 
@@ -17,19 +17,19 @@ impl Lab {
     }
 
     /// # Errors
-    /// [`LabError::Unknown`] with the names that there are.
+    /// [`LabError::Unknown`] with the valid names.
     pub fn vm(&self, name: &str) -> Result<&Vm> {
         self.vms.get(name).ok_or_else(|| unknown("VM", name, self.vms.keys()))
     }
 
-    /// Makes a VM and plugs it in; waits up to 60 s for its bridge, or for its pool to be able to start it.
+    /// Creates a VM and plugs it in; waits up to 60 s for its bridge, or for its pool to be able to start it.
     ///
     /// # Errors
-    /// When name, host or bridge do not fit.
+    /// When the name, host or bridge is invalid.
     pub fn add_vm(&mut self, spec: VmSpec) -> Result<()> {
         let name = spec.name.clone();
         if self.vms.contains_key(&name) {
-            return Err(LabError::Invalid { what: format!("there is a VM named {name} already") });
+            return Err(LabError::Invalid { what: format!("VM {name} already exists") });
         }
         self.host(spec.host)?;
         self.vms_made += 1;
@@ -42,13 +42,13 @@ impl Lab {
         Ok(())
     }
 
-    /// Moves a running VM to another host, of whatever pool: a live migration within a pool behind a XAPI,
-    /// else unplugged here and plugged in there. It ends with a broadcast of the VM's, which tells the
-    /// switches where it is, as a guest's driver does.
+    /// Moves a running VM to a host in any pool: by live migration within a XAPI pool, otherwise by
+    /// unplugging and plugging. The VM then sends a broadcast, as a guest driver does, so that switches learn
+    /// its location.
     ///
     /// # Errors
-    /// When there is no such VM or host, or the private network does not reach there within 60 s: it is
-    /// looked for before anything is unplugged.
+    /// When the VM or host is unknown, or the network does not reach the host within 60 s. This is checked
+    /// before the VM is unplugged.
     pub fn move_vm(&mut self, name: &str, to: HostName) -> Result<()> {
         let Some(mut vm) = self.vms.remove(name) else { return Err(unknown("VM", name, self.vms.keys())) };
         let moved = self.relocate(&mut vm, to);
@@ -72,8 +72,7 @@ impl Lab {
         vm.announce()
     }
 
-    /// Plugs the VMs of a host in again whose ports were lost (a reboot), or which were stopped; waits up to
-    /// 60 s for each.
+    /// Reattaches a host's VMs that were stopped or lost their ports in a reboot. Waits up to 60 s for each.
     ///
     /// # Errors
     /// When a bridge does not come back.
@@ -97,7 +96,7 @@ impl Lab {
         Ok(host.state() == HostState::Running && vms.all(|vm| is_there(&vm)))
     }
 
-    /// Stops the VMs of a host, so that nothing is plugged in there any more.
+    /// Stops and detaches all VMs of a host.
     ///
     /// # Errors
     /// When the host's database does not answer.

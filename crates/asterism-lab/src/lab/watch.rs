@@ -1,4 +1,4 @@
-//! Measuring: pings, probes, broadcasts, rows and transactions, over the whole laboratory.
+//! Measurements across the laboratory: pings, probes, broadcasts, rows and transactions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,14 +16,14 @@ use crate::{
     wait::until,
 };
 
-/// Rows of all living hosts, at one moment.
+/// A snapshot of the rows of all running hosts.
 pub type AllRows = BTreeMap<HostName, RowSnapshot>;
 
 impl Lab {
     /// Waits until one VM pings another.
     ///
     /// # Errors
-    /// [`crate::LabError::Deadline`] when it does not come to that.
+    /// [`crate::LabError::Deadline`] when no ping succeeds in time.
     pub fn wait_for_ping(&self, from: &str, to: &str, deadline: Duration) -> Result<()> {
         let (from_vm, to_vm) = (self.vm(from)?, self.vm(to)?);
         until(format!("{from} pings {to}"), deadline, || match from_vm.netns().ping(to_vm.address().into()) {
@@ -47,7 +47,7 @@ impl Lab {
         Probe::start(plan, &endpoints)
     }
 
-    /// Opens ears in the named VMs.
+    /// Starts counting broadcasts in the named VMs.
     ///
     /// # Errors
     /// When there is no such VM.
@@ -64,8 +64,7 @@ impl Lab {
         running.map(|host| Ok((host.name(), host.rows()?))).collect()
     }
 
-    /// What changed on each host since `before`, fences apart. Hosts that were not there or do not run are
-    /// left out.
+    /// Row changes on each host since `before`, excluding fences. Skips new and stopped hosts.
     ///
     /// # Errors
     /// When a host does not answer.
@@ -84,8 +83,8 @@ impl Lab {
         running.map(|host| Ok((host.name(), host.journal()?))).collect()
     }
 
-    /// Transactions since `before` that somebody other than the switch itself made, claims of a leader apart.
-    /// Hosts whose database was made anew are left out.
+    /// Transactions since `before`, excluding the switch's own and leaders' claims. Skips hosts whose
+    /// database was recreated.
     ///
     /// # Errors
     /// When a database file cannot be read.

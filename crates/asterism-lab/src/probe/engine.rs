@@ -1,8 +1,7 @@
-//! The prober's thread: sends what is due, answers what arrives, notes what comes back.
+//! The prober's thread: sends probes, answers them and records the answers.
 //!
-//! One thread and one `ppoll` for all VMs. Never blocks on a socket; a send that the kernel refuses (no
-//! neighbour, no carrier) is a probe without an answer, which is what it would be to the application in the
-//! VM.
+//! One thread and one `ppoll` serve all VMs and never block on a socket. A failed send (no neighbour, no
+//! carrier) counts as a lost probe, as it would for an application in the VM.
 
 use std::{
     cmp::Reverse,
@@ -97,7 +96,7 @@ impl Engine {
             let sequence = log.sent(now);
             let packet = encode(Kind::Probe, index, sequence);
             drop(self.sockets[flow.socket].send_to(&packet, flow.to));
-            // A prober that is late by whole intervals owns up to it and does not send a burst.
+            // Count missed intervals as skipped instead of sending a burst.
             let missed = (now - due).as_nanos() / flow.interval.as_nanos().max(1);
             let missed = u32::try_from(missed).unwrap_or(u32::MAX);
             log.skipped(missed);
@@ -109,7 +108,7 @@ impl Engine {
         let next = self.due.peek().map_or(TICK, |Reverse((due, _))| due.saturating_sub(self.start.elapsed()));
         let mut ready: Vec<PollFd<'_>> =
             self.sockets.iter().map(|socket| PollFd::new(socket.as_fd(), PollFlags::POLLIN)).collect();
-        // Interrupted or not: the loop looks at everything anyway.
+        // An interruption is harmless: the loop checks all sockets anyway.
         let _ = ppoll(&mut ready, Some(TimeSpec::from_duration(next.min(TICK))), None);
     }
 

@@ -1,4 +1,4 @@
-//! Every probe of one flow: when it left, and when it was answered.
+//! Records the send time and round-trip time of every probe of a flow.
 //!
 //! Pure: times are offsets from the start of the probing, given by the caller.
 
@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use super::{Flow, GRACE, report::FlowReport};
 
-/// One probe. Eight bytes of time each way are little beside what a run costs otherwise (100 probes a second
-/// and flow).
+/// One probe. At 100 probes per second and flow, keeping every record costs little memory.
 #[derive(Clone, Copy, Debug)]
 struct Record {
     sent: Duration,
@@ -30,7 +29,7 @@ impl FlowLog {
         Self { flow, records: Vec::new(), skips: Vec::new() }
     }
 
-    /// Notes a probe; gives its sequence number.
+    /// Records a probe and returns its sequence number.
     pub(super) fn sent(&mut self, at: Duration) -> u32 {
         self.records.push(Record { sent: at, round_trip: None, answers: 0 });
         u32::try_from(self.records.len() - 1).unwrap_or(u32::MAX)
@@ -53,7 +52,7 @@ impl FlowLog {
         }
     }
 
-    /// What became of the probes sent in `[from, to)`.
+    /// Results of the probes sent in `[from, to)`.
     pub(super) fn report(&self, (from, to): (Duration, Duration)) -> FlowReport {
         let start = self.records.partition_point(|record| record.sent < from);
         let end = self.records.partition_point(|record| record.sent < to).max(start);
@@ -75,8 +74,7 @@ impl FlowLog {
         }
     }
 
-    /// All times without an answered probe that lasted `least` or longer, as beginning and length, since
-    /// `from`.
+    /// Start and length of each gap since `from` that lasted at least `least`.
     pub(super) fn gaps(
         &self,
         (from, to): (Duration, Duration),
@@ -87,9 +85,8 @@ impl FlowLog {
         gaps(&self.records[start..end], to).into_iter().filter(|(_, length)| *length >= least).collect()
     }
 
-    /// Since when, at or after `from`, no probe was lost, if that is `calm` long by now. Probes still on
-    /// their way (the last unanswered ones, younger than [`GRACE`]) count as lost: calm is what was seen, not
-    /// what may be hoped.
+    /// Start of the current loss-free period at or after `from`, if it has lasted `calm`. Probes in flight
+    /// (unanswered and younger than [`GRACE`]) count as lost here.
     pub(super) fn calm_since(&self, from: Duration, calm: Duration) -> Option<Duration> {
         let start = self.records.partition_point(|record| record.sent < from);
         let records = &self.records[start..];
@@ -101,7 +98,7 @@ impl FlowLog {
     }
 }
 
-/// Longest time without an answered probe: its beginning and its length; nothing lost: zero and zero.
+/// Start and length of the longest gap; zeros if nothing was lost.
 fn longest_gap(records: &[Record], end: Duration) -> (Duration, Duration) {
     let first_longest = |longest: (Duration, Duration), gap: (Duration, Duration)| {
         if gap.1 > longest.1 { gap } else { longest }
@@ -109,8 +106,7 @@ fn longest_gap(records: &[Record], end: Duration) -> (Duration, Duration) {
     gaps(records, end).into_iter().fold((Duration::ZERO, Duration::ZERO), first_longest)
 }
 
-/// All times without an answered probe: from the sending of a first lost probe to that of the next answered
-/// one.
+/// All gaps. A gap lasts from sending the first lost probe to sending the next answered one.
 fn gaps(records: &[Record], end: Duration) -> Vec<(Duration, Duration)> {
     let mut gaps = Vec::new();
     let mut open: Option<Duration> = None;

@@ -1,8 +1,8 @@
-//! Constant probing between VMs: who lost how many packets, and for how long.
+//! Constant probing between VMs, to measure packet loss and gaps.
 //!
-//! One thread serves the sockets of all VMs (a socket stays in the namespace that it was opened in), so that
-//! the prober takes little of the machine that the switches need. A probe is a UDP datagram and its answer.
-//! Probes that the prober itself was too late to send are counted as *skipped*, never as lost.
+//! One thread serves the sockets of all VMs (a socket stays in the namespace that it was opened in), which
+//! leaves the CPU to the switches. A probe is a UDP datagram and its answer. Probes that the prober itself
+//! was too late to send are counted as *skipped*, never as lost.
 
 mod engine;
 mod flow_log;
@@ -34,7 +34,7 @@ const PROBE_PORT: u16 = 7401;
 /// An answer that is later than this counts as lost.
 pub const GRACE: Duration = Duration::from_secs(1);
 
-/// Probes from one VM to another, answered by that.
+/// Probes from one VM to another, and their answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flow {
     pub from: String,
@@ -47,7 +47,7 @@ pub struct Flow {
 pub struct Gap {
     pub from: String,
     pub to: String,
-    /// From the moment that was asked for to its beginning.
+    /// Start of the gap, relative to the requested mark.
     pub after: Duration,
     pub length: Duration,
 }
@@ -113,12 +113,12 @@ pub(crate) struct Endpoint {
     pub(crate) address: Ipv4Addr,
 }
 
-/// A moment of a running probe.
+/// A point in time during probing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mark(Instant);
 
 impl Mark {
-    /// Time that has passed since.
+    /// Time since the mark.
     pub fn elapsed(self) -> Duration {
         self.0.elapsed()
     }
@@ -165,15 +165,15 @@ impl Probe {
         Ok(Self { logs, start, ending, thread: Some(thread) })
     }
 
-    /// This moment, to report from later.
+    /// Marks the current time for a later report.
     pub fn mark(&self) -> Mark {
         Mark(Instant::now())
     }
 
-    /// What became of the probes sent from `since` until now. Waits up to [`GRACE`] for answers on their way.
+    /// Results of the probes sent since `since`. Waits up to [`GRACE`] for answers in flight.
     pub fn report(&self, since: Mark) -> ProbeReport {
         let until_mark = self.mark();
-        // Lost probes never come: then the deadline is the normal end of this wait.
+        // If probes were lost, this wait is expected to time out.
         drop(until("answers on their way", GRACE, || {
             let open = self.report_between(since, until_mark).lost();
             if open == 0 { Ok(()) } else { Err(format!("{open} open")) }
@@ -181,14 +181,14 @@ impl Probe {
         self.report_between(since, until_mark)
     }
 
-    /// What became of the probes sent between two moments, as known now.
+    /// Results so far of the probes sent between two marks.
     pub fn report_between(&self, since: Mark, until: Mark) -> ProbeReport {
         let window = (self.offset(since), self.offset(until));
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         ProbeReport { flows: logs.iter().map(|log| log.report(window)).collect() }
     }
 
-    /// Every silence of a pair since a moment that lasted `least` or longer, in the order of the pairs.
+    /// All gaps since the mark that lasted at least `least`, ordered by pair.
     pub fn gaps(&self, since: Mark, least: Duration) -> Vec<Gap> {
         let window = (self.offset(since), self.offset(self.mark()));
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
@@ -204,8 +204,8 @@ impl Probe {
         logs.iter().flat_map(of).collect()
     }
 
-    /// Waits until every flow chosen by `which` has lost nothing for `calm`, all of it after `since`.
-    /// Gives the time from `since` to the start of that calm.
+    /// Waits until the selected flows have been loss-free for `calm` after `since`. Returns the time from
+    /// `since` to the start of that period.
     ///
     /// # Errors
     /// [`LabError::Deadline`] naming flows that still lose.
@@ -224,7 +224,7 @@ impl Probe {
             for log in chosen {
                 let calm_from = log
                     .calm_since(from, calm)
-                    .ok_or_else(|| format!("{} -> {} is still losing", log.flow.from, log.flow.to))?;
+                    .ok_or_else(|| format!("{} -> {} is still losing probes", log.flow.from, log.flow.to))?;
                 worst = worst.max(calm_from);
             }
             Ok(worst.saturating_sub(from))

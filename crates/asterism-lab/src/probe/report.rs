@@ -1,4 +1,4 @@
-//! What a probing saw, in numbers and as a table for eyes.
+//! Probe results and their table format.
 //!
 //! Pure.
 
@@ -8,10 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Flow;
 
-/// From here on a gap is an outage: what the death of a tunnel costs, which BFD gives up after two to three
-/// intervals of 100 ms. A machine that is busy with other things drops single frames and short rows of them
-/// in the half dozen queues on their way; what shall lose nothing at all is held to that where the machine is
-/// at rest, in the demonstration and in benchmarks.
+/// Shortest gap that counts as an outage. A tunnel failure costs this much, because BFD detects it after two
+/// to three intervals of 100 ms. A busy machine also drops short runs of frames in its queues, so zero loss
+/// is required only on an idle machine: in the demo and in benchmarks.
 pub const OUTAGE: Duration = Duration::from_millis(250);
 
 /// One pair of VMs.
@@ -21,13 +20,13 @@ pub struct FlowReport {
     pub sent: u64,
     /// Probes answered at least once.
     pub received: u64,
-    /// Answers beyond the first: a frame that took two ways.
+    /// Extra answers, caused by frames that took two paths.
     pub duplicates: u64,
     /// Probes that the prober was too late to send; no fault of the network.
     pub skipped: u64,
     /// From the sending of a first lost probe to that of the next answered one, or to the end.
     pub longest_gap: Duration,
-    /// From the beginning of what is reported to that of the longest gap.
+    /// Start of the longest gap, relative to the start of the report.
     pub gap_after: Duration,
     pub round_trip_max: Option<Duration>,
 }

@@ -1,4 +1,4 @@
-//! Compares two snapshots of one host and says what differs, in numbers and in words.
+//! Compares two row snapshots of a host and describes the differences.
 //!
 //! Pure.
 
@@ -21,7 +21,7 @@ pub enum Change {
     Changed(Vec<(String, Value, Value)>),
 }
 
-/// One row that is not as it was.
+/// A changed row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowChange {
     pub table: String,
@@ -31,7 +31,7 @@ pub struct RowChange {
     pub change: Change,
 }
 
-/// All rows of one host that are not as they were, by table and UUID.
+/// The changed rows of a host, ordered by table and UUID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowDiff {
     pub host: HostName,
@@ -52,7 +52,7 @@ impl RowDiff {
         self.rows.iter().map(|row| (self.host, row))
     }
 
-    /// Without what every new leader writes: a root row of which only the fence differs counts as unchanged.
+    /// Drops a root row change that affects only the fence, which every new leader writes.
     #[must_use]
     pub fn without_fence(mut self) -> Self {
         self.rows.retain(|row| !row.differs_only_in("Open_vSwitch", "external_ids", CLAIM_KEYS));
@@ -61,13 +61,13 @@ impl RowDiff {
 }
 
 impl RowChange {
-    /// Whether all that it does is to have a switch forget what it has learned on a port, which may be due
-    /// wherever a host returns.
+    /// Whether the change only flushes the MACs learned on a port. Any host may need that when another
+    /// returns.
     pub fn only_forgets(&self) -> bool {
         self.differs_only_in("Port", "other_config", &[FORGETTING_KEY])
     }
 
-    /// Whether nothing differs but some keys of a column that is a map.
+    /// Whether only these keys of a map column differ.
     fn differs_only_in(&self, table: &str, column: &str, keys: &[&str]) -> bool {
         let Change::Changed(columns) = &self.change else { return false };
         let [(changed, before, after)] = columns.as_slice() else { return false };
@@ -142,7 +142,7 @@ fn compare(old: Option<&Row>, new: Option<&Row>) -> Option<Change> {
     (!changed.is_empty()).then_some(Change::Changed(changed))
 }
 
-/// The pairs of `["map", [[key, value], ...]]` but this one.
+/// The pairs of `["map", [[key, value], ...]]` without `keys`.
 fn without(keys: &[&str], map: &Value) -> Vec<Value> {
     let pairs = map.get(1).and_then(Value::as_array).cloned().unwrap_or_default();
     let is_one = |pair: &Value| pair.get(0).and_then(Value::as_str).is_some_and(|key| keys.contains(&key));

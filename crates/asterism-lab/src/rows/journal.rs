@@ -1,8 +1,8 @@
 //! The database's own log: every transaction that `ovsdb-server` kept, in order.
 //!
-//! The strictest witness of "nothing was written": a row that was rewritten with what it held already does
-//! not show in a snapshot, but its transaction may show here. Reads `conf.db` (ovsdb(5),
-//! `OVSDB JSON LENGTH SHA1` before each record).
+//! The strictest check that nothing was written: a row that was rewritten with the same values does not show
+//! in a snapshot, but its transaction may show here. Reads `conf.db` (ovsdb(5), `OVSDB JSON LENGTH SHA1`
+//! before each record).
 
 use std::{collections::BTreeSet, fmt, fs, path::Path};
 
@@ -21,7 +21,7 @@ pub struct JournalEntry {
     pub comment: Option<String>,
     /// `table.column` of everything written, `table.*` for a row inserted or deleted.
     pub written: BTreeSet<String>,
-    /// What it left as the fence, if it touched that.
+    /// The new fence, if the transaction wrote one.
     pub fence: Option<Fence>,
     fence_only: bool,
 }
@@ -48,7 +48,7 @@ impl fmt::Display for JournalEntry {
     }
 }
 
-/// The log as it stood at one moment.
+/// A snapshot of the log.
 #[derive(Clone, Debug)]
 pub struct Journal {
     entries: Vec<JournalEntry>,
@@ -67,16 +67,16 @@ impl Journal {
     /// Transactions kept after `earlier`.
     ///
     /// # Errors
-    /// When the log was made anew in between (a reboot, or compaction): then nothing can be said.
+    /// When a reboot or compaction has recreated the log since `earlier`.
     pub fn since(&self, earlier: &Self) -> Result<&[JournalEntry]> {
         let known = earlier.entries.len();
         if self.entries.get(..known) == Some(&earlier.entries) {
             return Ok(&self.entries[known..]);
         }
-        Err(LabError::Unreadable { what: "database log".into(), problem: "it was made anew since".into() })
+        Err(LabError::Unreadable { what: "database log".into(), problem: "the log was recreated".into() })
     }
 
-    /// All of them, oldest first.
+    /// All transactions, oldest first.
     pub fn entries(&self) -> &[JournalEntry] {
         &self.entries
     }
@@ -128,7 +128,7 @@ fn entry(record: &Map<String, Value>, others: &mut Vec<Value>) -> JournalEntry {
     JournalEntry { comment, written, fence: fence(record), fence_only }
 }
 
-/// The fence among the external ids of the root row: what it is from here on.
+/// The fence that the record writes to the root row's external ids.
 fn fence(record: &Map<String, Value>) -> Option<Fence> {
     let pair = ids(record)?.iter().find(|pair| pair.get(0).and_then(Value::as_str) == Some(FENCE_KEY))?;
     Fence::parse(pair.get(1)?.as_str()?)
@@ -139,8 +139,8 @@ fn ids(record: &Map<String, Value>) -> Option<&Vec<Value>> {
     roots.find_map(|root| root.get("external_ids")?.get(1)?.as_array())
 }
 
-/// Whether the root row's external ids change in nothing but what a claim writes. A record has the
-/// difference, and before Open vSwitch 2.15 all of them.
+/// Whether only the keys of a claim change in the root row's external ids. A record holds the changed ids;
+/// before Open vSwitch 2.15 it holds all ids.
 fn has_fence_only(record: &Map<String, Value>, others: &mut Vec<Value>) -> bool {
     let Some(ids) = ids(record) else { return false };
     let named: Vec<Value> = ids.iter().filter(|pair| !is_of_claim(pair)).cloned().collect();

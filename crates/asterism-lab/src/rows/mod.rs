@@ -1,9 +1,8 @@
-//! All rows of a host's database, comparable before and after: what did anybody *write*?
+//! Snapshots of a host's database, to find out what clients wrote.
 //!
-//! Columns that the switch itself counts and reports are left out: those that the schema marks `ephemeral`,
-//! and the few that `ovs-vswitchd` keeps for itself. [`RowSnapshot::diff`] compares two snapshots,
-//! [`Journal`] reads the database's own log of transactions, which also shows a row that was rewritten with
-//! what it held already.
+//! The switch's counter and status columns are left out: those that the schema marks `ephemeral`, and the few
+//! that `ovs-vswitchd` keeps for itself. [`RowSnapshot::diff`] compares two snapshots, [`Journal`] reads the
+//! database's own log of transactions, which also shows a row that was rewritten with the same values.
 
 mod diff;
 mod journal;
@@ -28,11 +27,10 @@ pub use journal::{Journal, JournalEntry};
 /// Key of `external_ids` on the root row under which the controllers keep their fence.
 pub const FENCE_KEY: &str = "asterism-fence";
 
-/// What each claim leaves there: the fence, and from which state it was written.
+/// The keys that a claim writes: the fence, and the state that it is based on.
 const CLAIM_KEYS: &[&str] = &[FENCE_KEY, "asterism-state"];
 
-/// The key of `Port.other_config` that controllers change to have a switch forget what it has learned on the
-/// port.
+/// The key of `Port.other_config` that controllers change to flush the MACs learned on a port.
 const FORGETTING_KEY: &str = "qinq-ethtype";
 
 /// Key of `external_ids` that makes a row the controllers'; its value is the network's id.
@@ -65,7 +63,7 @@ const TABLES_OF_SWITCH: &[&str] = &["Datapath", "CT_Zone", "CT_Timeout_Policy"];
 /// A row: column to value, as OVSDB writes it in JSON (RFC 7047 section 5.1).
 pub type Row = BTreeMap<String, Value>;
 
-/// Every row of a host's database that somebody other than the switch may have written.
+/// Every row of a host's database that a client other than the switch may have written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowSnapshot {
     pub host: HostName,
@@ -91,8 +89,8 @@ impl RowSnapshot {
         ours.filter_map(|row| pair(row, "options", "remote_ip")?.parse().ok()).collect()
     }
 
-    /// What is not the controllers': without the rows that carry their key, and in the root row without the
-    /// list of bridges, which grows with theirs, and without the fence.
+    /// Keeps only what the controllers do not own: removes their rows, and the root row's bridge list and
+    /// fence.
     #[must_use]
     pub fn foreign(mut self) -> Self {
         for rows in self.tables.values_mut() {

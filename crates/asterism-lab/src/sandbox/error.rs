@@ -1,4 +1,4 @@
-//! Why the sandbox cannot be entered, with what to do about it.
+//! Errors on entering the sandbox, with remedies.
 
 use std::io;
 
@@ -19,15 +19,15 @@ pub enum SandboxError {
     #[error("programs are missing: {programs}. Install them with:\n    apt-get install -y {packages}")]
     MissingPrograms { programs: String, packages: String },
 
-    /// The directory that the environment names.
+    /// The selected Open vSwitch directory is unusable.
     #[error(
-        "{dir} is no Open vSwitch that runs here: {problem}. --open-vswitch or {OPEN_VSWITCH} wants a directory into which \
-         Debian's openvswitch-switch, openvswitch-common and the libraries that they need were unpacked (`dpkg-deb -x`), or that \
-         `make install DESTDIR=` has filled"
+        "{dir} has no usable Open vSwitch: {problem}. --open-vswitch or {OPEN_VSWITCH} must name a \
+         directory with Debian's openvswitch-switch, openvswitch-common and their libraries (unpacked \
+         with `dpkg-deb -x`), or with the result of `make install DESTDIR=`"
     )]
     OpenVswitch { dir: String, problem: String },
 
-    #[error("this system does not let {who} make user namespaces ({evidence}). {remedy}")]
+    #[error("this system does not let {who} create user namespaces ({evidence}). {remedy}")]
     NamespacesRefused { who: String, evidence: String, remedy: String },
 
     #[error(
@@ -35,10 +35,10 @@ pub enum SandboxError {
     )]
     Tun { source: io::Error, remedy: &'static str },
 
-    #[error("the process that started the sandbox is gone")]
+    #[error("the process that started the sandbox has exited")]
     SupervisorGone,
 
-    /// The socket through which others reach this laboratory cannot be had.
+    /// The control socket cannot be created.
     #[error("{what}")]
     Socket { what: String },
 
@@ -50,9 +50,7 @@ pub enum SandboxError {
     },
 
     /// The program that a sandboxed test runs through is not built.
-    #[error(
-        "no program {wanted}: build it with `cargo build -p asterism-lab`, or name it in ASTERISM_LAB_BIN"
-    )]
+    #[error("{wanted} not found: build it with `cargo build -p asterism-lab`, or set ASTERISM_LAB_BIN")]
     NoProgram { wanted: String },
 }
 

@@ -1,10 +1,9 @@
 //! The sandbox: fresh user, mount, pid, network, UTS and IPC namespaces around the whole laboratory.
 //!
-//! A program calls [`enter`] first thing in `main`. The process that the user started becomes a *warden* that
-//! only waits; it starts itself again as pid 1 of the new namespaces (*init*: mounts, reaps), which starts
-//! itself again as the program proper (*inside*). pid 1 is killed by the kernel with its warden, and
-//! everything else with pid 1: nothing outlives the warden, however that ends, and nothing inside can reach
-//! the machine's own network.
+//! A program calls [`enter`] first in `main`. The original process becomes the *supervisor*, which only
+//! waits. It starts a copy of itself as pid 1 of the new namespaces (*init*), which mounts, reaps orphans and
+//! starts the actual program (*inside*). The kernel kills pid 1 when the supervisor exits for any reason, and
+//! all other processes with pid 1. Nothing inside can reach the machine's network.
 //!
 //! Never touches the machine: all mounts are private, `/run` is a fresh tmpfs.
 
@@ -50,10 +49,10 @@ const OUTER_PID: &str = "ASTERISM_LAB_OUTER_PID";
 /// Written by init on the sandbox's own `/run`: an environment variable alone would prove nothing.
 const MARKER: &str = "/run/asterism-lab.sandbox";
 
-/// What the program proper knows about the sandbox around it.
+/// Information about the sandbox for the program inside it.
 #[derive(Debug)]
 pub struct Inside {
-    /// pid 1 of the sandbox, in the pid namespace of whoever started the laboratory.
+    /// The sandbox's pid 1, as numbered in the outer pid namespace.
     pub init_pid_outside: u32,
     /// The socket of [`enter_with`], bound in the network namespace of the machine.
     pub control: Option<UnixListener>,
@@ -68,11 +67,10 @@ pub fn enter() -> Result<Inside, SandboxError> {
     enter_with(|| Ok(None))
 }
 
-/// The same, taking a listening socket along that `bind` makes outside, in the network namespace of the
-/// machine.
+/// Like [`enter`], and passes in a listening socket that `bind` creates in the machine's network namespace.
 ///
 /// # Errors
-/// As [`enter`], and what `bind` says.
+/// As [`enter`], and the errors of `bind`.
 pub fn enter_with(
     bind: impl FnOnce() -> Result<Option<UnixListener>, SandboxError>,
 ) -> Result<Inside, SandboxError> {
@@ -105,10 +103,11 @@ pub fn require() -> Result<(), SandboxError> {
 
 fn inside() -> Result<Inside, SandboxError> {
     require()?;
-    // The warden's mask is inherited: daemons started from here must hear SIGTERM.
+    // Clear the supervisor's inherited signal mask: daemons must receive SIGTERM.
     SigSet::empty().thread_set_mask().map_err(SandboxError::sys("unblocking signals"))?;
     let pid = std::env::var(OUTER_PID).ok().and_then(|text| text.parse().ok()).unwrap_or(0);
-    // The warden hands its listening socket over as standard input: descriptor passing without unsafe code.
+    // The supervisor hands its listening socket over as standard input: descriptor passing without unsafe
+    // code.
     let control = io::stdin()
         .as_fd()
         .try_clone_to_owned()
@@ -118,7 +117,7 @@ fn inside() -> Result<Inside, SandboxError> {
     Ok(Inside { init_pid_outside: pid, control })
 }
 
-/// Makes the namespaces, starts pid 1 in them and waits for it.
+/// Creates the namespaces, starts pid 1 in them and waits for it.
 fn become_supervisor(control: Option<UnixListener>) -> Result<ExitStatus, SandboxError> {
     make_namespaces()?;
     let mask: SigSet =
@@ -136,7 +135,7 @@ fn become_supervisor(control: Option<UnixListener>) -> Result<ExitStatus, Sandbo
         let signal = mask.wait().map_err(SandboxError::sys("waiting for signals"))?;
         if signal != Signal::SIGCHLD {
             caught = Some(signal);
-            // pid 1 takes everything inside along. It can only be gone already.
+            // Killing pid 1 kills everything inside. The call fails only if pid 1 has already exited.
             drop(child.kill());
         }
         if let Some(status) = child.try_wait().map_err(SandboxError::io("waiting for the sandbox"))? {
@@ -145,8 +144,7 @@ fn become_supervisor(control: Option<UnixListener>) -> Result<ExitStatus, Sandbo
     }
 }
 
-/// As root: without a user namespace, unless the system forbids the rest (a container): then as an ordinary
-/// user.
+/// Root needs no user namespace, unless the system (a container) forbids the other namespaces without one.
 fn make_namespaces() -> Result<(), SandboxError> {
     let rest = CloneFlags::CLONE_NEWNS
         | CloneFlags::CLONE_NEWPID
@@ -166,11 +164,10 @@ fn make_namespaces() -> Result<(), SandboxError> {
     map("gid_map", format!("0 {gid} 1"))
 }
 
-/// pid 1: dies with the warden, prepares the mounts, starts the program proper and reaps whatever is
-/// orphaned.
+/// Runs as pid 1: prepares the mounts, starts the program and reaps orphans. Dies with the supervisor.
 fn become_init() -> Result<ExitStatus, SandboxError> {
-    set_pdeathsig(Signal::SIGKILL).map_err(SandboxError::sys("tying pid 1 to its warden"))?;
-    // This /proc is still that of the machine: its numbers are the ones that hold outside.
+    set_pdeathsig(Signal::SIGKILL).map_err(SandboxError::sys("tying pid 1 to its supervisor"))?;
+    // This is still the machine's /proc, so it shows the outer pids.
     let supervisor = std::env::var(OUTER_PID).unwrap_or_default();
     if !Path::new("/proc").join(&supervisor).exists() {
         return Err(SandboxError::SupervisorGone); // it died before the line above
@@ -216,11 +213,10 @@ fn reap_until(main: Pid) -> Result<ExitStatus, SandboxError> {
     }
 }
 
-/// This very program once more, with the same arguments, as the given stage.
+/// A command that runs this program with the same arguments as the given stage.
 fn again(testbed: &str) -> Command {
     let mut args = std::env::args_os();
-    // By its path, so that it keeps its name in lists of processes; a file that was rebuilt meanwhile has
-    // none.
+    // Using the path keeps the name in process lists. An executable that was rebuilt meanwhile has no path.
     let own = std::env::current_exe().ok().filter(|path| path.exists());
     let mut command = Command::new(own.unwrap_or_else(|| "/proc/self/exe".into()));
     command.arg0(args.next().unwrap_or_default()).args(args).env(STAGE, testbed);

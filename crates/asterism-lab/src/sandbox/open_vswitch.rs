@@ -1,8 +1,7 @@
-//! Another Open vSwitch than the machine's: the programs of a directory, for all that runs in the sandbox.
+//! Makes the sandbox use the Open vSwitch from a directory instead of the installed one.
 //!
-//! The directory is laid out as Debian's packages unpack, or as `make install DESTDIR=` leaves it. Programs
-//! run with the loader and the libraries that stand there too, so that those of another release run here.
-//! Nothing is written into it.
+//! The directory holds unpacked Debian packages or the result of `make install DESTDIR=`, and is only read.
+//! Programs use its loader and libraries, so builds for another release work too.
 
 use std::{
     ffi::OsString,
@@ -14,10 +13,10 @@ use std::{
 
 use super::SandboxError;
 
-/// Names the directory.
+/// The environment variable that selects the directory.
 pub const OPEN_VSWITCH: &str = "ASTERISM_LAB_OPENVSWITCH";
 
-/// What the laboratory, its tests and people who look into its hosts run.
+/// The programs that the laboratory, its tests and its users run.
 pub(super) const PROGRAMS: &[&str] =
     &["ovsdb-server", "ovs-vswitchd", "ovsdb-tool", "ovsdb-client", "ovs-vsctl", "ovs-appctl", "ovs-ofctl"];
 
@@ -38,7 +37,7 @@ pub(super) struct OpenVswitch {
 }
 
 impl OpenVswitch {
-    /// The one that the environment names; `None` where the machine's is meant.
+    /// The installation that the environment selects; `None` for the machine's own.
     pub(super) fn named() -> Result<Option<Self>, SandboxError> {
         let Some(dir) = std::env::var_os(OPEN_VSWITCH).filter(|dir| !dir.is_empty()) else { return Ok(None) };
         let dir = std::path::absolute(&dir).unwrap_or_else(|_| dir.into());
@@ -67,7 +66,7 @@ impl OpenVswitch {
         Ok(Self { programs, schema })
     }
 
-    /// Makes the programs known to what `command` starts, inside of the sandbox.
+    /// Makes the programs available to `command` inside the sandbox.
     pub(super) fn apply_to(&self, command: &mut Command, path: &OsString) -> Result<(), SandboxError> {
         let doing = || SandboxError::io(format!("writing {LINKS}"));
         fs::create_dir_all(LINKS).map_err(doing())?;
@@ -89,14 +88,13 @@ impl OpenVswitch {
     }
 }
 
-/// The PATH with which a person's commands find the same Open vSwitch as the laboratory; `None` where that is
-/// the machine's.
+/// The PATH with which user commands find the selected Open vSwitch; `None` for the machine's own.
 pub(crate) fn path() -> Option<String> {
     let path = std::env::var("PATH").ok()?;
     path.starts_with(LINKS).then_some(path)
 }
 
-/// Those of these directories that there are, under each prefix that an installation may have.
+/// The existing directories among `places`, under each installation prefix.
 fn below(dir: &Path, places: &[&str]) -> Vec<PathBuf> {
     let of_prefix =
         |prefix: &&str| places.iter().map(|place| dir.join(prefix).join(place)).collect::<Vec<_>>();
@@ -107,13 +105,13 @@ fn file(dir: &Path, places: &[&str], name: &str) -> Option<PathBuf> {
     below(dir, places).iter().map(|place| place.join(name)).find(|file| is_within(dir, file))
 }
 
-/// Whether this is a file of the directory. An absolute link, as Debian's alternatives are, leads out of it,
-/// to the machine's.
+/// Whether the file resolves to a path in `dir`. Absolute links, such as Debian's alternatives, point
+/// outside.
 fn is_within(dir: &Path, file: &Path) -> bool {
     file.canonicalize().is_ok_and(|file| file.is_file() && file.starts_with(dir))
 }
 
-/// What goes before a program, so that it has the directory's libraries, and the loader that belongs to them.
+/// The command prefix that runs a program with the directory's loader and libraries.
 fn runner(dir: &Path) -> Vec<String> {
     let mut libraries = below(dir, &["lib", "lib64"]);
     libraries.extend(entries(&libraries, |name| name.contains("-linux-gnu")));
@@ -137,7 +135,7 @@ fn list(paths: &[PathBuf]) -> String {
     paths.iter().map(|path| text(path)).collect::<Vec<_>>().join(":")
 }
 
-/// What has such a name in any of these directories.
+/// The entries of these directories whose names match.
 fn entries(dirs: &[PathBuf], is_wanted: impl Fn(&str) -> bool) -> Vec<PathBuf> {
     let all = dirs.iter().flat_map(fs::read_dir).flatten().flatten();
     let is_wanted = |entry: &fs::DirEntry| entry.file_name().to_str().is_some_and(&is_wanted);
@@ -153,7 +151,7 @@ fn check_runs(name: &str, command: &[String]) -> Result<(), String> {
     Err(format!("{name} does not start: {}", String::from_utf8_lossy(&output.stderr).trim()))
 }
 
-/// A word as the shell takes it for one, whatever it holds.
+/// Quotes a word for the shell.
 fn quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }

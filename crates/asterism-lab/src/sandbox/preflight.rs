@@ -1,6 +1,6 @@
-//! What the sandbox needs from the system, and what to say when it is not there.
+//! Checks the sandbox's prerequisites and suggests remedies.
 //!
-//! Looks only; [`check`] is what `asterism-lab check` prints.
+//! Changes nothing. `asterism-lab check` prints the result of [`check`].
 
 use std::{
     ffi::OsString,
@@ -25,7 +25,7 @@ const PROGRAMS: &[(&str, &str)] = &[
     ("nsenter", "util-linux"),
 ];
 
-/// Where system programs stand even if the user's PATH lacks the sbin directories.
+/// Directories of system programs; the user's PATH may lack the sbin ones.
 const PLACES: &[&str] = &["/usr/sbin", "/usr/bin", "/sbin", "/bin", "/usr/local/sbin", "/usr/local/bin"];
 
 /// sysctls that forbid user namespaces to ordinary users: (key, the value that forbids, the value that
@@ -36,15 +36,15 @@ const SYSCTLS: &[(&str, &str, &str)] = &[
     ("kernel.apparmor_restrict_unprivileged_userns", "1", "0"),
 ];
 
-/// One thing that the laboratory needs, and whether it is there.
+/// The result of checking one prerequisite.
 #[derive(Debug)]
 pub struct Finding {
     pub need: &'static str,
-    /// What is wrong and what to do about it; `None` when all is well.
+    /// The problem and its remedy, if any.
     pub problem: Option<String>,
 }
 
-/// Looks at everything that can be seen from outside of the sandbox.
+/// Runs all checks that are possible outside the sandbox.
 pub fn check() -> Vec<Finding> {
     let refusal = (!geteuid().is_root()).then(forbidding_sysctl).flatten();
     vec![
@@ -58,7 +58,7 @@ pub fn check() -> Vec<Finding> {
 }
 
 pub(super) fn require_programs() -> Result<(), SandboxError> {
-    // That of a directory is looked at there.
+    // An Open vSwitch from a directory has its own check.
     let of_machine = if OpenVswitch::named()?.is_some() { &[] } else { open_vswitch::PROGRAMS };
     let of_machine = of_machine.iter().map(|program| (*program, "openvswitch-switch"));
     let all = of_machine.chain(PROGRAMS.iter().copied());
@@ -86,12 +86,12 @@ pub(super) fn require_tun() -> Result<(), SandboxError> {
     }
 }
 
-/// `unshare` was refused: find out by whom.
+/// Finds out why `unshare` was refused.
 pub(super) fn explain_refusal(errno: Errno) -> SandboxError {
     refused(errno.into(), "unshare(2)")
 }
 
-/// The identity map was refused: some systems allow the namespace and take its powers away.
+/// Explains a refused id map: some systems allow the namespace but drop its capabilities.
 pub(super) fn explain_map(file: &str, source: io::Error) -> SandboxError {
     refused(source, &format!("writing /proc/self/{file}"))
 }
@@ -119,7 +119,7 @@ fn forbidding_sysctl() -> Option<(String, String)> {
     })
 }
 
-/// The user's PATH, and behind it the places where system programs stand.
+/// The user's PATH, followed by the system directories.
 pub(super) fn search_path() -> OsString {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let own: Vec<PathBuf> = std::env::split_paths(&path).collect();

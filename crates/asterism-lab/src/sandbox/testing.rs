@@ -1,21 +1,21 @@
 //! Ordinary `#[test]` functions whose bodies run inside a sandbox of their own.
 //!
 //! The outer half of such a test starts its own test binary again, in the sandbox, for this one test; the
-//! inner half runs the body. A system that cannot run the laboratory is said loudly, and is a failure where
+//! inner half runs the body. If the system cannot run the laboratory, the test prints a warning, or fails if
 //! `CI` is set.
 
 use std::{path::PathBuf, process::Command};
 
 use super::{SandboxError, check, open_vswitch::OpenVswitch, require};
 
-/// What became of the outer half of a test.
+/// Outcome of the outer half of a test.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Isolation {
     /// We are inside: the caller runs the body now.
     RunBodyNow,
     /// The body ran in the sandbox, and passed.
     Passed,
-    /// This system cannot run it; said loudly on stderr.
+    /// This system cannot run the test. A warning was printed.
     CannotRunHere,
 }
 
@@ -30,7 +30,7 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
         return Isolation::RunBodyNow;
     }
     if let Err(error) = OpenVswitch::named() {
-        panic!("{error}"); // somebody asked for that one: a test without it must not look green, here either
+        panic!("{error}"); // this version was requested explicitly, so skipping would hide a failure
     }
     let problems: Vec<String> = check().into_iter().filter_map(|finding| finding.problem).collect();
     if !problems.is_empty() {
@@ -55,10 +55,10 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
     Isolation::Passed
 }
 
-/// Says loudly that a test did not run, and why.
+/// Warns that a test did not run, with the reason.
 ///
 /// # Panics
-/// With `CI` set: there, a test that did not run is a failed one.
+/// When `CI` is set, because a skipped test counts as failed there.
 pub fn cannot_run(test: &str, why: &str) {
     let banner = format!("\n!!!! {test} DID NOT RUN.\n!!!! {why}\n");
     assert!(std::env::var_os("CI").is_none(), "{banner}");
@@ -71,7 +71,7 @@ fn lab_program() -> Result<PathBuf, SandboxError> {
     if let Some(path) = std::env::var_os("ASTERISM_LAB_BIN") {
         return Ok(path.into());
     }
-    let own = std::env::current_exe().map_err(SandboxError::io("finding the own executable"))?;
+    let own = std::env::current_exe().map_err(SandboxError::io("finding the current executable"))?;
     let mut dirs = own.ancestors().skip(1).take(2); // target/<profile>/deps/x or target/<profile>/x
     dirs.find_map(|dir| Some(dir.join("asterism-lab")).filter(|file| file.is_file())).ok_or_else(|| {
         let wanted = own.with_file_name("asterism-lab");

@@ -1,5 +1,4 @@
-//! What many hosts and many pools behind a XAPI cost the controllers: time, CPU, memory, and calls to the
-//! pools.
+//! The scale benchmark: measures the controllers' time, CPU, memory and XAPI calls with many hosts and pools.
 
 mod xapi_only;
 
@@ -14,24 +13,24 @@ use anyhow::{Context, Result};
 use asterism_lab::{HostName, Lab, wait};
 use asterism_xapi_sim::Simulator;
 
-/// Longest that the pools may take until they have all objects.
+/// Time limit for creating all objects in the pools.
 const TIMEOUT: Duration = Duration::from_secs(600);
-/// No call that writes for so long, and the pools count as having settled.
+/// The pools count as settled after this long without a writing call.
 const QUIET: Duration = Duration::from_secs(3);
 const NETWORK: &str = "blue";
 /// The network of the hosts' first interface, as every pool names it.
 const TRANSPORT_LABEL: &str = "Pool-wide network associated with eth0";
 
-/// What stands behind the XAPIs.
+/// The kind of hosts in the pools.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Hosts {
-    /// The laboratory's, with Open vSwitch.
+    /// Laboratory hosts with Open vSwitch.
     Real,
-    /// None: the pools list hosts at whose addresses no OVSDB listens.
+    /// Hosts that exist only in XAPI and have no OVSDB.
     XapiOnly,
 }
 
-/// Runs it all and prints what was seen. `keep` is where logs and databases are copied to, however it ends.
+/// Runs the benchmark and prints the results. Copies logs and databases to `keep`, also after a failure.
 pub(crate) fn measure(
     pools: u8,
     hosts: u8,
@@ -100,7 +99,7 @@ impl Benchmark {
         })
     }
 
-    /// Does a step, and prints what it cost.
+    /// Runs a step and prints its resource use.
     fn step(&self, what: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
         self.pools.iter().for_each(Simulator::clear_calls);
         let (start, before) = (Instant::now(), self.cpu_times());
@@ -166,8 +165,8 @@ impl Benchmark {
         Ok(())
     }
 
-    /// Waits until every pool has so many networks of ours with a plugged tunnel for each host, and nothing
-    /// is written any more.
+    /// Waits until every pool has `networks` private networks with a plugged tunnel per host, and writes have
+    /// stopped.
     fn wait_for_objects(&self, networks: usize) -> Result<()> {
         let wanted = networks * usize::from(self.hosts);
         wait::until_every("every host has its tunnels' objects", TIMEOUT, QUIET / 30, || {
@@ -189,7 +188,7 @@ impl Benchmark {
         Ok(())
     }
 
-    /// The last host of the first pool gets another transport address, and the controllers hear of it.
+    /// Changes the transport address of the first pool's last host and waits until the controllers see it.
     fn readdress(&self) -> Result<()> {
         let pool = self.pools.first().context("there is no pool")?;
         let host = HostName::new(1, self.hosts);
@@ -205,7 +204,7 @@ impl Benchmark {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "the figures are what was asked for")]
+#[expect(clippy::print_stdout, reason = "this is the command's output")]
 fn say(text: &str) {
     println!("{text}");
 }

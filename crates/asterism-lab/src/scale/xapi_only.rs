@@ -1,4 +1,4 @@
-//! Pools whose hosts are addresses in one namespace: the XAPI answers there, and nothing else does.
+//! Pools without real hosts: each host is an address in a shared namespace where only XAPI answers.
 
 use std::{
     fmt::Write as _,
@@ -12,7 +12,7 @@ use asterism_xapi_sim::{HostSpec, Identity, Listen, PoolSpec, RecordingAgent, Si
 
 const HTTPS_PORT: u16 = 443;
 
-/// Starts so many pools of so many hosts; they are reached at the addresses of the plan.
+/// Starts the pools at the addresses of the address plan.
 pub(super) fn start(lab: &Lab, pools: u8, hosts: u8) -> Result<Vec<Simulator>> {
     let netns = Netns::create("pools")?;
     let all = |pool| (1..=hosts).map(move |host| HostName::new(pool, host));
@@ -22,7 +22,7 @@ pub(super) fn start(lab: &Lab, pools: u8, hosts: u8) -> Result<Vec<Simulator>> {
         writeln!(lines, "addr add {}/16 dev eth0", host.management())?;
     }
     netns.ip("addressing the pools", lines)?;
-    // All show one certificate: making hundreds of keys is not what is measured.
+    // All hosts share one certificate, to keep key generation out of the measurement.
     let authority = Authority::create(&lab.dir().join("pools-pki"), "pools", Keys::Rsa)?;
     let issued = authority.issue("pools", &["pools.asterism".to_owned()], &[])?;
     let read = |path: &std::path::Path| std::fs::read_to_string(path).context("reading a certificate");

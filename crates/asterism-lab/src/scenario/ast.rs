@@ -1,34 +1,33 @@
-//! The nouns of the scenario language: what a file says, once it is read. How it is written stands in
-//! [`super::parse`].
+//! The syntax tree of a scenario file. [`super::parse`] describes the syntax.
 //!
-//! Pure data. Who is meant by `center` or `leaf` is found out only when a step is taken ([`super::roles`]).
+//! Pure data. Roles such as `center` and `leaf` are resolved when a step runs ([`super::roles`]).
 
 use std::{fmt, time::Duration};
 
 use crate::{address::HostName, probe::OUTAGE};
 
-/// One file: a laboratory, what is done in it, and what is promised of that.
+/// One file: the laboratory's size, the steps and the promises.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
-    /// The file's name without its ending.
+    /// The file name without its extension.
     pub name: String,
     /// The comment at the head of the file, in one line.
     pub about: String,
-    /// Takes too long, or too much of the machine, for `make test`.
+    /// Whether the scenario is too slow or too large for `make test`.
     pub is_bench_only: bool,
     pub size: LabSize,
     pub steps: Vec<Step>,
 }
 
 impl Scenario {
-    /// The events under observation, in their order.
+    /// The measured events, in order.
     pub fn measures(&self) -> impl Iterator<Item = &Measure> {
         self.steps
             .iter()
             .filter_map(|step| if let Verb::Measure(measure) = &step.verb { Some(measure) } else { None })
     }
 
-    /// The same without promises that are a matter of how fast the machine is: these belong to benchmarks.
+    /// Removes the promises that depend on the machine's speed. Only benchmarks check those.
     #[must_use]
     pub fn without_figures(mut self) -> Self {
         for step in &mut self.steps {
@@ -41,7 +40,7 @@ impl Scenario {
     }
 }
 
-/// What the laboratory consists of.
+/// Size of the laboratory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LabSize {
     pub pools: u8,
@@ -49,7 +48,7 @@ pub struct LabSize {
     pub controllers: u8,
 }
 
-/// What a line says, and where it stands, for messages.
+/// A statement and its line number.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
     pub line: usize,
@@ -63,7 +62,7 @@ pub enum Verb {
     Vms {
         in_all: bool,
     },
-    /// A name for a host, chosen by its role now.
+    /// Names the host that currently has a role.
     Let {
         name: String,
         who: HostRef,
@@ -88,8 +87,8 @@ pub enum Verb {
         short: Duration,
         long: Duration,
     },
-    /// Until every network has all its offices filled by living hosts, nothing moves, and all tunnels between
-    /// them are up.
+    /// Waits until live hosts hold all roles, no move is in progress and all tunnels between live hosts are
+    /// up.
     WaitSettled,
     Measure(Measure),
 }
@@ -132,7 +131,7 @@ pub enum Power {
     Start,
 }
 
-/// A host, by name or by what it is to the first network.
+/// A host, by name or by its role in the first network.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HostRef {
     Host(HostName),
@@ -142,11 +141,11 @@ pub enum HostRef {
     RootStandby,
     Center(PoolRef),
     Standby(PoolRef),
-    /// The first living host that holds no office.
+    /// The first live host that is neither center nor standby.
     Leaf(PoolRef),
 }
 
-/// A pool, by number or by what it is to the first network.
+/// A pool, by number or by its role in the first network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PoolRef {
     Number(u8),
@@ -156,11 +155,11 @@ pub enum PoolRef {
     Inner,
 }
 
-/// An event under observation.
+/// A measured event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Measure {
     pub title: String,
-    /// Where it stands on the axis of a curve: a number of hosts, or of networks.
+    /// The x value in a curve: a number of hosts or networks.
     pub at: Option<u32>,
     pub steps: Vec<Step>,
     pub promises: Vec<Promise>,
@@ -173,37 +172,36 @@ impl Measure {
     }
 }
 
-/// What is promised of an event.
+/// An assertion about an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Promise {
-    /// No pair of living VMs is without an answer for so long.
+    /// Every gap between live VMs is shorter than this.
     Gap { below: Duration },
     /// No pair of living VMs loses more probes.
     Lost { at_most: u64 },
-    /// Nobody writes anything into any database, fences apart.
+    /// No database is written, except for fences.
     NoRows,
     /// Rows change on hosts of these pools, and on these hosts, only.
     RowsOnlyOf(Vec<Place>),
     /// A frame arrives at most once at each VM, at none of another network, and some of each arrive.
     BroadcastsOnce,
-    /// All offices are filled again, and all tunnels up, so soon after the event began.
+    /// All roles are filled and all tunnels are up within this time from the start of the event.
     Settled { within: Duration },
 }
 
 impl Promise {
-    /// Whether a slow machine can break it. That nobody is cut off holds on any.
+    /// Whether a slow machine can violate the promise. The absence of outages must hold on any machine.
     fn is_figure(&self) -> bool {
         match self {
             Self::Gap { .. } | Self::Settled { .. } => true,
             Self::Lost { at_most } => *at_most > 0,
-            // While a switch turns from one uplink to another a frame may come over both; a ring brings it by
-            // the thousand.
+            // A frame may arrive twice while a switch changes uplinks. A loop delivers thousands of copies.
             Self::BroadcastsOnce => true,
             Self::NoRows | Self::RowsOnlyOf(_) => false,
         }
     }
 
-    /// Where nothing shall be lost, nobody may be cut off on any machine: see [`OUTAGE`].
+    /// Relaxes a loss limit to the absence of an [`OUTAGE`], which must hold on any machine.
     fn allow_drops(&mut self) {
         if matches!(self, Self::Lost { .. }) {
             *self = Self::Gap { below: OUTAGE };

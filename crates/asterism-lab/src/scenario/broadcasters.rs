@@ -1,9 +1,8 @@
-//! Callers: every VM broadcasts a numbered frame every 50 ms (less often where there are many), as long as
-//! the scenario lasts, and all count what arrives.
+//! Sends a numbered broadcast from every VM every 50 ms (less often with many VMs) and counts the received
+//! copies.
 //!
-//! A frame that arrives twice took two ways: a ring of live links, for however short a time. A thread of its
-//! own; it also says for how long the machine did not let it run, since nothing that was timed then is to be
-//! believed.
+//! A duplicate took two paths, so it reveals even a brief loop. The thread also measures its own scheduling
+//! stalls, because timings during a stall are unreliable.
 
 use std::{
     net::{SocketAddr, UdpSocket},
@@ -27,25 +26,25 @@ use crate::{
 
 /// UDP port on which numbered broadcasts are counted.
 const PORT: u16 = 7403;
-/// Time between two frames of a VM, where that many copies in all are no burden.
+/// Shortest interval between two broadcasts of a VM.
 const PERIOD: Duration = Duration::from_millis(50);
-/// Copies that the switches of this one machine deliver in a second beside everything else. Broadcasts grow
-/// with the square of the VMs: at 32 of them, every 50 ms, the witness would be the fault.
+/// Limit on delivered copies per second. Copies grow with the square of the number of VMs: 32 VMs that send
+/// every 50 ms would overload the switches.
 const COPIES_PER_SECOND: u32 = 2000;
-/// Longest sleep of the thread; what a turn takes beyond that is the machine's stall.
+/// Longest sleep of the thread. Any additional time per iteration counts as a stall.
 const TURN: Duration = Duration::from_millis(5);
 /// `ASTC`, sender, number.
 const MAGIC: [u8; 4] = *b"ASTC";
 const LENGTH: usize = 12;
 
-/// What was counted; filled by the thread.
+/// The counters that the thread updates.
 #[derive(Debug)]
 struct Shared {
     tally: Tally,
     stall: Duration,
 }
 
-/// Callers in a set of VMs, until dropped.
+/// Sends and counts broadcasts in a set of VMs until dropped.
 #[derive(Debug)]
 pub struct Broadcasters {
     shared: Arc<Mutex<Shared>>,
@@ -76,16 +75,16 @@ impl Broadcasters {
         let thread = thread::Builder::new()
             .name("callers".into())
             .spawn(move || call(&sockets, &held, &end))
-            .map_err(|source| LabError::io("starting the callers", source))?;
+            .map_err(|source| LabError::io("starting the broadcasters", source))?;
         Ok(Self { shared, ending, thread: Some(thread) })
     }
 
-    /// The longest time for which the machine did not let this thread run, since it was last asked.
+    /// The thread's longest scheduling stall since the last call.
     pub fn take_stall(&self) -> Duration {
         std::mem::take(&mut self.shared.lock().unwrap_or_else(PoisonError::into_inner).stall)
     }
 
-    /// What was heard, so far.
+    /// The counts so far.
     pub fn tally(&self) -> Tally {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner).tally.clone()
     }
@@ -107,7 +106,7 @@ fn call(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
         let is_due = start.elapsed() >= period * number;
         if is_due {
             for (sender, broadcaster) in (0..).zip(sockets) {
-                // A frame that the kernel refuses is a frame that nobody hears.
+                // A failed send counts as a lost frame.
                 drop(broadcaster.socket.send_to(&encode(sender, number), broadcaster.to));
             }
             number += 1;
@@ -127,7 +126,7 @@ fn call(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
     }
 }
 
-/// Time between two frames of each of so many VMs.
+/// The broadcast interval for this number of VMs.
 fn period(vms: usize) -> Duration {
     let copies = u32::try_from(vms * vms.saturating_sub(1)).unwrap_or(u32::MAX);
     PERIOD.max(Duration::from_secs(1) * copies / COPIES_PER_SECOND)

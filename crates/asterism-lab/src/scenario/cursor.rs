@@ -29,7 +29,7 @@ impl<'a> Cursor<'a> {
         self.words.get(self.next).copied()
     }
 
-    /// Goes past the word that was peeked at.
+    /// Consumes the peeked word.
     pub(super) fn after(&mut self) -> &mut Self {
         self.next += 1;
         self
@@ -41,7 +41,7 @@ impl<'a> Cursor<'a> {
         Ok(word.to_owned())
     }
 
-    /// Goes past the next word if it is this one.
+    /// Consumes the next word if it equals `word`.
     pub(super) fn take(&mut self, word: &str) -> bool {
         let is_next = self.peek() == Some(word);
         self.next += usize::from(is_next);
@@ -69,7 +69,7 @@ impl<'a> Cursor<'a> {
     /// All words must have been read.
     pub(super) fn end(&self) -> Result<(), String> {
         match self.peek() {
-            Some(word) => Err(format!("`{word}` is too much")),
+            Some(word) => Err(format!("unexpected `{word}`")),
             None => Ok(()),
         }
     }

@@ -1,9 +1,8 @@
-//! Scenarios: promises as files, run on laboratories of their own, repeated, and shown as tables and plots.
+//! Runs scenario files in new laboratories and presents the results as tables and plots.
 //!
-//! A file says what a laboratory consists of, what happens in it, and what is promised of that ([`parse`]:
-//! the language). [`run`] takes it through once, between standing witnesses: probes between all pairs of VMs
-//! and a broadcast of every VM each 50 ms. [`Results`] holds all runs. `tests/scenarios.rs` runs each file
-//! once, `asterism-lab scenario` as often as asked.
+//! A file describes a laboratory, events and promises; [`parse`] defines the language. [`run`] executes it
+//! once, with probes between all pairs of VMs and a broadcast from every VM every 50 ms. [`Results`] collects
+//! the runs. `tests/scenarios.rs` runs each file once; `asterism-lab scenario` can repeat it.
 
 mod ast;
 mod broadcasters;

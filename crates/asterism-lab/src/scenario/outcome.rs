@@ -1,4 +1,4 @@
-//! What one run saw of an event, and whether its promises held. Pure.
+//! Checks the measurements of an event against its promises. Pure.
 
 use std::collections::BTreeMap;
 
@@ -14,33 +14,33 @@ use crate::address::HostName;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
     pub title: String,
-    /// Where it stands on the axis of a curve.
+    /// The x value in a curve: a number of hosts or networks.
     pub at: Option<u32>,
     /// Time of day (UTC) at which the event began, to find it in logs.
     pub began: String,
-    /// Whom it befell, in words.
+    /// Descriptions of the affected hosts.
     pub hosts: Vec<String>,
     /// Pairs of VMs whose hosts lived throughout.
     pub pairs: usize,
-    /// The longest time for which one of them had no answer.
+    /// The longest gap of any pair.
     pub gap_ms: u64,
     /// Probes lost by the pair that lost most.
     pub lost: u64,
     pub lost_of_all: u64,
     /// Probes answered more than once.
     pub answered_twice: u64,
-    /// Which pairs lost most, in words.
+    /// Which pairs lost most, as text.
     pub worst: Vec<String>,
     pub broadcasts: Received,
-    /// Rows that are not as they were, by host.
+    /// Number of changed rows, by host.
     pub rows: BTreeMap<String, usize>,
-    /// From the beginning of the event until all was settled; `None` where nobody waited.
+    /// Time from the start of the event until it settled; `None` without `wait settled`.
     pub settled_ms: Option<u64>,
-    /// The longest time for which the machine did not let the witnesses run.
+    /// The longest scheduling stall of the monitors.
     pub stall_ms: u64,
-    /// Processor time of a host's switch, in the mean of all, in hundredths of a processor.
+    /// Mean CPU use of the switches, in percent of a core.
     pub switch_percent: f64,
-    /// Promises that did not hold, in words.
+    /// Promises that did not hold, as text.
     pub broken: Vec<String>,
 }
 
@@ -50,18 +50,18 @@ impl Measured {
     }
 }
 
-/// What is looked at beside the figures.
+/// The database writes during an event.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Writes {
-    /// Rows that differ, in words.
+    /// Rows that differ, as text.
     pub(super) rows: Vec<(HostName, String)>,
-    /// Transactions of others than the switch, in words.
+    /// Transactions of others than the switch, as text.
     pub(super) transactions: Vec<(HostName, String)>,
 }
 
-/// Sentences about promises that did not hold. `concerned`: whether a host is in these places.
+/// Describes each violated promise. `concerned` returns whether a host is in the given places.
 ///
-/// A time is judged with the machine's own stall taken off: a witness that did not run saw nothing.
+/// The scheduling stall is subtracted from each time, because the monitors measure nothing during a stall.
 pub(super) fn broken(
     measure: &Measure,
     seen: &Measured,
@@ -106,19 +106,19 @@ fn first(rows: &[(HostName, String)], which: impl Fn(HostName) -> bool) -> Optio
     const NAMED: usize = 3;
     let needless: Vec<&(HostName, String)> = rows.iter().filter(|(host, _)| which(*host)).collect();
     let some: Vec<String> = needless.iter().take(NAMED).map(|(host, row)| format!("{host}: {row}")).collect();
-    (!needless.is_empty()).then(|| format!("{} writes that need not be: {}", needless.len(), some.join("; ")))
+    (!needless.is_empty()).then(|| format!("{} unexpected writes: {}", needless.len(), some.join("; ")))
 }
 
 fn broadcasts(heard: &Received, answered_twice: u64) -> Option<String> {
     if heard.expected > 0 && heard.heard == 0 {
-        return Some(format!("of {} broadcasts, none was heard", heard.expected));
+        return Some(format!("none of {} broadcasts was received", heard.expected));
     }
     let twice = heard.twice + answered_twice;
     if twice > 0 {
         let worst = heard.worst.as_deref().unwrap_or("a probe was answered twice");
-        return Some(format!("{twice} frames came twice: {worst}"));
+        return Some(format!("{twice} frames arrived twice: {worst}"));
     }
-    (heard.strange > 0).then(|| format!("{} broadcasts were heard in another network", heard.strange))
+    (heard.strange > 0).then(|| format!("{} broadcasts were received in another network", heard.strange))
 }
 
 #[cfg(test)]
@@ -150,7 +150,7 @@ mod tests {
         let writes = Writes { rows: vec![row("p2/h1"), row("p3/h1")], transactions: Vec::new() };
         assert_eq!(
             judge(Promise::RowsOnlyOf(Vec::new()), &Measured::default(), &writes),
-            ["1 writes that need not be: p3/h1: Port x: deleted"]
+            ["1 unexpected writes: p3/h1: Port x: deleted"]
         );
         let rewritten = Writes { rows: Vec::new(), transactions: writes.rows };
         assert_eq!(judge(Promise::NoRows, &Measured::default(), &rewritten).len(), 1, "rewritten as it was");
@@ -162,7 +162,7 @@ mod tests {
         let promise = || Promise::BroadcastsOnce;
         let seen = |heard: Received| Measured { broadcasts: heard, ..Measured::default() };
         let deaf = Received { expected: 9, ..Received::default() };
-        assert_eq!(judge(promise(), &seen(deaf), &Writes::default()), ["of 9 broadcasts, none was heard"]);
+        assert_eq!(judge(promise(), &seen(deaf), &Writes::default()), ["none of 9 broadcasts was received"]);
         let fine = Received { expected: 9, heard: 9, ..Received::default() };
         assert!(judge(promise(), &seen(fine.clone()), &Writes::default()).is_empty());
         assert_eq!(judge(promise(), &seen(Received { twice: 2, ..fine }), &Writes::default()).len(), 1);

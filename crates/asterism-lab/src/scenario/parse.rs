@@ -1,5 +1,4 @@
-//! Reads a scenario file. Pure: text to [`Scenario`], or a sentence that names the line and what would be
-//! valid.
+//! Parses a scenario file into a [`Scenario`]. Errors name the line and the valid input. Pure.
 //!
 //! One statement a line; what follows `#` is a comment. Indented lines are the event of the `measure` above
 //! them, and `promise` lines after it belong to it:
@@ -34,7 +33,7 @@ const STATEMENTS: &str = "network, vms, let, kill, revive, reboot, freeze, thaw,
 /// Reads the text of a file named `name`.
 ///
 /// # Errors
-/// A sentence that begins with `name:line:`.
+/// A message that begins with `name:line:`.
 pub fn parse(name: &str, text: &str) -> Result<Scenario, String> {
     let mut reader = Reader::default();
     for (line, content) in (1..).zip(text.lines()) {
@@ -176,7 +175,7 @@ fn network(words: &mut Cursor<'_>) -> Parsed<Verb> {
         }
     }
     if pools.is_empty() || count == 0 {
-        return Err("a network wants pools, as in `pools=1,2`, and a `count` of 1 at least".to_owned());
+        return Err("a network needs pools, as in `pools=1,2`, and a `count` of at least 1".to_owned());
     }
     Ok(Verb::Network(NetworkSpec { name, pools, count, options: rest }))
 }
@@ -209,7 +208,7 @@ fn controllers(power: Power, words: &mut Cursor<'_>) -> Parsed<Verb> {
 fn grow(words: &mut Cursor<'_>) -> Parsed<Verb> {
     let pool = match pool(&words.next("a pool")?)? {
         PoolRef::Number(pool) => pool,
-        PoolRef::Outer | PoolRef::Inner => return Err("a pool grows by its name: p1".to_owned()),
+        PoolRef::Outer | PoolRef::Inner => return Err("`grow` needs a pool name, such as p1".to_owned()),
     };
     words.expect("to")?;
     Ok(Verb::Grow { pool, hosts: number(&words.next("a number of hosts")?)? })
@@ -284,8 +283,8 @@ fn who(words: &mut Cursor<'_>, names: &Names) -> Parsed<HostRef> {
         _ if names.contains(&word) => return Ok(HostRef::Named(word)),
         _ => {
             return Err(format!(
-                "`{word}` is nobody: expected root, root-standby, center, standby, leaf, a host such as p1/h2, or a \
-                 name that a `let` above gives"
+                "unknown host `{word}`: expected root, root-standby, center, standby, leaf, a host such \
+                 as p1/h2, or a name from an earlier `let`"
             ));
         }
     };
@@ -310,7 +309,7 @@ fn pool(word: &str) -> Parsed<PoolRef> {
 }
 
 fn number<T: std::str::FromStr>(text: &str) -> Parsed<T> {
-    text.parse().map_err(|_| format!("`{text}`: expected a number that fits"))
+    text.parse().map_err(|_| format!("`{text}`: expected a number in range"))
 }
 
 /// `500ms`, `10s` or `2m`.
@@ -379,8 +378,8 @@ promise settled within 10s
         let problem = |line: &str| parse("f", &format!("lab pools=1\n{line}\n")).unwrap_err();
         assert!(problem("explode p1/h1").starts_with("f:2: `explode`: expected one of network, vms"));
         assert_eq!(problem("kill"), "f:2: expected a host");
-        assert!(problem("kill old").contains("`old` is nobody: expected root"));
-        assert_eq!(problem("kill p1/h2 now"), "f:2: `now` is too much");
+        assert!(problem("kill old").contains("unknown host `old`: expected root"));
+        assert_eq!(problem("kill p1/h2 now"), "f:2: unexpected `now`");
         assert!(problem("kill p1/h0").contains("such as p1/h2"));
         assert_eq!(problem("sleep soon"), "f:2: `soon`: expected a time, such as 500ms, 10s or 2m");
         assert_eq!(problem("promise gap < 1s"), "f:2: a promise without a `measure` above it");

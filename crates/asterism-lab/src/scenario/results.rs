@@ -7,18 +7,18 @@ use super::{
     outcome::Measured,
 };
 
-/// One event, in every run that came to it.
+/// The measurements of one event in all runs that reached it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Series {
     pub scenario: String,
     pub title: String,
-    /// Where it stands on the axis of a curve.
+    /// The x value in a curve: a number of hosts or networks.
     pub at: Option<u32>,
     pub limits: Limits,
     pub runs: Vec<Measured>,
 }
 
-/// What was promised, in the units of the figures; `None`: shown, not promised.
+/// The promised limits; `None` for a figure that is only reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
     pub gap_ms: Option<u64>,
@@ -43,11 +43,11 @@ pub struct Spread {
     pub worst: f64,
 }
 
-/// Everything that was seen.
+/// The results of all runs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Results {
     pub series: Vec<Series>,
-    /// Runs that did not come to their end, in words.
+    /// Messages of the runs that did not finish.
     pub failures: Vec<String>,
 }
 
@@ -84,7 +84,7 @@ impl Series {
         self.values(figure).into_iter().map(|(value, _)| value).collect()
     }
 
-    /// What was promised of the figure.
+    /// The promised limit of the figure.
     pub fn limit(&self, figure: Figure) -> Option<f64> {
         match figure {
             Figure::Gap => self.limits.gap_ms.map(float),
@@ -116,7 +116,7 @@ impl Series {
 }
 
 impl Results {
-    /// Takes up what one run of a scenario saw.
+    /// Adds the measurements of one run.
     pub fn add(&mut self, scenario: &Scenario, seen: Vec<Measured>) {
         for (measure, seen) in scenario.measures().zip(seen) {
             let is_same = |series: &Series| {
@@ -135,7 +135,7 @@ impl Results {
         }
     }
 
-    /// Every promise held in every run, and every run came to its end.
+    /// Whether every run finished and kept every promise.
     pub fn all_held(&self) -> bool {
         self.failures.is_empty() && self.series.iter().all(|series| series.held() == series.runs.len())
     }
@@ -152,7 +152,7 @@ impl Results {
     }
 }
 
-/// The value below which this share of all lies, between two of them in proportion; `None` without any.
+/// The quantile with linear interpolation; `None` for an empty list.
 pub(super) fn quantile(figures: &[f64], share: f64) -> Option<f64> {
     let mut sorted = figures.to_vec();
     sorted.sort_by(f64::total_cmp);

@@ -1,7 +1,7 @@
-//! Who is what: roles of a network as the controllers tell them, and hosts found by their role.
+//! Resolves the roles in a network to hosts.
 //!
-//! Pure. Roles are those of the last look, so that they can be named while no controller runs, and so that an
-//! event that kills `root` and `center` means what they were when it began.
+//! Pure. Roles come from the last query, so they also resolve while no controller runs. Within an event,
+//! `root` and `center` mean the hosts that had these roles at its start.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,8 +49,8 @@ struct Link {
 }
 
 impl Topology {
-    /// The first thing that is not as it shall be at rest; `able` are the hosts that may hold an office,
-    /// `living` those whose tunnels must be up.
+    /// The first reason why the network has not settled. `able` hosts may hold a role; the tunnels of
+    /// `living` hosts must be up.
     pub(super) fn unsettled(&self, able: &BTreeSet<HostName>, living: &BTreeSet<HostName>) -> Option<String> {
         let is_in = |name: &str, set: &BTreeSet<HostName>| name.parse().is_ok_and(|host| set.contains(&host));
         let of = |problem: String| Some(format!("{}: {problem}", self.network));
@@ -79,7 +79,7 @@ impl Topology {
     }
 }
 
-/// Who is what in one network.
+/// The role holders of one network.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Roles {
     root: Option<HostName>,
@@ -104,10 +104,10 @@ impl Roles {
         roles
     }
 
-    /// The host that is meant.
+    /// Resolves a host reference.
     ///
     /// # Errors
-    /// Says what the network lacks.
+    /// When the network has no such host.
     pub(super) fn host(
         &self,
         who: &HostRef,
@@ -131,10 +131,10 @@ impl Roles {
         found.ok_or_else(|| format!("there is no `{who}` in {self:?}"))
     }
 
-    /// Its number.
+    /// Resolves a pool reference to its number.
     ///
     /// # Errors
-    /// When no pool is what is asked for.
+    /// When no pool matches.
     pub(super) fn pool(&self, pool: PoolRef) -> Result<u8, String> {
         let inner = self.root.map(|root| root.pool);
         let found = match pool {
@@ -155,7 +155,7 @@ impl Roles {
         members.filter_map(|host| Some((host, up(host)?))).collect()
     }
 
-    /// Whether a host is one of these, or of one of these pools. A place that nobody fills holds nobody.
+    /// Whether the host matches one of these hosts or pools. A vacant role matches no host.
     pub(super) fn is_in(&self, host: HostName, places: &[Place], named: &BTreeMap<String, HostName>) -> bool {
         let everybody = self.members.values().flatten().copied().collect();
         places.iter().any(|place| match place {

@@ -1,4 +1,4 @@
-//! Runs a scenario once: takes its steps on a stage, and measures its events between standing witnesses.
+//! Runs a scenario once: executes its steps on a testbed and measures its events.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,11 +26,11 @@ use crate::{
 
 /// Time between two probes of a pair.
 const TICK: Duration = Duration::from_millis(10);
-/// How long nothing may be lost before a network counts as healed: many times BFD's and OVSDB's own delays.
+/// Loss-free time after which a network counts as recovered. Far longer than BFD and OVSDB delays.
 const CALM: Duration = Duration::from_secs(1);
-/// More VMs than these are probed in a ring, each with the next: all pairs would measure the prober.
+/// With more VMs, each probes only the next one. All pairs would overload the prober.
 const PAIRS_UP_TO: usize = 12;
-/// Pairs named where probes were lost.
+/// Number of pairs with packet loss to list.
 const WORST_SHOWN: usize = 3;
 
 /// How to run a scenario.
@@ -38,14 +38,14 @@ const WORST_SHOWN: usize = 3;
 pub struct RunOptions {
     /// Of two times given for a `sleep`, take the longer.
     pub is_long: bool,
-    /// Where logs, configurations and databases are copied to in the end, whatever came of it.
+    /// Destination for logs, configurations and databases, also after a failure.
     pub keep: Option<PathBuf>,
 }
 
-/// Runs it, inside of the sandbox. `tell` hears what is done.
+/// Runs the scenario inside the sandbox and reports progress to `tell`.
 ///
 /// # Errors
-/// When a step fails, or something does not come at all; never for a promise that did not hold.
+/// When a step fails or times out. A violated promise is not an error.
 pub fn run(scenario: &Scenario, options: &RunOptions, tell: &mut dyn FnMut(&str)) -> Result<Vec<Measured>> {
     let testbed = Testbed::build(scenario, options.is_long)?;
     let mut run = Run { testbed, monitors: None, measured: Vec::new() };
@@ -62,15 +62,15 @@ struct Run {
     measured: Vec<Measured>,
 }
 
-/// What is watched without a break, from the first event on.
+/// The probes and broadcasts that run continuously from the first event on.
 struct Monitors {
     probe: Probe,
     broadcasters: Broadcasters,
-    /// Calls up to this one were counted in the event before.
+    /// Number of broadcast rounds that earlier events have counted.
     counted: usize,
 }
 
-/// How things stood before an event.
+/// The state before an event.
 struct Baseline {
     rows: AllRows,
     journals: BTreeMap<HostName, Journal>,
@@ -122,7 +122,7 @@ impl Run {
         let before = Baseline::look(&self.testbed)?;
         let probe = &monitors.probe;
         let stays = self.staying(measure, &before.living)?;
-        // Names and rows were looked up: the machine may rest from that.
+        // Let the load from the queries above subside.
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, &stays)?;
         monitors.broadcasters.take_stall();
 
@@ -205,8 +205,7 @@ impl Monitors {
             });
         }
         let (probe, broadcasters) = (lab.probe(&plan)?, Broadcasters::start(lab.vms())?);
-        // What is lost while switches learn of the VMs is nobody's fault, nor are hosts that are dead
-        // already.
+        // Ignore losses while the switches learn the VMs' MACs, and hosts that are already dead.
         let living: BTreeSet<HostName> = lab
             .hosts()
             .filter(|host| host.state() == crate::HostState::Running)

@@ -1,15 +1,14 @@
 //! Lets every host send by the uplink that its rank prefers: leaves and standbys by their star-center,
 //! star-centers by the root.
 //!
-//! A bond takes whichever member came up first, and stays with it; then a center may die with nobody's frames
-//! going over it. A promise about that death is only tried out when they do. Asks the switch itself
-//! (`bond/set-active-member` of ovs-vswitchd(8)), and writes no row.
+//! A bond keeps the member that came up first, so a center may carry no traffic, and killing it would test
+//! nothing. This module uses `bond/set-active-member` of ovs-vswitchd(8) and writes no row.
 
 use super::testbed::TIMEOUT;
 use crate::{address::HostName, error::Result, host::Host, lab::Lab, tool::Tool, wait::until};
 
-/// Makes `host` send to `peer` in a network. Quiet where it has one uplink only, or none to that peer. Waits
-/// for a tunnel that is down at the moment.
+/// Makes `host` send to `peer` in a network. Does nothing if the host has one uplink only, or none to that
+/// peer. Waits for a tunnel that is down at the moment.
 ///
 /// # Errors
 /// When its database does not answer, or the switch still refuses after 90 s.
@@ -34,7 +33,7 @@ pub(super) fn steer(lab: &Lab, host: HostName, peer: HostName, network: u32) -> 
 
 fn set_active(host: &Host, port: &str, member: &str) -> Result<()> {
     const COMMAND: &str = "bond/set-active-member";
-    // The name that it has since 2.15, and the one before.
+    // The command was renamed in 2.15.
     let command = if host.switch_knows(COMMAND)? { COMMAND } else { "bond/set-active-slave" };
     Tool::new("ovs-appctl")
         .arg(format!("--target={}", host.switch_control().display()))

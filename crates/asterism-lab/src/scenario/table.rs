@@ -1,4 +1,4 @@
-//! Results as a table for eyes, and one event in one line. Pure.
+//! Formats results as a table, and single events as lines. Pure.
 
 use super::{
     outcome::Measured,
@@ -22,9 +22,9 @@ pub fn table(results: &Results) -> String {
     };
     let mut text = line(&HEAD.map(str::to_owned));
     text.extend(rows.iter().map(|row| line(row)));
-    text += "\nMedian / worst of all runs. GAP: longest silence of any pair of VMs whose hosts lived; LOST: probes of the \
-             pair that lost\nmost, one each 10 ms. ROWS: OVSDB rows changed on all hosts, fences apart. SETTLED: until offices were \
-             filled and tunnels\nup, from the beginning of the event. TWICE: frames that came more than once, in all runs.\n";
+    text += "\nMedian / worst of all runs. GAP: longest gap between VMs on live hosts. LOST: probes lost by the \
+     worst pair,\nsent every 10 ms. ROWS: OVSDB rows changed on all hosts, excluding fences. SETTLED: \
+     time until roles were\nfilled and tunnels up. TWICE: duplicate frames in all runs.\n";
     text.extend(results.broken().iter().map(|broken| format!("BROKEN  {broken}\n")));
     let stall = results.series.iter().flat_map(|series| &series.runs).map(|run| run.stall_ms).max();
     text + &format!("Longest stall of this machine during an event: {} ms.\n", stall.unwrap_or(0))
@@ -45,7 +45,7 @@ pub(super) fn sentence(seen: &Measured) -> String {
         text += &format!(", settled after {ms} ms");
     }
     let heard = &seen.broadcasts;
-    text += &format!(", {} of {} broadcasts heard, {} twice", heard.heard, heard.expected, heard.twice);
+    text += &format!(", {} of {} broadcasts received, {} twice", heard.heard, heard.expected, heard.twice);
     text += &format!(", machine stalled {} ms", seen.stall_ms);
     text += &format!("\n   began at {} UTC", seen.began);
     if !seen.hosts.is_empty() {

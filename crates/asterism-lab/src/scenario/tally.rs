@@ -1,4 +1,4 @@
-//! Who heard which broadcast how often. Pure.
+//! Counts the copies of each broadcast at each VM. Pure.
 
 use std::collections::BTreeMap;
 
@@ -14,22 +14,21 @@ pub struct Tally {
     calls: usize,
 }
 
-/// What became of the frames of a while.
+/// Broadcast statistics of a period.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Received {
-    /// Frames that one VM could hear from another of its network.
+    /// Expected deliveries between VMs of the same network.
     pub expected: u64,
-    /// Of these, heard once at least.
+    /// Expected frames that arrived at least once.
     pub heard: u64,
     /// Copies beyond the first.
     pub twice: u64,
-    /// Copies of the frame that came most often to one VM: two are a slip of a switch that turned to another
-    /// uplink; in a ring they have no end.
+    /// Most copies of one frame at one VM. An uplink change can cause two; a loop causes any number.
     #[serde(default)]
     pub most: u8,
-    /// Heard in another network.
+    /// Frames received in another network.
     pub strange: u64,
-    /// The pair that heard most often twice, in words.
+    /// Describes the pair with the most duplicates.
     pub worst: Option<String>,
 }
 
@@ -38,18 +37,18 @@ impl Tally {
         Self { vms, copies: BTreeMap::new(), calls: 0 }
     }
 
-    /// Every VM has called once more.
+    /// Records that every VM has sent another broadcast.
     pub(super) fn record_sent(&mut self) {
         self.calls += 1;
     }
 
-    /// How often every VM has called.
+    /// Number of broadcasts that each VM has sent.
     pub fn calls(&self) -> usize {
         self.calls
     }
 
     pub(super) fn heard(&mut self, listener: usize, sender: usize, number: usize) {
-        // A number far ahead of the calls is nobody's frame.
+        // No VM has sent this number yet.
         if number > self.calls + 1 {
             return;
         }
@@ -60,7 +59,7 @@ impl Tally {
         copies[number] = copies[number].saturating_add(1);
     }
 
-    /// Of the calls from number `from` on, between VMs that `which` chooses.
+    /// Statistics from broadcast number `from` on, between the VMs that `which` selects.
     pub fn since(&self, from: usize, which: impl Fn(&str) -> bool) -> Received {
         let mut sum = Received::default();
         let mut most = 0;

@@ -1,4 +1,4 @@
-//! The laboratory of one run, and every verb of the language but `measure`.
+//! The laboratory of a scenario run. Executes every statement except `measure`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,17 +21,16 @@ use crate::{
     wait,
 };
 
-/// Longest that anything may take before it counts as not coming at all.
+/// Timeout of every wait.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
-/// Time between two questions whether all is settled: each is a process, and the machine has better things to
-/// do.
+/// Interval between checks for `wait settled`. Each check starts a process, which loads the machine.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) struct Testbed {
     pub(super) lab: Lab,
     pub(super) roles: Roles,
     pub(super) named: BTreeMap<String, HostName>,
-    /// Networks and their ids, in the order of their making.
+    /// Networks and their ids, in creation order.
     networks: Vec<(String, u32)>,
     drained: BTreeSet<HostName>,
     controllers_run: bool,
@@ -56,7 +55,7 @@ impl Testbed {
         running.map(Host::name).collect()
     }
 
-    /// Looks who is what, if there is anybody to ask; what was seen last holds until then.
+    /// Refreshes the roles if controllers run; otherwise keeps the last known ones.
     pub(super) fn look(&mut self) -> Result<()> {
         if self.controllers_run
             && let Some((network, _)) = self.networks.first()
@@ -66,13 +65,13 @@ impl Testbed {
         Ok(())
     }
 
-    /// Whom a word means, as of the last look.
+    /// Resolves a host reference with the last known roles.
     pub(super) fn host(&self, who: &HostRef) -> Result<HostName> {
         let found = self.roles.host(who, &self.named, &self.living());
         found.map_err(|what| LabError::Invalid { what })
     }
 
-    /// Who is meant by a verb that befalls a host, as in `center outer is p2/h1`.
+    /// Describes the target of a host statement, as in `center outer is p2/h1`.
     pub(super) fn meant(&self, verb: &Verb) -> Option<String> {
         let (Verb::Host(_, who)
         | Verb::Cable(.., who)
@@ -141,7 +140,7 @@ impl Testbed {
             }
             Verb::WaitSettled => self.wait_settled(),
             Verb::Measure(measure) => Err(LabError::Invalid {
-                what: format!("measure {:?} stands in the event of another", measure.title),
+                what: format!("measure {:?} is nested in another measure", measure.title),
             }),
         }
     }
@@ -188,7 +187,7 @@ impl Testbed {
         }
     }
 
-    /// Frames between two hosts' transport addresses vanish both ways, or no longer do.
+    /// Cuts or restores the transport path between two hosts, in both directions.
     fn path(&mut self, cable: Cable, one: HostName, other: HostName) -> Result<()> {
         let way = |from: HostName, to: HostName| Loss::Between {
             node: from.flat(),

@@ -1,6 +1,6 @@
-//! What a pool has its hosts do, done to the laboratory's: bridges, VIFs' ports, the listener of OVSDB.
+//! Applies a simulated pool's host operations to laboratory hosts: bridges, VIF ports and the OVSDB listener.
 //!
-//! By `ovs-vsctl` on each host's own socket, as networkd and the plugin of XCP-ng do it.
+//! Uses `ovs-vsctl` on each host's local socket, like networkd and the XCP-ng plugin.
 
 use std::{
     collections::BTreeMap,
@@ -26,7 +26,7 @@ use crate::{
 /// Seconds after which a database that does not answer is given up.
 const TIMEOUT: &str = "--timeout=30";
 
-/// The hands of a pool on its hosts.
+/// Executes a pool's operations on its hosts.
 #[derive(Debug, Default)]
 pub(super) struct LabAgent {
     hosts: Mutex<BTreeMap<String, HostHandle>>,
@@ -34,7 +34,7 @@ pub(super) struct LabAgent {
     nics: Mutex<BTreeMap<String, Arc<Nic>>>,
 }
 
-/// What it takes to do something on a host.
+/// Access to one host.
 #[derive(Clone, Debug)]
 struct HostHandle {
     netns: Netns,
@@ -47,7 +47,7 @@ struct HostHandle {
 impl LabAgent {
     pub fn learn(&self, host: &Host) -> Result<()> {
         let OvsdbListen::ConfiguredByPool(tls) = host.listens() else {
-            return Err(LabError::Invalid { what: format!("{} is of a static pool", host.name()) });
+            return Err(LabError::Invalid { what: format!("{} belongs to a static pool", host.name()) });
         };
         let handle = HostHandle {
             netns: host.netns().clone(),
@@ -60,7 +60,7 @@ impl LabAgent {
         Ok(())
     }
 
-    /// A VM with this NIC may be started on the hosts.
+    /// Registers a NIC, so that its VM can start on the hosts.
     pub fn learn_nic(&self, nic: &Arc<Nic>) {
         self.nics().insert(nic.mac().to_owned(), Arc::clone(nic));
     }
@@ -104,7 +104,7 @@ impl HostHandle {
         tool.args(line.split_whitespace()).run(format!("ovs-vsctl in {}", self.netns.name()))
     }
 
-    /// As `openvswitch-config-update` does, and nothing if it is so already.
+    /// Configures the listener like `openvswitch-config-update`. Idempotent.
     fn listen(&self, authority: Option<&str>) -> Result<()> {
         const MANAGER: &str = "pssl:6640";
         let file = self.keep(authority)?;
@@ -140,7 +140,7 @@ impl HostAgent for LabAgent {
         let Bridge { name, network_uuid, hwaddr, mtu, kind } = bridge;
         let mark = format!("set Bridge {name} external_ids:xs-network-uuids={network_uuid}");
         match kind {
-            // The laboratory has made the transport's with the host, and gives the management's none.
+            // The transport bridge was created with the host. The management interface has no bridge.
             BridgeKind::Uplink { device } if device == "eth0" => self.vsctl(host, &format!("--if-exists {mark}")),
             BridgeKind::Uplink { .. } => Ok(String::new()),
             BridgeKind::Vlan { .. } => Err(AgentError("the laboratory's hosts have no VLANs".into())),
@@ -163,7 +163,7 @@ impl HostAgent for LabAgent {
         let VifPort { name, bridge, vif_uuid, vm_uuid, network_uuid, mac, mtu: _ } = vif;
         let nic = self.nics().get(mac).cloned();
         let nic = nic.ok_or_else(|| AgentError(format!("no VM of the laboratory has the MAC {mac}")))?;
-        // In a live migration this is the moment in which the VM stops there and goes on here.
+        // In a live migration, the VM switches hosts at this point.
         nic.move_to(&self.handle(host)?.netns, name).map_err(|error| AgentError(error.chain()))?;
         let line = format!(
             "--may-exist add-port {bridge} {name} -- set Interface {name} external_ids:xs-vif-uuid={vif_uuid} \
@@ -189,7 +189,7 @@ impl HostAgent for LabAgent {
         let handle = self.handle(host)?;
         let done = match controller {
             Some(SdnController { mode: SdnMode::Passive, authority }) => handle.listen(authority.as_deref()),
-            // The laboratory has no controllers of others to dial.
+            // The laboratory has no external controller to connect to.
             Some(SdnController { mode: SdnMode::Active { .. }, .. }) | None => handle.stop_listening(),
         };
         done.map_err(|error| AgentError(error.chain()))

@@ -1,9 +1,9 @@
-//! Pools behind a XAPI: the simulator answers on each host's management address, and what it has its hosts do
-//! is done to their real Open vSwitch.
+//! XAPI pools. The simulator listens on each host's management address and configures the host's real Open
+//! vSwitch.
 //!
 //! Hosts of such a pool are laid out as XCP-ng lays them out: `eth0` and `xenbr0` are the transport, the
 //! management network is `xenbr1`; OVSDB listens once an SDN controller is introduced, and shows the
-//! certificate that XAPI shows on 443. What is not as in XCP-ng: the management interface has no bridge of
+//! certificate that XAPI shows on 443. Differences from XCP-ng: the management interface has no bridge of
 //! Open vSwitch, and the firewall of UDP 4789 has no effect, since the userspace datapath takes frames before
 //! it.
 
@@ -28,9 +28,9 @@ use agent::LabAgent;
 
 /// Port of XAPI behind stunnel.
 const HTTPS_PORT: u16 = 443;
-/// Who logs in.
+/// The XAPI user name.
 pub const XAPI_USER: &str = "root";
-/// With which password; a secret of this laboratory alone.
+/// The XAPI password, used only in the laboratory.
 pub const XAPI_PASSWORD: &str = "laboratory";
 
 /// A pool behind a XAPI.
@@ -85,12 +85,12 @@ impl std::fmt::Debug for XapiPool {
     }
 }
 
-/// What a host is called in its pool.
+/// A host's name in its pool.
 pub fn label(name: HostName) -> String {
     format!("h{}", name.host)
 }
 
-/// Where its XAPI answers.
+/// The URL of a host's XAPI.
 pub fn url(name: HostName) -> String {
     format!("https://{}", name.management())
 }
@@ -106,7 +106,7 @@ fn spec(host: &Host) -> Result<HostSpec> {
 
 fn identity(host: &Host) -> Result<Identity> {
     let OvsdbListen::ConfiguredByPool(tls) = host.listens() else {
-        return Err(LabError::Invalid { what: format!("{} is of a static pool", host.name()) });
+        return Err(LabError::Invalid { what: format!("{} belongs to a static pool", host.name()) });
     };
     Ok(Identity { certificate: read(&tls.identity.cert)?, key: read(&tls.identity.key)? })
 }

@@ -1,5 +1,4 @@
-//! VMs of a pool behind a XAPI: records of the pool, started, stopped and moved by its calls. Their ports are
-//! its doing.
+//! Starts, stops and moves VMs through a pool's XAPI, which also manages their ports.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +19,7 @@ impl XapiPool {
     /// Waits until the network reaches the host.
     ///
     /// # Errors
-    /// When that does not come within 60 s, or the VM does not start.
+    /// When the network does not reach the host within 60 s, or the VM does not start.
     pub(crate) fn start_vm(&self, vm: &Vm, host: HostName) -> Result<()> {
         let network = self.wait_for_network(vm, host)?;
         self.agent.learn_nic(vm.nic());
@@ -39,7 +38,7 @@ impl XapiPool {
     /// interface on it.
     ///
     /// # Errors
-    /// When its port or its VIF stays.
+    /// When the port or the VIF cannot be removed.
     pub(crate) fn unplug_vm(&self, vm: &Vm) -> Result<()> {
         let record = self.simulator.vm(vm.name());
         let database = self.simulator.database();
@@ -65,7 +64,7 @@ impl XapiPool {
     /// Moves a VM to another pool, with a network there for each of its interfaces, all by uuid.
     ///
     /// # Errors
-    /// What XAPI says.
+    /// The error from XAPI.
     pub(crate) fn send_vm(
         &self,
         vm: &Vm,
@@ -78,11 +77,11 @@ impl XapiPool {
         sent.map_err(|failure| failed(vm, "migrating", failure))
     }
 
-    /// Waits until the pool has the VM's network, with a PIF on the host, and answers the network's
+    /// Waits until the pool has the VM's network, with a PIF on the host, and returns the network's
     /// reference.
     ///
     /// # Errors
-    /// When that does not come within 60 s.
+    /// After a timeout of 60 s.
     pub(crate) fn wait_for_network(&self, vm: &Vm, host: HostName) -> Result<String> {
         until(format!("the network of {} on {host}", vm.name()), BRIDGE_DEADLINE, || {
             self.find_network(vm, host)
@@ -103,8 +102,8 @@ impl XapiPool {
         if pifs.iter().any(is_local) { Ok(network) } else { Err(format!("{bridge} has no PIF there")) }
     }
 
-    /// Sees to it that the pool has a record of the VM, with a VIF in this network. The NIC has its MAC
-    /// already: the VIF of a copy, which got a new one, is given that.
+    /// Ensures that the pool has a record of the VM with a VIF in this network. The VIF of a copy gets a new
+    /// MAC from XAPI, so it is reset to the NIC's MAC.
     fn register(&self, vm: &Vm, network: &str) {
         if self.simulator.database().find_by_name("VM", vm.name()).is_none() {
             self.simulator.create_vm(vm.name(), &[]);

@@ -1,4 +1,4 @@
-//! An axis: where a value lies on the paper, and which round values are written beside it. Pure.
+//! A plot axis: maps values to coordinates and chooses round ticks. Pure.
 
 /// From zero to a round value at or above the greatest.
 pub(super) struct Axis {
@@ -12,14 +12,14 @@ pub(super) struct Axis {
 const TICKS: f64 = 6.0;
 
 impl Axis {
-    /// An axis for values up to `greatest`, from `start` on the paper over `length` (negative: upward).
+    /// An axis for values up to `greatest`, from coordinate `start` over `length` (negative: upward).
     pub(super) fn new(greatest: f64, start: f64, length: f64) -> Self {
         let step = round_step(greatest.max(1.0) / TICKS);
         let steps = (greatest.max(1.0) / step).ceil() as u32;
         Self { start, length, step, steps }
     }
 
-    /// Where it lies.
+    /// The coordinate of a value.
     pub(super) fn place(&self, value: f64) -> f64 {
         self.start + self.length * value / (self.step * f64::from(self.steps))
     }
@@ -40,7 +40,7 @@ fn round_step(least: f64) -> f64 {
     round.into_iter().find(|step| *step >= least).unwrap_or(10.0 * power)
 }
 
-/// Thousands apart.
+/// Formats a number with thousands separators.
 pub(super) fn number(value: f64) -> String {
     let digits = format!("{value:.0}");
     let groups: Vec<String> =

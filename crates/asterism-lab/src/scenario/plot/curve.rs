@@ -14,9 +14,9 @@ const HEIGHT: f64 = 400.0;
 const LEFT: f64 = 76.0;
 const END: f64 = WIDTH - 24.0;
 const TOP: f64 = 96.0;
-/// Where zero lies.
+/// The y coordinate of zero.
 const BASE: f64 = HEIGHT - 58.0;
-/// Distinct to most eyes, colour-blind ones too (Okabe and Ito).
+/// The Okabe-Ito palette, which suits colour-blind readers.
 const COLOURS: [&str; 6] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"];
 
 /// Draws every event that was measured at several sizes; `None` where there is none.
@@ -50,9 +50,9 @@ pub(super) fn draw(subject: &Subject<'_>, sizes: &str, series: &[&Series]) -> Op
     Some(svg.finish())
 }
 
-/// Where sizes and values lie.
+/// Maps sizes and values to coordinates.
 struct Layout {
-    /// Sizes stand side by side, whatever lies between them: they grow tenfold or double.
+    /// Sizes are evenly spaced, because they grow by factors of two or ten.
     places: Vec<u32>,
     axis: Axis,
 }
@@ -87,7 +87,7 @@ impl Layout {
     }
 }
 
-/// What is promised wherever anything is.
+/// The limit shared by all series that have one.
 fn common_limit(series: &[&Series], figure: Figure) -> Option<f64> {
     let mut limits = series.iter().filter_map(|series| series.limit(figure));
     let first = limits.next()?;

@@ -1,5 +1,4 @@
-//! Plots of results, as SVG: what healed how fast, what was lost, what settled when, and how that grows.
-//! Pure.
+//! SVG plots of gaps, packet loss and settling times, and of how they scale. Pure.
 
 mod axis;
 mod curve;
@@ -10,7 +9,7 @@ use super::results::{Figure, Results, Series};
 use strip::Subject;
 
 const GAP: Subject<'static> = Subject {
-    title: "Longest silence between two VMs whose hosts live",
+    title: "Longest gap between two VMs on live hosts",
     unit: "milliseconds without an answer, worst pair of each run",
     figure: Figure::Gap,
 };
@@ -20,17 +19,17 @@ const LOST: Subject<'static> = Subject {
     figure: Figure::Lost,
 };
 const SETTLED: Subject<'static> = Subject {
-    title: "Until offices are filled and all tunnels up again",
+    title: "Time until roles are filled and all tunnels are up",
     unit: "milliseconds from the beginning of the event",
     figure: Figure::Settled,
 };
 const SWITCH: Subject<'static> = Subject {
-    title: "Processor time of a host's switch",
-    unit: "percent of a processor, mean of all hosts",
+    title: "CPU use of a host's switch",
+    unit: "percent of a core, mean of all hosts",
     figure: Figure::SwitchPercent,
 };
 
-/// File names and drawings. What grows with the size of something (`measure ... at N`) is drawn as curves, by
+/// Returns file names and SVG texts. Events with a size (`measure ... at N`) become curves, grouped by
 /// scenario family: the name up to its last dash.
 pub fn plots(results: &Results) -> Vec<(String, String)> {
     let (grown, plain): (Vec<&Series>, Vec<&Series>) =
@@ -40,7 +39,7 @@ pub fn plots(results: &Results) -> Vec<(String, String)> {
         .into_iter()
         .filter_map(|(name, subject)| Some((format!("{name}.svg"), strip::draw(subject, &plain)?)))
         .collect();
-    // Where no loss is promised at all, losses say nothing that gaps do not say better.
+    // Plot losses only for events with a loss limit. Gaps describe the other events better.
     let spared: Vec<&Series> = plain.into_iter().filter(|series| series.limits.lost.is_some()).collect();
     plots.extend(strip::draw(&LOST, &spared).map(|svg| ("lost.svg".to_owned(), svg)));
     let mut families: Vec<&str> = grown.iter().map(|series| family(&series.scenario)).collect();

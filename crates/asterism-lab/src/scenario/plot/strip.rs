@@ -14,10 +14,10 @@ const TOP: f64 = 84.0;
 const ROW: f64 = 30.0;
 const BOTTOM: f64 = 46.0;
 const NAME_MAX: usize = 48;
-/// Dots of a row that lie one above the other.
+/// Number of vertical offsets for the dots of a row.
 const LANES: usize = 5;
 
-/// What a plot is about.
+/// Title, unit and figure of a plot.
 pub(super) struct Subject<'a> {
     pub(super) title: &'a str,
     pub(super) unit: &'a str,
@@ -88,7 +88,7 @@ fn row(svg: &mut Svg, axis: &Axis, y: f64, series: &Series, figures: &[f64], fig
     let lanes = figures.len().min(LANES);
     for (index, (value, run)) in series.values(figure).into_iter().enumerate() {
         let class = if run.broken.is_empty() { "dot" } else { "broken" };
-        // Runs lie one above the other, so that equal ones are seen.
+        // Offset the runs vertically, so that equal values stay visible.
         let aside = (index % LANES) as f64 - (lanes - 1) as f64 / 2.0;
         svg.dot(
             (axis.place(value), y + 2.2 * aside),
@@ -130,7 +130,7 @@ mod tests {
         let results = results();
         let series: Vec<&Series> = results.series.iter().collect();
         let svg = draw(&subject(Figure::Gap), &series).unwrap();
-        // Two stand in the legend.
+        // Two circles belong to the legend.
         assert_eq!(svg.matches("<circle").count(), 4 + 2);
         assert_eq!(svg.matches("class=\"broken\"").count(), 1 + 1, "the run that broke its promise");
         assert_eq!(svg.matches("class=\"limit\"").count(), 1 + 1);

@@ -1,8 +1,8 @@
-//! A drawing in the making: the few shapes that plots need, as SVG 1.1. Pure.
+//! A minimal SVG 1.1 writer for plots. Pure.
 
 use std::fmt::Write as _;
 
-/// Colours and lines of every plot, for light and dark paper alike: dark text on a light sheet of its own.
+/// The style of every plot. Its own light background keeps a plot readable on light and dark pages.
 const STYLE: &str = "text{font-family:system-ui,-apple-system,'Segoe UI',Helvetica,Arial,sans-serif;font-size:13px;fill:#1f2933}\
 .title{font-size:17px;font-weight:600}.note{font-size:12px;fill:#616e7c}.tick{font-size:12px;fill:#616e7c}\
 .grid{stroke:#e4e7eb;stroke-width:1}.axis{stroke:#9aa5b1;stroke-width:1}.box{fill:#cfe2f5}\
@@ -50,7 +50,7 @@ impl Svg {
         ));
     }
 
-    /// A dot that tells its value where the reader points at it.
+    /// Draws a dot with a tooltip.
     pub(super) fn dot(&mut self, (x, y): (f64, f64), class: &str, hint: &str) {
         let hint = escape(hint);
         self.put(&format!(
@@ -58,7 +58,7 @@ impl Svg {
         ));
     }
 
-    /// A dot of a colour of its own.
+    /// Draws a dot in the given colour.
     pub(super) fn mark(&mut self, (x, y): (f64, f64), colour: &str, hint: &str) {
         let hint = escape(hint);
         self.put(&format!(

@@ -1,8 +1,8 @@
-//! The chaos harness: breaks everything, checks every promise, reproduces any failure from its seed.
+//! The chaos harness: injects faults, checks invariants and reproduces failures from their seeds.
 //!
-//! [`sim`] is the model simulation, which is a crate of its own. [`protocol`] runs the real consensus in
-//! virtual time, and [`process`] real controllers and hosts in the laboratory; what clients saw is judged
-//! alike by [`history`]. The harness has no part in the product, and the product has no part made for it.
+//! [`sim`] is the model simulation, in a separate crate. [`protocol`] runs the real consensus in virtual
+//! time, and [`process`] runs real controllers and hosts in the laboratory. Both check client operations with
+//! [`history`]. The product contains no code for the harness.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 

@@ -6,7 +6,7 @@ use clap::{Parser, Subcommand};
 
 mod cli;
 
-/// Breaks everything, checks every promise, reproduces any failure.
+/// Inject faults into Asterism, check its guarantees and reproduce failures.
 #[derive(Parser)]
 #[command(version)]
 struct Arguments {
@@ -16,20 +16,19 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Simulate whole clusters in virtual time: one seed, one run.
+    /// Simulate whole clusters deterministically in virtual time.
     Sim(cli::SimArguments),
-    /// Run the real consensus in virtual time, on simulated networks and disks: one seed, one run.
+    /// Run the real consensus deterministically on simulated networks and disks.
     Protocol(cli::ProtocolArguments),
-    /// Run real controllers and hosts in the laboratory while everything fails.
+    /// Inject faults into real controllers and hosts in the laboratory.
     Run(cli::RunArguments),
-    /// Run the faults of an earlier run again.
+    /// Repeat the fault plan of an earlier run.
     Replay(cli::ReplayArguments),
-    /// Tell what an earlier run found, and draw its page anew.
+    /// Print the results of an earlier run and regenerate its HTML page.
     Report(cli::ReportArguments),
-    /// Have this build decide again what a leader decided, by the record that it kept, and show the first
-    /// difference.
+    /// Replay a leader's recording and show the first decision that differs.
     Leadership(cli::LeadershipArguments),
-    /// Break the harness's own fakes one by one, and see whether the oracles notice.
+    /// Inject bugs into the harness and verify that the checks catch them.
     SelfTest(cli::SelfTestArguments),
 }
 
@@ -47,7 +46,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            // Nobody is left to tell if this fails.
+            // A failure to write to stderr cannot be reported.
             let _ = writeln!(std::io::stderr(), "asterism-chaos: {error:#}");
             ExitCode::from(2)
         }

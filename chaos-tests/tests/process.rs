@@ -9,7 +9,7 @@ use asterism_chaos::{
 use asterism_lab::{LabError, find_program, in_sandbox, sandbox::cannot_run};
 use asterism_raft::parts::{SnapshotDisk as _, SnapshotFiles};
 
-/// Whoever looks for more runs `make chaos`. These faults come in any plan of so few.
+/// Few enough faults that every plan contains them all. `make chaos` covers the others.
 const FAULTS: &[&str] = &["kill", "pause", "partition", "power", "host-death"];
 
 #[test]
@@ -54,8 +54,7 @@ fn keep_every_promise(name: &str, faults: &[&str], duration_s: u64) -> Result<()
     Ok(())
 }
 
-/// Found by `blackout`: each replica's newest snapshot was synced, and the name of the directory that it
-/// stands in was not. After a power cut of all of them none started.
+/// If a snapshot is synced but its directory's name is not, no replica starts after a `blackout`.
 #[test]
 fn the_first_snapshot_outlives_a_power_cut() {
     in_sandbox!(|| {

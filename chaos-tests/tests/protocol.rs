@@ -1,14 +1,14 @@
-//! What is claimed of the protocol simulation itself, and some seeds of it.
+//! Tests the simulation itself and runs some fixed seeds.
 
 use asterism_chaos::protocol::{Breakage, Options, run};
 
 #[test]
 fn these_seeds_of_the_protocol_keep_every_promise() {
     let mut crashes = 0;
-    // Those at the end found faults: a replaced leader sends its successor's snapshot; a leader that lost
-    // data gives leadership away; a leader loses an entry that only a learner has; a node loses its disk
-    // while it joins again; a node does not know that its disk was reverted, since whom it asks does not; a
-    // power cut takes the news that a node is refused.
+    // The large seeds are regression cases: a replaced leader sends its successor's snapshot; a leader that
+    // lost data gives leadership away; a leader loses an entry that only a learner has; a node loses its disk
+    // while it joins again; a node does not know that its disk was reverted, since the peer that it asks does
+    // not; a power cut loses the record that a node is refused.
     for seed in (1..=16).chain([200_834, 200_511, 300_656, 301_069, 400_244, 502_229]) {
         let report = run(seed, &Options::default());
         assert_eq!(

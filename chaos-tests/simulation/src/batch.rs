@@ -1,5 +1,4 @@
-//! Runs many seeds on several threads. Each run is alone with its seed: how many run at a time changes
-//! nothing in any.
+//! Runs many seeds on several threads. A run depends only on its seed, not on the number of threads.
 
 use std::{
     sync::{
@@ -13,36 +12,36 @@ use std::{
 
 use crate::sim::{Options, Report, Tally, run};
 
-/// What came of many runs.
+/// The combined results of many runs.
 #[derive(Default)]
 pub struct Batch {
     pub runs: u64,
     pub events: u64,
     pub tally: Tally,
-    /// In virtual milliseconds, the longest way back.
+    /// The longest recovery, in virtual time.
     pub longest_healing_ms: u64,
     pub failed: Vec<Report>,
     pub took: Duration,
 }
 
-/// Which seeds, and for how long.
+/// The seeds and limits of a batch.
 pub struct Order {
     pub seeds: std::ops::RangeInclusive<u64>,
     pub jobs: usize,
-    /// No run is begun after so long.
+    /// No run starts after this time.
     pub time: Option<Duration>,
-    /// No run is begun after so many failures.
+    /// No run starts after this many failures.
     pub most_failures: usize,
 }
 
-/// Where nobody has looked yet: the time in microseconds.
+/// A new seed: the current time in microseconds.
 #[expect(clippy::disallowed_methods, reason = "only to choose seeds that nobody has tried; no run reads it")]
 pub fn fresh_seed() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(now.as_micros()).unwrap_or_default()
 }
 
-/// Runs them all; `notify` is called now and then, with what there is until then.
+/// Runs the batch and periodically passes the results so far to `notify`.
 pub fn run_all(order: &Order, options: &Options, mut notify: impl FnMut(&Batch)) -> Batch {
     let began = Instant::now();
     let next = AtomicU64::new(*order.seeds.start());

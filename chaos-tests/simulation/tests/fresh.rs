@@ -1,4 +1,4 @@
-//! Seeds that nobody has tried. CI runs thousands, optimised (scripts/test.sh).
+//! Runs new seeds. CI runs thousands, optimised (scripts/test.sh).
 
 use std::thread;
 
@@ -7,7 +7,7 @@ use asterism_simulation::{
     sim::{Options, Report},
 };
 
-/// How many, where nobody says.
+/// The default number of seeds.
 const FEW: u64 = 6;
 
 #[test]

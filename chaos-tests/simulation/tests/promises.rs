@@ -1,4 +1,4 @@
-//! What is claimed of the simulation itself, and some seeds of it.
+//! Tests the simulation itself and runs some fixed seeds.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -60,7 +60,7 @@ fn plans_that_failed_once_keep_every_promise() {
 fn whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };
-        // With seed 1, `kept-ports` takes a minute to come to its end.
+        // With seed 1, `kept-ports` takes a minute.
         let caught = (2..=31).any(|seed| run(seed, &options).violation.is_some());
         assert!(caught, "{broken} is seen by no oracle in 30 seeds");
     }

@@ -1,4 +1,4 @@
-//! `asterism-chaos leadership`: has this build decide again what a leader decided.
+//! `asterism-chaos leadership`: replays a leader's recording with this build.
 
 use std::{
     fs::File,
@@ -12,12 +12,12 @@ use clap::Args;
 
 #[derive(Args)]
 pub struct LeadershipArguments {
-    /// Files that `asterismd` wrote where its configuration has `[record] dir`.
+    /// Recordings from the `[record] dir` of `asterismd`.
     #[arg(required = true)]
     files: Vec<PathBuf>,
 }
 
-/// Whether everything was decided alike.
+/// Returns whether all decisions match the recordings.
 pub fn leadership(arguments: &LeadershipArguments) -> anyhow::Result<bool> {
     let mut out = io::stdout().lock();
     let mut is_alike = true;
@@ -34,7 +34,7 @@ pub fn leadership(arguments: &LeadershipArguments) -> anyhow::Result<bool> {
         let Some(difference) = replayed.difference else { continue };
         is_alike = false;
         let after = difference.at.since(head.at);
-        writeln!(out, "line {}, after {after:?}, was decided otherwise", difference.line)?;
+        writeln!(out, "the decision at line {} differs, after {after:?}", difference.line)?;
         for (who, actions) in [("then", difference.recorded), ("now", difference.now)] {
             writeln!(out, "{who}:")?;
             actions.iter().try_for_each(|action| writeln!(out, "  {action}"))?;

@@ -1,4 +1,4 @@
-//! The command line: which seeds, how many at a time, what is told.
+//! The commands of `asterism-chaos`.
 
 mod leadership;
 mod process;

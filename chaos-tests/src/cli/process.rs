@@ -23,38 +23,37 @@ const LABORATORY: &str = "laboratory";
 #[derive(Args)]
 #[command(after_help = faults(), after_long_help = faults())]
 pub struct RunArguments {
-    /// Which seed; one that nobody has chosen without it. It gives the plan of faults; what comes of it
-    /// depends on the machine, too.
+    /// Seed of the fault plan (default: a new one). The outcome also depends on the machine.
     #[arg(long)]
     seed: Option<u64>,
-    /// How long faults come, in seconds. Building, healing and judging take some thirty more.
+    /// Seconds of fault injection. Setup, recovery and checks take about 30 more.
     #[arg(long, default_value_t = 60, value_name = "SECONDS")]
     duration: u64,
-    /// Run after run, each with the next seed, for so many seconds.
+    /// Repeat with consecutive seeds for this many seconds.
     #[arg(long = "for", value_name = "SECONDS")]
     time: Option<u64>,
-    /// Which faults come up, with commas between them, or none; all that can happen here without it.
+    /// Comma-separated faults to inject, or `none` (default: all that this machine supports).
     #[arg(long, value_delimiter = ',')]
     faults: Option<Vec<String>>,
-    /// Which places of the plan are kept.
+    /// Inject only the faults at these positions in the plan.
     #[arg(long, value_delimiter = ',')]
     only: Option<Vec<usize>>,
-    /// Controllers.
+    /// Number of controllers.
     #[arg(long, default_value_t = 3)]
     nodes: u8,
-    /// Pools.
+    /// Number of pools.
     #[arg(long, default_value_t = 2)]
     pools: u8,
-    /// How many of the pools are behind a XAPI.
+    /// Number of pools with a simulated XAPI.
     #[arg(long, default_value_t = 1)]
     xapi_pools: u8,
-    /// Hosts of each pool.
+    /// Number of hosts per pool.
     #[arg(long, default_value_t = 3)]
     hosts: u8,
-    /// Each run gets a directory in this one.
+    /// Output directory; each run gets a subdirectory.
     #[arg(long, default_value = "target/chaos", value_name = "DIR")]
     out: PathBuf,
-    /// Break something on purpose.
+    /// Inject a deliberate bug into the harness to test the checks.
     #[arg(long = "break", hide = true)]
     broken: Option<Breakage>,
 }
@@ -63,7 +62,7 @@ pub struct RunArguments {
 pub struct ReplayArguments {
     /// The directory of a run.
     run: PathBuf,
-    /// Which places of its plan are kept.
+    /// Inject only the faults at these positions in the plan.
     #[arg(long, value_delimiter = ',')]
     only: Option<Vec<usize>>,
 }
@@ -74,7 +73,7 @@ pub struct ReportArguments {
     run: PathBuf,
 }
 
-/// What there is to choose from.
+/// The list of faults for the help text.
 fn faults() -> String {
     let lines = nemesis::ALL.iter().map(|nemesis| format!("  {:<12} {}\n", nemesis.name, nemesis.about));
     format!("Faults:\n{}", lines.collect::<String>())
@@ -124,7 +123,7 @@ pub fn replay(arguments: &ReplayArguments) -> anyhow::Result<bool> {
     run_here(&options, Some(plan), &dir)
 }
 
-/// Draws the page of a run anew, and tells what was found.
+/// Regenerates a run's HTML page and prints its results.
 pub fn report(arguments: &ReportArguments) -> anyhow::Result<bool> {
     let run_report = RunReport::read(&arguments.run)?;
     run_report.write(&arguments.run)?;
@@ -132,20 +131,20 @@ pub fn report(arguments: &ReportArguments) -> anyhow::Result<bool> {
     Ok(run_report.has_kept_all())
 }
 
-/// Runs in a process of its own, and reads what came of it.
+/// Runs in a child process and reads the report.
 pub(super) fn run_apart(options: &Options, out: &Path) -> anyhow::Result<RunReport> {
     let words = options.to_string();
-    let mut command = Command::new(std::env::current_exe().context("finding the own executable")?);
+    let mut command = Command::new(std::env::current_exe().context("finding the current executable")?);
     command.args(words.split(' ').skip(1)).arg("--out").arg(out).stdout(io::stderr());
     let dir = out.join(format!("seed-{}", options.seed));
-    // What is there from an earlier run would be taken for this one's.
+    // Remove old results, which would be mistaken for this run's.
     drop(fs::remove_dir_all(&dir));
     let status = command.status().context("starting a run")?;
     RunReport::read(&dir).with_context(|| format!("the run ended with {status}; see above"))
 }
 
 fn run_here(options: &Options, plan: Option<Vec<Planned>>, dir: &Path) -> anyhow::Result<bool> {
-    fs::create_dir_all(dir).with_context(|| format!("making {}", dir.display()))?;
+    fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
     let mut say = |text: &str| drop(writeln!(io::stderr(), "{text}"));
     say(&options.to_string());
     let run_report = process::run(options, plan, &dir.join(LABORATORY), &mut say)
@@ -170,7 +169,7 @@ fn run_many(arguments: &RunArguments, time: Duration) -> anyhow::Result<bool> {
         runs += 1;
         match run_apart(&arguments.options(seed), &arguments.out) {
             Ok(run_report) if run_report.has_kept_all() => {
-                // Its page is kept; databases are for those who look for a fault.
+                // Keep the page. Databases are needed only to debug a failure.
                 let files = arguments.out.join(format!("seed-{seed}")).join(LABORATORY);
                 fs::remove_dir_all(&files).with_context(|| format!("removing {}", files.display()))?;
             }

@@ -17,41 +17,41 @@ use clap::Args;
 
 use super::sim::parse_range;
 
-/// Which seeds are run, and how.
+/// Arguments of `asterism-chaos protocol`.
 #[derive(Args)]
 pub struct ProtocolArguments {
-    /// One seed.
+    /// Run this seed.
     #[arg(long, conflicts_with = "seeds")]
     seed: Option<u64>,
-    /// A range of seeds, the last one included: 1..500.
+    /// Run an inclusive range of seeds, such as 1..500.
     #[arg(long, value_parser = parse_range)]
     seeds: Option<RangeInclusive<u64>>,
-    /// How many at a time.
+    /// Number of parallel runs.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Replicas, 3 or 5 unless told otherwise.
+    /// Number of replicas (default: 3 or 5, depending on the seed).
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=9))]
     replicas: Option<u64>,
-    /// Which places of the plan of faults are kept: what a shrunk failure names.
+    /// Inject only the faults at these positions in the plan, as printed for a shrunk failure.
     #[arg(long, value_delimiter = ',')]
     only: Option<Vec<usize>>,
-    /// Print all that happens in each run.
+    /// Print the full trace.
     #[arg(long)]
     trace: bool,
-    /// Leave failing plans as they are.
+    /// Do not shrink failing plans.
     #[arg(long)]
     no_shrink: bool,
-    /// Print the trace's digest of each seed, and nothing else.
+    /// Print only the trace digest of each seed.
     #[arg(long)]
     digests: bool,
-    /// Break something of the simulation's own.
+    /// Inject a deliberate bug into the harness to test the checks.
     #[arg(long = "break", hide = true)]
     broken: Option<Breakage>,
 }
 
 /// Whether all promises were kept.
 pub fn protocol(arguments: &ProtocolArguments) -> anyhow::Result<bool> {
-    // What panics is told as a violation, with its seed.
+    // A panic is reported as a violation, with its seed.
     std::panic::set_hook(Box::new(|_| {}));
     let options = Options {
         replicas: arguments.replicas,
@@ -138,7 +138,7 @@ fn print(out: &mut impl Write, report: &Report, options: &Options, shrinks: bool
     writeln!(out, "  again: {words}")
 }
 
-/// Leaves out one fault after the other, as long as the same promise is broken.
+/// Removes faults one by one while the same check still fails.
 fn shrink(report: &Report, options: &Options) -> (BTreeSet<usize>, Vec<asterism_chaos::protocol::Fault>) {
     let oracle = report.violation.as_ref().map(|violation| violation.oracle);
     let with = |places: &BTreeSet<usize>| Options {

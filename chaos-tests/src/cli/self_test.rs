@@ -1,5 +1,5 @@
-//! `asterism-chaos self-test`: each breakage must be caught, and is told with its seed, its oracle and how
-//! long it took.
+//! `asterism-chaos self-test`: checks that each deliberate bug is caught, and prints the seed, oracle and
+//! time.
 
 use std::{
     io::{self, Write as _},
@@ -13,15 +13,15 @@ use super::process::run_apart;
 
 #[derive(Args)]
 pub struct SelfTestArguments {
-    /// How many seeds each breakage is given.
+    /// Number of seeds to try for each bug.
     #[arg(long, default_value_t = 400)]
     seeds: u64,
-    /// Break things around real processes, in laboratories of their own: some two minutes.
+    /// Test the checks of `run` with real processes; takes about two minutes.
     #[arg(long)]
     processes: bool,
 }
 
-/// How often something is tried around real processes, where chance has a say.
+/// Attempts per bug with real processes, whose runs are not deterministic.
 const TRIES: u64 = 3;
 
 /// Whether every breakage was caught.
@@ -56,7 +56,7 @@ pub fn self_test(arguments: &SelfTestArguments) -> anyhow::Result<bool> {
     Ok(are_all_caught)
 }
 
-/// The same with small laboratories; the time is that from the breakage to its being noticed.
+/// The self-test with real processes. Reports the time from injection to detection.
 fn break_processes() -> anyhow::Result<bool> {
     let out = std::path::Path::new("target/chaos/self-test");
     let mut are_all_caught = true;

@@ -13,51 +13,51 @@ use asterism_chaos::{
 };
 use clap::Args;
 
-/// Which seeds are simulated, and how.
+/// Arguments of `asterism-chaos sim`.
 #[derive(Args)]
 pub struct SimArguments {
-    /// One seed.
+    /// Run this seed.
     #[arg(long, conflicts_with = "seeds")]
     seed: Option<u64>,
-    /// A range of seeds, the last one included: 1..2000.
+    /// Run an inclusive range of seeds, such as 1..500.
     #[arg(long, value_parser = parse_range)]
     seeds: Option<RangeInclusive<u64>>,
-    /// Seeds that nobody has chosen, for so many seconds; their numbers are printed.
+    /// Run new seeds for this many seconds, and print their numbers.
     #[arg(long, value_name = "SECONDS", conflicts_with_all = ["seed", "seeds"])]
     fresh: Option<u64>,
-    /// How many at a time.
+    /// Number of parallel runs.
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    /// Which faults come up: some of the names that a wrong one lists, with commas between them, or none.
+    /// Comma-separated faults to inject, or `none`. An invalid name lists the valid ones.
     #[arg(long, value_delimiter = ',', value_parser = parse_kinds)]
     faults: Option<Vec<Kinds>>,
-    /// Which places of the plan of faults are kept: what a shrunk failure names.
+    /// Inject only the faults at these positions in the plan, as printed for a shrunk failure.
     #[arg(long, value_delimiter = ',')]
     only: Option<Vec<usize>>,
-    /// Controllers, 3 or 5 unless told otherwise.
+    /// Number of replicas (default: 3 or 5, depending on the seed).
     #[arg(long)]
     replicas: Option<usize>,
-    /// Pools, 1 to 3 unless told otherwise.
+    /// Number of pools (default: 1 to 3, depending on the seed).
     #[arg(long)]
     pools: Option<usize>,
-    /// Hosts of each pool, 1 to 4 unless told otherwise.
+    /// Number of hosts per pool (default: 1 to 4, depending on the seed).
     #[arg(long)]
     hosts: Option<usize>,
-    /// Print all that happens in a run.
+    /// Print the full trace.
     #[arg(long)]
     trace: bool,
-    /// Leave failing plans as they are.
+    /// Do not shrink failing plans.
     #[arg(long)]
     no_shrink: bool,
-    /// Print the trace's digest of each seed, and nothing else.
+    /// Print only the trace digest of each seed.
     #[arg(long)]
     digests: bool,
-    /// Break something of the harness's own fakes.
+    /// Inject a deliberate bug into the harness to test the checks.
     #[arg(long = "break", hide = true)]
     broken: Option<Breakage>,
 }
 
-/// Some kinds of faults, as one word names them.
+/// One item of `--faults`: a fault kind, or `none`.
 #[derive(Clone)]
 struct Kinds(Option<FaultKind>);
 
@@ -87,7 +87,7 @@ impl SimArguments {
         }
     }
 
-    /// The options that say the same again.
+    /// The flags that reproduce these options.
     fn again(&self) -> String {
         let mut words = String::new();
         let numbers = [("replicas", self.replicas), ("pools", self.pools), ("hosts", self.hosts)];
@@ -110,9 +110,9 @@ impl SimArguments {
 /// Whether all promises were kept.
 pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
     if arguments.replicas == Some(0) || arguments.pools == Some(0) || arguments.hosts == Some(0) {
-        bail!("a world needs at least one replica, one pool and one host");
+        bail!("a simulation needs at least one replica, one pool and one host");
     }
-    // What panics is told as a violation, with its seed.
+    // A panic is reported as a violation, with its seed.
     std::panic::set_hook(Box::new(|_| {}));
     let options = arguments.options();
     let mut out = io::stdout().lock();
@@ -129,7 +129,7 @@ pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
         (Some(seed), _, _) => seed..=seed,
         (None, Some(seeds), _) => seeds.clone(),
         (None, None, Some(_)) => fresh_seed()..=u64::MAX - 1,
-        (None, None, None) => bail!("which seeds? --seed S, --seeds A..B or --fresh SECONDS"),
+        (None, None, None) => bail!("expected --seed S, --seeds A..B or --fresh SECONDS"),
     };
     if arguments.digests {
         for seed in seeds {
@@ -203,7 +203,7 @@ fn print_failure(
     let seed = report.seed;
     let again = arguments.again();
     if arguments.no_shrink {
-        return writeln!(out, "  again: asterism-chaos sim --seed {seed}{again} --trace");
+        return writeln!(out, "  reproduce: asterism-chaos sim --seed {seed}{again} --trace");
     }
     let (kept, shrunk) = shrink(seed, options, violation);
     let places: Vec<String> = kept.iter().map(ToString::to_string).collect();
@@ -213,5 +213,5 @@ fn print_failure(
     }
     let only =
         if places.is_empty() { " --faults none".to_owned() } else { format!(" --only {}", places.join(",")) };
-    writeln!(out, "  again: asterism-chaos sim --seed {seed}{again}{only} --trace")
+    writeln!(out, "  reproduce: asterism-chaos sim --seed {seed}{again}{only} --trace")
 }

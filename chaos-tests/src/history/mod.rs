@@ -1,4 +1,4 @@
-//! What clients did and were told, and whether that can have been one state after another.
+//! The history of client operations and its linearizability check.
 //!
 //! The state is a function of the log, so an operation's place is its index in the log: a history is
 //! linearizable when that order agrees with real time, every acknowledged write is in the log, every refused
@@ -24,23 +24,23 @@ pub struct Done {
     pub is_write: bool,
 }
 
-/// What became of all that clients did, and what replicas said of themselves.
+/// Results of client operations, and the states and leaders that replicas reported.
 #[derive(Debug, Default)]
 pub struct History {
     pub done: Vec<Done>,
     /// The pools that clients added.
     pub pools: Names,
-    /// By index, the digest of the state there, and who had it first.
+    /// The state digest at each index, and the first node that reported it.
     pub states: BTreeMap<u64, (String, u64)>,
-    /// Who led each term.
+    /// The leader of each term.
     pub leaders: BTreeMap<u64, u64>,
 }
 
 impl History {
-    /// A replica has this state at this index.
+    /// Records a replica's state digest at an index.
     ///
     /// # Errors
-    /// Another one has another there.
+    /// Another replica reported a different digest.
     pub fn state(&mut self, node: u64, index: u64, digest: String) -> Result<(), String> {
         let (known, first) = self.states.entry(index).or_insert_with(|| (digest.clone(), node));
         if *known == digest {
@@ -49,16 +49,16 @@ impl History {
         Err(format!("at index {index}, {first} has state {known} and {node} has {digest}"))
     }
 
-    /// A replica says that it leads a term.
+    /// Records that a replica leads a term.
     ///
     /// # Errors
-    /// Another one led it.
+    /// The term has another leader.
     pub fn leads(&mut self, node: u64, term: u64) -> Result<(), String> {
         let leader = *self.leaders.entry(term).or_insert(node);
         if leader == node { Ok(()) } else { Err(format!("{leader} and {node} both lead term {term}")) }
     }
 
-    /// What ended before something else began comes before it in the log.
+    /// Checks that the order of the log agrees with real time.
     ///
     /// # Errors
     /// The log has another order.

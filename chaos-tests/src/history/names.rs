@@ -1,9 +1,8 @@
-//! What clients were told of things that they made and removed. Each name is given once, to one thing.
+//! Tracks which objects must exist, given the answers to clients. Names are never reused.
 
 use std::collections::BTreeSet;
 
-/// Names whose things must be there, and names whose things must not; of all others nobody was told for
-/// certain.
+/// Names that must exist and names that must not. The state of all others is unknown.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Names {
     present: BTreeSet<String>,
@@ -11,36 +10,36 @@ pub struct Names {
 }
 
 impl Names {
-    /// Somebody was told that it is there.
+    /// Records an acknowledged creation.
     pub fn acknowledged(&mut self, name: String) {
         self.present.insert(name);
     }
 
-    /// Somebody was told that it is not there and never will be: refused, or removed.
+    /// Records a refused creation or an acknowledged removal.
     pub fn refused(&mut self, name: String) {
         self.present.remove(&name);
         self.absent.insert(name);
     }
 
-    /// Somebody is about to remove it: from here on it may be there or not.
+    /// Records the start of a removal, after which the object may or may not exist.
     pub fn doubted(&mut self, name: &str) {
         self.present.remove(name);
     }
 
-    /// What was told before, and still is `now`: a state that was seen in between must show it.
+    /// The facts that hold both in `self` and `now`. Any state read in between must agree with them.
     #[must_use]
     pub fn until(&self, now: &Self) -> Self {
         let both = |one: &BTreeSet<String>, other| one.intersection(other).cloned().collect();
         Self { present: both(&self.present, &now.present), absent: self.absent.clone() }
     }
 
-    /// How many were told to be there.
+    /// Number of objects that must exist.
     pub fn count(&self) -> usize {
         self.present.len()
     }
 
     /// # Errors
-    /// A state with these things does not show what was told.
+    /// The given objects contradict an answer.
     pub fn settle(&self, there: &BTreeSet<String>) -> Result<(), String> {
         let lost: Vec<&String> = self.present.difference(there).collect();
         if !lost.is_empty() {

@@ -1,4 +1,4 @@
-//! One value that clients set and read: whether what they saw can have been one value after another.
+//! Linearizability check of a single read/write register.
 //!
 //! Every write has a value of its own. A write and the reads that saw it span a *zone*: from the first end
 //! among them to the last beginning, or the other way round. If the first end comes before the last
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use super::Moment;
 
-/// What clients did with one value.
+/// The reads and writes of one register.
 #[derive(Debug, Clone)]
 pub struct Register {
     writes: BTreeMap<u64, Access>,
@@ -22,7 +22,7 @@ pub struct Register {
 #[derive(Debug, Clone, Copy)]
 struct Access {
     begun: Moment,
-    /// [`Moment::MAX`] where nobody knows whether it ended.
+    /// [`Moment::MAX`] if the outcome is unknown.
     ended: Moment,
 }
 
@@ -34,7 +34,7 @@ struct Zone {
 }
 
 impl Register {
-    /// A register that held `value` before all.
+    /// A register with the initial value `value`.
     pub fn new(value: u64) -> Self {
         Self { writes: [(value, Access { begun: 0, ended: 0 })].into(), reads: Vec::new() }
     }
@@ -62,7 +62,7 @@ impl Register {
         }
         for (value, read) in &self.reads {
             let Some((zone, write)) = zones.get_mut(value).zip(self.writes.get(value)) else {
-                return Err(format!("{value} was read, and nobody wrote it"));
+                return Err(format!("{value} was read but never written"));
             };
             if read.ended < write.begun {
                 return Err(format!("{value} was read before its write began"));
@@ -106,7 +106,7 @@ mod tests {
         is_write: bool,
     }
 
-    /// Tries every order in which nothing comes after what began when it had ended.
+    /// Tries every order that is consistent with real time.
     fn has_order(left: &[Step], holds: u64) -> bool {
         if left.iter().all(|step| step.access.ended == Moment::MAX) {
             return true; // what is unknown may never have happened

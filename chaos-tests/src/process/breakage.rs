@@ -1,5 +1,4 @@
-//! What the harness breaks on purpose around real processes, to see whether its oracles notice. None of it is
-//! in the product.
+//! Deliberate bugs that test the oracles of process runs. None of them changes the product.
 
 use std::{fmt, str::FromStr};
 
@@ -8,23 +7,23 @@ use serde::{Deserialize, Serialize};
 
 use super::{disk::Behavior, setup, world::World};
 
-/// One thing that is broken.
+/// A deliberate bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Breakage {
-    /// The controllers' disks say that they synced, and did not.
+    /// Disks acknowledge syncs without persisting the data.
     LyingDisks,
-    /// Clients read whatever some replica has, and take it for the latest.
+    /// Clients treat a stale read from any replica as current.
     StaleReads,
-    /// Somebody puts a host's fence back.
+    /// A host's fence is reset to an older value.
     FenceFalls,
     /// A host delivers frames to a VM twice.
     FramesTwice,
     /// Two private networks are joined on a host.
     NetworksJoined,
-    /// Somebody changes a VM's port.
+    /// A VM's port is modified.
     ForeignTouched,
-    /// A VM of a pool behind a XAPI loses its interface there.
+    /// A VM of a XAPI pool loses its interface there.
     InterfaceLost,
 }
 
@@ -51,7 +50,7 @@ impl Breakage {
         }
     }
 
-    /// The faults without which it shows nothing.
+    /// The faults that are needed to expose the bug.
     pub fn faults(self) -> &'static [&'static str] {
         match self {
             Self::LyingDisks => &["blackout"],
@@ -64,14 +63,14 @@ impl Breakage {
         }
     }
 
-    /// How many controllers it takes: reads are stale where others write while one or two are apart.
+    /// Number of controllers needed. Stale reads need a majority that writes while others are partitioned.
     pub fn nodes(self) -> u8 {
         if self == Self::StaleReads { 5 } else { 3 }
     }
 
-    /// Breaks it, before the first fault.
+    /// Injects the bug before the first fault.
     pub(super) fn inject(self, world: &World) -> Result<()> {
-        // Of a static pool, where it has any: there a VM's port has the name of the VM.
+        // Prefer a static pool, where a VM's port is named after the VM.
         let host = world.lab.hosts().last().ok_or_else(|| nothing("host"))?;
         let port = format!("vm-{}-{}", setup::MAIN, host.name().flat());
         match self {
@@ -82,7 +81,7 @@ impl Breakage {
                     .for_each(|disk| disk.set(Behavior { lies: true, ..Behavior::default() }));
                 Ok(())
             }
-            // The operators see to it.
+            // The operators implement this bug.
             Self::StaleReads => Ok(()),
             Self::FenceFalls => {
                 let fence = host.vsctl().fence()?.ok_or_else(|| nothing("fence"))?;
@@ -134,7 +133,7 @@ fn bridge(world: &World, host: &Host, network: &str) -> Result<String> {
 }
 
 fn nothing(what: &str) -> LabError {
-    LabError::Invalid { what: format!("there is no {what} to break anything at") }
+    LabError::Invalid { what: format!("this breakage needs a {what}") }
 }
 
 impl fmt::Display for Breakage {
@@ -149,6 +148,6 @@ impl FromStr for Breakage {
     fn from_str(text: &str) -> Result<Self, String> {
         let names = Self::ALL.iter().map(|one| one.name()).collect::<Vec<_>>().join(", ");
         let found = Self::ALL.iter().copied().find(|one| one.name() == text);
-        found.ok_or_else(|| format!("`{text}` is nothing that can be broken: expected one of {names}"))
+        found.ok_or_else(|| format!("unknown breakage `{text}`: expected one of {names}"))
     }
 }

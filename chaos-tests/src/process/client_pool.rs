@@ -1,4 +1,4 @@
-//! The operator's desk: the real client of the admin API, on the operator's machine.
+//! Provides real admin API clients in the operator's namespace.
 
 use std::{fs, future::Future, io, time::Duration};
 
@@ -6,16 +6,16 @@ use asterism_api::{Class, Client, ClientConfig, Failure, Security, client::Unary
 use asterism_lab::{Lab, LabError, Netns, Result, controller_address};
 use tokio::runtime::{Builder, Runtime};
 
-/// For one attempt: debug builds on a busy machine are slow, and a frozen replica shall not take all the time
-/// there is.
+/// Timeout per attempt: long enough for a debug build on a busy machine, short enough to skip a frozen
+/// replica.
 const ATTEMPT: Duration = Duration::from_millis(1_000);
 
-/// Where operators work, and what they show.
+/// The namespace, credentials and endpoints for clients.
 #[derive(Clone, Debug)]
 pub(super) struct ClientPool {
     netns: Netns,
     security: Security,
-    /// All controllers that there may ever be; nobody listens at some.
+    /// All controllers, including spares that are not running.
     nodes: Vec<u8>,
 }
 
@@ -74,8 +74,8 @@ impl ClientPool {
         asked.unwrap_or_else(|error| Err(Failure::local(Class::Internal, error)))
     }
 
-    /// Does something at the desk, on a runtime of its own: sockets belong to the namespace in which they are
-    /// opened.
+    /// Runs `work` in the operator's namespace on a new runtime, because a socket belongs to the namespace in
+    /// which it was opened.
     ///
     /// # Errors
     /// When the namespace can't be entered.

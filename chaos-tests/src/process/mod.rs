@@ -1,12 +1,11 @@
 //! Chaos with real processes: real controllers, real Open vSwitch and pools behind a XAPI, in the laboratory.
 //!
-//! A seed gives the plan of faults ([`Planned`]); [`nemesis`] brings them about and heals them, while
-//! operators work through the real client and VMs probe one another. Then all is healed and must come to
-//! rest, and every promise is judged. What really happened depends on the machine, too: the same plan may go
-//! well the next time. So everything that was seen is kept ([`RunReport`]).
+//! A seed determines the fault plan ([`Planned`]). [`nemesis`] injects and heals the faults while operators
+//! use the real client and VMs probe each other. The cluster must then converge, and all oracles run. The
+//! outcome also depends on the machine and may not repeat, so all observations are saved ([`RunReport`]).
 //!
-//! Runs inside the laboratory's sandbox, on threads: the conductor's own, one for operators, one for watchers
-//! of replicas, the laboratory's two witnesses.
+//! Runs inside the laboratory's sandbox. The scheduler, the operators, the replica watchers, the prober and
+//! the broadcasters each have a thread.
 
 mod breakage;
 mod client_pool;
@@ -43,14 +42,14 @@ use scheduler::Scheduler;
 use traffic::Traffic;
 use world::World;
 
-/// Between two probes of a pair.
+/// Probe interval of a pair.
 const PROBE_EACH: Duration = Duration::from_millis(20);
 /// How long nothing may be lost before the first fault.
 const CALM: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Runs once, inside of the sandbox. A plan may be given from an earlier run. `keep` is where logs,
-/// configurations and databases are copied to; `print` hears what happens.
+/// Runs once inside the sandbox, optionally with an earlier run's plan. Copies logs, configurations and
+/// databases to `keep` and reports progress to `print`.
 ///
 /// # Errors
 /// When the laboratory fails, never for a promise that was not kept.
@@ -62,7 +61,7 @@ pub fn run(
 ) -> Result<RunReport> {
     let mut world = setup::build(options)?;
     let played = execute(&mut world, options, plan, print);
-    // Above all when something failed.
+    // The files matter most after a failure.
     world.lab.keep_files(keep)?;
     played
 }
@@ -93,7 +92,7 @@ fn execute(
     let healed_ms = record.now_ms();
     print(&format!("{:>7.1} s  all healed", plan::seconds(healed_ms)));
     traffic.rest();
-    // What was broken on purpose need not heal.
+    // A run with a deliberate bug need not recover.
     let waited = match options.broken {
         Some(_) => Vec::new(),
         None => rest::reach(world, &monitors.probe)?,
@@ -127,7 +126,7 @@ fn execute(
     })
 }
 
-/// The faults that were asked for and can happen here; of others it is told why not.
+/// The requested faults that this machine supports. Prints why the others are unavailable.
 fn able(world: &World, options: &Options, print: &mut dyn FnMut(&str)) -> Vec<&'static Nemesis> {
     let is_asked = |nemesis: &&&Nemesis| match &options.faults {
         Some(names) => names.iter().any(|name| name == nemesis.name),
@@ -143,7 +142,7 @@ fn able(world: &World, options: &Options, print: &mut dyn FnMut(&str)) -> Vec<&'
     able
 }
 
-/// A fault that was asked for by name, and did not come about, was not tried out.
+/// Checks that each fault requested by name was injected.
 fn have_happened(
     options: &Options,
     able: &[&Nemesis],
@@ -152,18 +151,18 @@ fn have_happened(
 ) -> Result<(), String> {
     for name in options.faults.iter().flatten() {
         if able.iter().all(|nemesis| nemesis.name != name) {
-            return Err(format!("{name} can't happen here"));
+            return Err(format!("{name} is unavailable here"));
         }
         let mut tried = faults.iter().filter(|fault| fault.fault == *name).peekable();
         let is_planned = plan.iter().any(|planned| planned.fault == *name);
         if is_planned && tried.peek().is_some() && tried.all(|fault| fault.outcome == Outcome::Skipped) {
-            return Err(format!("{name} never came about"));
+            return Err(format!("{name} was never injected"));
         }
     }
     Ok(())
 }
 
-/// What watches the VMs from before the first fault to the end.
+/// Monitors the VMs from before the first fault to the end.
 struct Monitors {
     probe: Probe,
     broadcasters: Broadcasters,

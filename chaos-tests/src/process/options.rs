@@ -1,4 +1,4 @@
-//! What a run is told. All of it stands in the run's directory, so that it can be told again.
+//! The options of a run. They are saved in its directory for replay.
 
 use std::fmt;
 
@@ -6,24 +6,24 @@ use serde::{Deserialize, Serialize};
 
 use super::{Breakage, nemesis};
 
-/// How to run.
+/// Options of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Options {
     pub seed: u64,
-    /// How long faults come, in seconds; building, healing and judging take some thirty more.
+    /// Seconds of fault injection. Setup, recovery and checks take about 30 more.
     pub duration_s: u64,
-    /// Which faults; all that this machine can do without it.
+    /// The faults to inject; `None` for all that this machine supports.
     pub faults: Option<Vec<String>>,
-    /// Places of the plan that are kept; all without it.
+    /// Positions in the plan to keep; `None` for all.
     pub only: Option<Vec<usize>>,
-    /// Controllers.
+    /// Number of controllers.
     pub nodes: u8,
     pub pools: u8,
-    /// How many of the pools are behind a XAPI.
+    /// Number of pools with a simulated XAPI.
     pub xapi_pools: u8,
-    /// Of each pool.
+    /// Number of hosts per pool.
     pub hosts: u8,
-    /// Something of the harness's own that is broken on purpose.
+    /// A deliberate bug in the harness.
     pub broken: Option<Breakage>,
 }
 
@@ -64,7 +64,7 @@ impl Options {
 }
 
 impl fmt::Display for Options {
-    /// The command that does the same again.
+    /// Formats the command that repeats the run.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, duration_s, nodes, pools, xapi_pools, hosts, .. } = self;
         write!(

@@ -1,5 +1,5 @@
-//! What goes wrong, and when: drawn from the seed before the run, as data. Whom it hits is decided when it
-//! comes, by dice of its own, since nobody knows beforehand who will lead.
+//! The fault plan, generated from the seed before the run. Each fault picks its target at injection with its
+//! own generator, because the leader is not known in advance.
 
 use std::{fmt, time::Duration};
 
@@ -11,14 +11,14 @@ use crate::sim::Rng;
 /// One fault of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Planned {
-    /// Its place in the whole plan, as `--only` names it.
+    /// Position in the full plan, as used by `--only`.
     pub place: usize,
     /// Since the beginning of the faults.
     pub at_ms: u64,
-    /// Until it is healed.
+    /// Duration of the fault.
     pub lasts_ms: u64,
     pub fault: String,
-    /// Of the dice that decide the rest.
+    /// Seed for the fault's remaining choices.
     pub seed: u64,
 }
 
@@ -29,14 +29,14 @@ impl fmt::Display for Planned {
     }
 }
 
-/// For eyes.
+/// Converts to seconds for display.
 pub(super) fn seconds(ms: u64) -> f64 {
     Duration::from_millis(ms).as_secs_f64()
 }
 
-/// Before this, everything is watched at rest.
+/// Fault-free time at the start.
 const FIRST_MS: u64 = 500;
-/// One fault comes in so long, on average: some overlap, and between others there is time to heal.
+/// Mean time between faults. Some overlap, and others leave time to recover.
 const EACH_MS: u64 = 2_500;
 
 /// Draws the faults of a run from these.
@@ -56,7 +56,7 @@ pub(super) fn plan(options: &Options, faults: &[&'static Nemesis]) -> Vec<Planne
             Planned { place: 0, at_ms, lasts_ms, fault: fault.name.into(), seed: rng.below(u64::MAX) }
         })
         .collect();
-    // What is hard comes of two things at once.
+    // Make some faults overlap: hard bugs need two at once.
     for late in 1..drawn.len() {
         if rng.chance(35) {
             drawn[late].at_ms = (drawn[late - 1].at_ms + rng.below(1_200)).min(end);

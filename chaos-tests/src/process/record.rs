@@ -1,5 +1,5 @@
-//! What everybody saw, on one clock: operators, watchers of replicas, the conductor. Many threads write to
-//! it.
+//! The shared, thread-safe record of what operators, replica watchers and the scheduler observe, on one
+//! clock.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Moment, Names, Register};
 
-/// A promise that was not kept.
+/// A failed check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// Which one.
+    /// Name of the check.
     pub oracle: String,
     pub at_ms: u64,
     pub what: String,
@@ -30,25 +30,25 @@ pub struct Call {
     pub outcome: CallOutcome,
 }
 
-/// What an operator was told.
+/// The result of an operator's call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CallOutcome {
     Done,
     /// The state refused it.
     Refused,
-    /// Nobody could do it, and nothing was changed.
+    /// No replica could serve the call; nothing changed.
     Unavailable,
     Unknown,
 }
 
-/// What a replica said of itself for a while.
+/// A period in which a replica reported the same role and term.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoleSpan {
     pub node: u8,
     pub from_ms: u64,
     pub until_ms: u64,
-    /// As `leader`.
+    /// For example `leader`.
     pub role: String,
     pub term: u64,
 }
@@ -56,7 +56,7 @@ pub struct RoleSpan {
 #[derive(Debug)]
 pub(super) struct Record {
     began: Instant,
-    /// The same moment as others write it, in milliseconds since the Unix epoch.
+    /// The start time in milliseconds since the Unix epoch.
     pub began_unix_ms: u64,
     seen: Mutex<Seen>,
 }
@@ -70,7 +70,7 @@ pub(super) struct Seen {
     pub calls: Vec<Call>,
     pub sightings: Vec<RoleSpan>,
     pub violations: Vec<Violation>,
-    /// What was told of each event, by its place.
+    /// The text of each event, by position.
     pub events: BTreeMap<u64, String>,
     /// By node, the greatest term that it was ever in.
     terms: BTreeMap<u8, u64>,
@@ -78,7 +78,7 @@ pub(super) struct Seen {
     pub lost_data: BTreeSet<u8>,
 }
 
-/// A replica is seen five times a second; after so long without an answer a sighting has ended.
+/// Replicas are polled five times a second. A span ends after this long without an answer.
 const ROLE_SPAN_GAP_MS: u64 = 900;
 
 impl Record {
@@ -110,17 +110,17 @@ impl Record {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Remembers what is wrong, if anything is.
+    /// Records a violation if the check failed.
     pub fn judge(&self, oracle: &str, verdict: Result<(), String>) {
         let at_ms = self.now_ms();
         self.seen().judge(oracle, at_ms, verdict);
     }
 
-    /// Somebody who follows events, and was told the one at `last` before, is told another.
+    /// Records an event that a listener received after the one at `last`.
     pub fn record_event(&self, last: u64, place: u64, text: String) {
         let at_ms = self.now_ms();
         let mut seen = self.seen();
-        // Who begins may find that older ones are kept no longer.
+        // A new listener may start after older events were discarded.
         if last > 0 && place != last + 1 {
             seen.judge("events", at_ms, Err(format!("event {place} came after event {last}")));
         }
@@ -134,7 +134,7 @@ impl Record {
         !self.seen().violations.is_empty()
     }
 
-    /// Whoever said last that it leads, if that was a moment ago.
+    /// The replica that last reported itself as leader, if that report is recent.
     pub fn leader(&self) -> Option<u8> {
         let now = self.now_ms();
         let seen = self.seen();
@@ -151,7 +151,7 @@ impl Seen {
         }
     }
 
-    /// A replica says what it is, and in which term.
+    /// Records a replica's role and term.
     pub fn record_role(&mut self, node: u8, at_ms: u64, role: &str, term: u64) {
         let known = self.terms.entry(node).or_default();
         let greatest = *known;
@@ -187,7 +187,7 @@ fn time_of_day() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Moments are finer than eyes.
+/// Converts to milliseconds for display.
 pub(super) fn to_ms(moment: Moment) -> u64 {
     moment / 1_000_000
 }

@@ -1,5 +1,5 @@
-//! After everything is healed: one leader, equal replicas, every host at its target, all VMs reach one
-//! another, and then nobody writes any more.
+//! Checks convergence after all faults are healed: one leader, equal replicas, hosts at their targets, all
+//! VMs reachable, and no further writes.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,23 +10,23 @@ use asterism_planner::Targets;
 
 use super::{nemesis, run_report::Waited, world::World};
 
-/// How soon all must be well. A host whose database hung is given up and found again; a new controller is fed
-/// and voted in; a debug build on a machine full of switches takes its time.
+/// Time limit for convergence. Covers reconnecting to a hung host and adding a new voter, with a debug build
+/// on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
-/// For one question.
+/// Timeout of one request.
 const ANSWER: Duration = Duration::from_secs(5);
 /// How long nothing may be lost, and nothing be written, to count as rest.
 const CALM: Duration = Duration::from_secs(1);
 const QUIET: Duration = Duration::from_secs(3);
 
-/// Waits until all is well, and gives what it waited for.
+/// Waits for convergence and returns the conditions that it had to wait for.
 ///
 /// # Errors
 /// When the laboratory itself fails.
 pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
     let mut waited: Vec<Waited> = Vec::new();
-    let whole = wait::until_every("all is well", TIMEOUT, POLL_INTERVAL, || {
+    let whole = wait::until_every("the cluster is healthy", TIMEOUT, POLL_INTERVAL, || {
         let from_ms = world.record.now_ms();
         let looked = is_healthy(world);
         if let Err(what) = &looked
@@ -48,7 +48,7 @@ pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
 
 fn is_healthy(world: &mut World) -> Result<(), String> {
     world.plug_vms().map_err(|error| error.chain())?;
-    // One whose disk failed at the last moment may have ended since all was healed.
+    // A controller whose disk failed late may have exited after the repair.
     world.supervise_controllers().map_err(|error| error.chain())?;
     replace_lost(world)?;
     if !world.unplugged.is_empty() {
@@ -58,8 +58,8 @@ fn is_healthy(world: &mut World) -> Result<(), String> {
     is_verified(world)
 }
 
-/// A controller that refuses its damaged data is replaced by a new one, as its last words advise. Where the
-/// damage was in nothing that is read, it is a member like others.
+/// Replaces controllers that reject their damaged data, as their error message advises. A controller that
+/// never reads the damaged part stays a member.
 fn replace_lost(world: &mut World) -> Result<(), String> {
     for node in world.lost.clone() {
         if !world.has_ended(node) {
@@ -91,11 +91,11 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     if let Some(invited) = status.invited.first() {
         return Err(format!("c{} is to become a member: {}", invited.node, invited.waiting_for));
     }
-    // Whether a replacement whose outcome nobody knew has come about can be seen here.
+    // The voter list resolves replacements whose outcome was unknown.
     let voters = status.replicas.iter().filter(|it| it.is_voter).filter_map(|it| u8::try_from(it.node).ok());
     world.set_members(voters.collect());
     if world.members().len() != usize::from(world.options.nodes) {
-        return Err(format!("{:?} vote, and {} shall", world.members(), world.options.nodes));
+        return Err(format!("{:?} vote, and {} should", world.members(), world.options.nodes));
     }
     let mut states = BTreeSet::new();
     let mut leaders = 0;
@@ -107,7 +107,7 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
                 states.insert((status.applied_index, status.digest));
             }
             Some(replica::Status::Unreachable(why)) => return Err(format!("c{node} does not answer: {why}")),
-            None => return Err(format!("c{node} says nothing")),
+            None => return Err(format!("c{node} reports no status")),
         }
     }
     match (leaders, states.len()) {
@@ -116,7 +116,7 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     }
 }
 
-/// As an operator would look.
+/// Runs `asterctl verify`, as an operator would.
 fn is_verified(world: &World) -> Result<(), String> {
     let verified = world.lab.asterctl(&["verify"]).map_err(|error| error.chain())?;
     if verified.status.success() {
@@ -135,8 +135,7 @@ fn is_quiet(world: &World) -> Result<(), String> {
     }
 }
 
-/// The tunnels on every host are those that follow from the state, derived here and not asked of the
-/// controllers.
+/// Compares each host's tunnels with targets derived here from the state, independently of the controllers.
 fn has_targets(world: &World) -> Result<(), String> {
     let request = SaveSnapshotRequest { consistency: Consistency::Linearizable.into() };
     let file = world
@@ -157,7 +156,7 @@ fn has_targets(world: &World) -> Result<(), String> {
             let found: BTreeSet<String> = rows.tunnels(network.0).iter().map(ToString::to_string).collect();
             if wanted != found {
                 return Err(format!(
-                    "{name} has tunnels to {found:?} in {network}, and shall have {wanted:?}"
+                    "{name} has tunnels to {found:?} in {network}, and should have {wanted:?}"
                 ));
             }
         }
@@ -165,7 +164,7 @@ fn has_targets(world: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// Networks that somebody was told of are in the state, and pools too.
+/// Checks that the state has all acknowledged networks and pools.
 fn has_acknowledged_networks(world: &World, state: &NetworkState) -> Result<(), String> {
     let networks = state.networks().values().map(|network| network.name.to_string()).collect();
     let pools = state.pools().values().map(|pool| pool.name.to_string()).collect();

@@ -1,4 +1,4 @@
-//! All that is kept of a run, as `run.json` in its directory: enough to judge, to draw and to run it again.
+//! The report of a run (`run.json`), with everything needed to check, display and replay it.
 
 use std::{fmt, fs, path::Path};
 
@@ -11,16 +11,16 @@ use super::{
     record::{Call, RoleSpan, Violation},
 };
 
-/// Its name in a run's directory.
+/// File name of the report.
 const FILE: &str = "run.json";
 
-/// One run. Times are milliseconds since the laboratory stood.
+/// One run. Times are milliseconds since the laboratory was ready.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunReport {
     pub options: Options,
-    /// Of the program: another version may do something else with the same seed.
+    /// The harness version. Another version may derive a different run from the same seed.
     pub version: String,
-    /// When the laboratory stood, in milliseconds since the Unix epoch: to find a moment in the logs.
+    /// The Unix time in milliseconds at which the laboratory was ready, for correlation with logs.
     pub began_unix_ms: u64,
     pub plan: Vec<Planned>,
     /// When the first fault could come, and when the last one was healed.
@@ -28,7 +28,7 @@ pub struct RunReport {
     pub healed_ms: u64,
     pub ended_ms: u64,
     pub faults: Vec<FaultRecord>,
-    /// After the last was healed.
+    /// The conditions awaited after the last repair.
     pub waited: Vec<Waited>,
     pub sightings: Vec<RoleSpan>,
     pub calls: Vec<Call>,
@@ -36,19 +36,19 @@ pub struct RunReport {
     pub promises: Vec<Promise>,
 }
 
-/// What became of a planned fault.
+/// The outcome of a planned fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultRecord {
     pub place: usize,
     pub fault: String,
     pub outcome: Outcome,
-    /// Whom, and how; or why not.
+    /// The target and effect, or the reason for skipping.
     pub what: String,
     pub from_ms: u64,
     pub until_ms: u64,
 }
 
-/// What was not well yet, from a moment on.
+/// An unmet convergence condition and when it was first seen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Waited {
     pub from_ms: u64,
@@ -77,7 +77,7 @@ pub struct Silence {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promise {
     pub name: String,
-    /// How much was looked at: a promise that nothing tried out is worth nothing.
+    /// How much data the check covered. A check without data proves nothing.
     pub of: String,
     pub broken: Vec<Violation>,
 }
@@ -92,7 +92,7 @@ impl RunReport {
             .with_context(|| format!("{} is not a run of this version", file.display()))
     }
 
-    /// Writes it, and the page that shows it.
+    /// Writes the report and its HTML page.
     ///
     /// # Errors
     /// When the directory can't be written to.
@@ -109,7 +109,7 @@ impl RunReport {
         self.promises.iter().all(|promise| promise.broken.is_empty())
     }
 
-    /// Terms in which somebody led.
+    /// Number of terms with a leader.
     pub fn elections(&self) -> usize {
         let terms = self.sightings.iter().filter(|it| it.role == "leader").map(|it| it.term);
         terms.collect::<std::collections::BTreeSet<_>>().len()
@@ -134,7 +134,8 @@ impl fmt::Display for RunReport {
         let healing = seconds(self.ended_ms.saturating_sub(self.healed_ms));
         writeln!(
             f,
-            "{installed} faults, {skipped} skipped; {} terms led; all well {healing:.1} s after the last was healed",
+            "{installed} faults, {skipped} skipped; {} terms led; recovered {healing:.1} s after the last \
+             fault",
             self.elections()
         )?;
         write!(f, "again: {}", self.options)

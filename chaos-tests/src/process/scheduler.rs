@@ -1,4 +1,4 @@
-//! Carries a plan out: each fault when it is due, and its healing; looks after whoever comes back.
+//! Executes a plan: injects and heals each fault on time, and supervises controllers and VMs.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -13,16 +13,16 @@ use super::{
 };
 use crate::sim::Rng;
 
-/// Between two looks whether something is due.
+/// Interval between checks for due faults.
 const TICK: Duration = Duration::from_millis(20);
-/// Between two looks after controllers and VMs, which cost more.
+/// Interval between the more expensive checks of controllers and VMs.
 const ROUNDS_MS: u64 = 300;
-/// Between two writes of the pools' databases to disk: minutes in real pools.
+/// Interval between saves of the pools' databases. Real pools take minutes.
 const SAVES_MS: u64 = 8_000;
 
 /// A fault that is not healed yet.
 struct Active {
-    /// Its place among what has befallen.
+    /// Index of the fault's record.
     number: usize,
     heal_at_ms: u64,
     installed: Installed,
@@ -41,7 +41,7 @@ impl<'a> Scheduler<'a> {
         Self { fault_records: Vec::new(), active: Vec::new(), last_round_ms: 0, last_save_ms: 0, print }
     }
 
-    /// Plays the plan, which begins now and ends after `length`, and heals what is left.
+    /// Executes the plan for `length`, then heals the remaining faults.
     ///
     /// # Errors
     /// When the laboratory itself fails.
@@ -51,7 +51,7 @@ impl<'a> Scheduler<'a> {
         self.last_save_ms = began;
         let end = began + u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
         let mut plan: VecDeque<&Planned> = plan.iter().collect();
-        // Where something is broken on purpose, all is seen once an oracle has noticed.
+        // With a deliberate bug, stop at the first violation.
         let is_over = |world: &World| {
             world.record.now_ms() >= end || (world.options.broken.is_some() && world.record.has_found())
         };
@@ -78,7 +78,7 @@ impl<'a> Scheduler<'a> {
         world.supervise_controllers()?;
         let from_ms = world.record.now_ms();
         let injected = match (nemesis.inject)(world, &mut Rng::of(planned.seed, nemesis.name)) {
-            // It ended by itself a moment ago: that is judged elsewhere.
+            // The process has just exited by itself. Another check reports that.
             Err(error @ LabError::WrongState { .. }) => Injected::Skipped(error.chain()),
             injected => injected?,
         };
@@ -101,7 +101,7 @@ impl<'a> Scheduler<'a> {
             until_ms: now,
         });
         if let Some(installed) = installed {
-            // It may have taken long: a controller that stops in good order looks for a successor.
+            // Injection can be slow: a controller that stops gracefully first looks for a successor.
             world.occupy(&installed.controllers, &installed.hosts, from_ms);
             let number = self.fault_records.len() - 1;
             self.active.push(Active { number, heal_at_ms: now + planned.lasts_ms, installed });

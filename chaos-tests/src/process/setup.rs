@@ -1,5 +1,4 @@
-//! The laboratory before anything befalls it: controllers on disks of the harness's own, two private
-//! networks, a VM on each host.
+//! Sets up the laboratory: controllers on FUSE disks, two private networks and a VM on each host.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,17 +15,17 @@ use super::{
 
 /// The network that spans all pools, with a VM on each host.
 pub(super) const MAIN: &str = "blue";
-/// Another one with the same addresses in it: nothing of the one may arrive in the other.
+/// A second network with the same addresses, to check isolation.
 pub(super) const OTHER: &str = "red";
-/// VMs of the other network: enough to hear a stranger.
+/// Number of VMs in the second network; enough to detect a leak.
 const OTHER_VMS: usize = 2;
-/// Controllers that may take the place of others, as far as the laboratory has room.
+/// Number of spare controllers, if the laboratory has room.
 const SPARES: u8 = 3;
 const CONTROLLERS_MOST: u8 = 9;
-/// Where a controller keeps its leaderships on record, beside its configuration.
+/// The directory of a controller's leadership recordings.
 pub(super) const RECORDS: &str = "leaderships";
-/// Snapshots all the time, and logs that are cut short: a controller that was away for a while is fed with a
-/// snapshot. What leaders decide is kept, to be decided again.
+/// Frequent snapshots keep logs short, so a returning controller needs a snapshot. Leaders record their
+/// decisions for replay.
 const SETTINGS: &str = "\n[raft]\nsnapshot_every = 100\n\n[record]\ndir = \"leaderships\"\n";
 
 pub(super) fn build(options: &Options) -> Result<World> {
@@ -55,7 +54,7 @@ pub(super) fn build(options: &Options) -> Result<World> {
     Ok(World::new(lab, disks, client_pool, Arc::new(Record::new(budget)), options.clone()))
 }
 
-/// Whom the operators work with.
+/// The pools, hosts and network that operators work on.
 pub(super) fn site(lab: &Lab) -> Site {
     let pools: BTreeSet<u8> = lab.hosts().map(|host| host.name().pool).collect();
     let attachments = pools.into_iter().map(|pool| lab.attachment(pool));
@@ -110,7 +109,7 @@ fn add_vms(lab: &mut Lab) -> Result<()> {
     Ok(())
 }
 
-/// What the setting that operators change is before they do.
+/// The initial value of the setting that operators change.
 fn setting(client_pool: &ClientPool) -> Result<u64> {
     const TIMEOUT: Duration = Duration::from_secs(10);
     let request = GetSettingsRequest { consistency: Consistency::Linearizable.into() };

@@ -1,4 +1,4 @@
-//! The laboratory under attack: who is well, who is whose target at the moment, whose VMs may be silent.
+//! The state of a process run: the laboratory, the targets of active faults, and host outages.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,7 @@ use asterism_lab::{ControllerState, HostName, Lab, LabError, Result, rows::Journ
 use super::{Options, client_pool::ClientPool, disk::Disk, record::Record};
 use crate::sim::Rng;
 
-/// A time in which VMs of a host could not be reached, and others had to do without it.
+/// A period in which a host and its VMs were unavailable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct HostOutage {
     pub host: HostName,
@@ -21,7 +21,7 @@ pub(super) struct HostOutage {
     pub until_ms: Option<u64>,
 }
 
-/// A time in which something befell a controller.
+/// A period in which a controller had a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FaultWindow {
     pub node: u8,
@@ -32,18 +32,18 @@ pub(super) struct FaultWindow {
 /// Dropped in this order: the controllers end before their disks do.
 pub(super) struct World {
     pub lab: Lab,
-    /// By controller; empty where the kernel takes no file systems from programs.
+    /// The disk of each controller; empty without FUSE.
     pub disks: BTreeMap<u8, Disk>,
     pub client_pool: ClientPool,
     pub record: Arc<Record>,
     pub options: Options,
-    /// Who have been members, since when; the last are those who are.
+    /// The membership history with start times. The last entry is current.
     pub rosters: Vec<(u64, BTreeSet<u8>)>,
-    /// Prepared, never started: a removed controller's number is used up for ever.
+    /// Controllers that were never started. The ids of removed controllers cannot be reused.
     pub spares: Vec<u8>,
     /// Members whose data may be damaged: if they don't run, they are replaced in the end.
     pub lost: BTreeSet<u8>,
-    /// Controllers whose disks failed or went back: their logs may tell of it.
+    /// Controllers whose disks failed or were reverted. They may log errors.
     pub damaged: BTreeSet<u8>,
     busy_controllers: BTreeSet<u8>,
     busy_hosts: BTreeSet<HostName>,
@@ -55,7 +55,7 @@ pub(super) struct World {
     pub unplugged: BTreeSet<HostName>,
     /// VMs that were restored in a pool, by its number and their reference.
     pub guests: Vec<(u8, String)>,
-    /// What databases had kept when they were thrown away, and in the end.
+    /// Transaction logs, saved before a database is discarded and at the end.
     pub journals: Vec<(HostName, Journal)>,
 }
 
@@ -93,7 +93,7 @@ impl World {
 
     // Targets.
 
-    /// The leader, or in two of five cases another; nobody who is befallen already.
+    /// Picks a controller without a fault: the leader in three of five cases.
     pub fn pick_controller(&self, rng: &mut Rng) -> Result<u8, String> {
         let leader = self.record.leader().filter(|leader| self.is_free(*leader));
         if let Some(leader) = leader.filter(|_| rng.chance(60)) {
@@ -106,25 +106,25 @@ impl World {
         let leader = self.record.leader();
         let free: Vec<u8> =
             self.free_controllers().into_iter().filter(|node| Some(*node) != leader).collect();
-        rng.pick(&free).ok_or_else(|| "no controller is free to be befallen".to_owned())
+        rng.pick(&free).ok_or_else(|| "all controllers already have a fault".to_owned())
     }
 
-    /// Members whom nothing befalls at the moment.
+    /// Members without an active fault.
     pub fn free_controllers(&self) -> Vec<u8> {
         self.members().iter().copied().filter(|node| self.is_free(*node)).collect()
     }
 
-    /// All of them, if there are any.
+    /// All members without an active fault; an error if there is none.
     pub fn pick_all(&self) -> Result<BTreeSet<u8>, String> {
         let free: BTreeSet<u8> = self.free_controllers().into_iter().collect();
-        if free.is_empty() { Err("no controller is free to be befallen".into()) } else { Ok(free) }
+        if free.is_empty() { Err("all controllers already have a fault".into()) } else { Ok(free) }
     }
 
     fn is_free(&self, node: u8) -> bool {
         self.members().contains(&node) && !self.busy_controllers.contains(&node) && !self.lost.contains(&node)
     }
 
-    /// A host whom nothing befalls, of any pool; in half of the cases one in the middle of a network.
+    /// Picks a host without a fault; a center or standby in half of the cases.
     pub fn pick_host(&self, rng: &mut Rng) -> Result<HostName, String> {
         let free = self.free_hosts();
         if rng.chance(50)
@@ -134,7 +134,7 @@ impl World {
         {
             return Ok(head);
         }
-        rng.pick(&free).ok_or_else(|| "no host is free to be befallen".to_owned())
+        rng.pick(&free).ok_or_else(|| "all hosts already have a fault".to_owned())
     }
 
     pub fn free_hosts(&self) -> Vec<HostName> {
@@ -154,7 +154,7 @@ impl World {
         Ok(role_holders.filter_map(|host| host.parse().ok()).collect())
     }
 
-    /// Something has befallen them since then.
+    /// Marks controllers and hosts as targets of an active fault.
     pub fn occupy(&mut self, controllers: &BTreeSet<u8>, hosts: &BTreeSet<HostName>, from_ms: u64) {
         self.fault_windows.extend(controllers.iter().map(|node| FaultWindow {
             node: *node,
@@ -167,7 +167,7 @@ impl World {
 
     pub fn release(&mut self, controllers: &BTreeSet<u8>, hosts: &BTreeSet<HostName>) {
         let now = self.record.now_ms();
-        // Who has lost its data will not be well again.
+        // A controller that lost its data does not recover.
         let is_over = |it: &FaultWindow| controllers.contains(&it.node) && !self.lost.contains(&it.node);
         let open = self.fault_windows.iter_mut().filter(|it| it.until_ms.is_none() && is_over(it));
         open.for_each(|fault_window| fault_window.until_ms = Some(now));
@@ -177,7 +177,7 @@ impl World {
 
     // Controllers.
 
-    /// Who shall be controllers.
+    /// The expected members.
     pub fn members(&self) -> &BTreeSet<u8> {
         &self.rosters.last().expect("there are members from the beginning on").1
     }
@@ -188,21 +188,21 @@ impl World {
         }
     }
 
-    /// A controller has taken the place of another.
+    /// Records that `new` replaced `old`.
     pub fn succeed(&mut self, old: u8, new: u8) {
         let others = self.members().iter().copied().filter(|node| *node != old);
         self.set_members(others.chain([new]).collect());
     }
 
-    /// Name of a controller in what is told: `c2 (leader)`.
+    /// A controller's name in messages: `c2 (leader)`.
     pub fn title(&self, node: u8) -> String {
         if self.record.leader() == Some(node) { format!("c{node} (leader)") } else { format!("c{node}") }
     }
 
     /// # Errors
-    /// When the kernel took no disks from the harness.
+    /// When the controller has no FUSE disk.
     pub fn disk(&self, node: u8) -> Result<&Disk> {
-        let what = || format!("c{node} has no disk of the harness's own");
+        let what = || format!("c{node} has no FUSE disk");
         self.disks.get(&node).ok_or_else(|| LabError::Invalid { what: what() })
     }
 
@@ -220,8 +220,8 @@ impl World {
         self.lab.controller_mut(node).is_ok_and(|one| one.state() == ControllerState::Stopped)
     }
 
-    /// No member ends by itself while nothing befalls it. One that did is told with its last words, started
-    /// again, and spared from there on; if it ends again, it is replaced when all else is healed.
+    /// Checks that no member exits without a fault. Such a member is reported with its last log line,
+    /// restarted and excluded from further faults. If it exits again, it is replaced at the end.
     ///
     /// # Errors
     /// When it can't be started.
@@ -230,12 +230,12 @@ impl World {
             if self.has_ended(node) {
                 let log = std::fs::read_to_string(self.lab.controller_mut(node)?.log()).unwrap_or_default();
                 if self.damaged.contains(&node) && ended_by_its_disk(&log) {
-                    // The disk was mended while it was still ending.
+                    // The disk was repaired while the controller was still exiting.
                     self.start(node)?;
                     continue;
                 }
-                let last = log.lines().last().unwrap_or("it left no word");
-                self.record.judge("stays up", Err(format!("c{node} ended by itself: {last}")));
+                let last = log.lines().last().unwrap_or("no log output");
+                self.record.judge("stays up", Err(format!("c{node} exited unexpectedly: {last}")));
                 self.lost.insert(node);
                 self.start(node)?;
             }
@@ -243,10 +243,10 @@ impl World {
         Ok(())
     }
 
-    /// Asks the cluster something that a fault needs.
+    /// Sends a request to the cluster on behalf of a fault.
     ///
     /// # Errors
-    /// Whether it was done is unknown where the first value is true.
+    /// The flag is true if the outcome is unknown.
     pub fn ask<R>(&self, request: R) -> std::result::Result<R::Answer, (bool, String)>
     where
         R: Unary + Send,
@@ -266,7 +266,7 @@ impl World {
 
     // Hosts.
 
-    /// From here on frames of its VMs may be lost, and others' go another way.
+    /// Records the start of a host outage.
     pub fn absent(&mut self, host: HostName) {
         let from_ms = self.record.now_ms();
         self.outages.push(HostOutage { host, from_ms, until_ms: None });
@@ -278,7 +278,7 @@ impl World {
         open.for_each(|outage| outage.until_ms = Some(now));
     }
 
-    /// Remembers what a host's database has kept so far, since it may not survive what comes.
+    /// Saves a host's transaction log before a fault that may destroy it.
     ///
     /// # Errors
     /// When its file can't be read.
@@ -320,7 +320,7 @@ impl World {
     }
 }
 
-/// Whether a controller's last life ended as it has to when its disk fails.
+/// Whether the controller's last process exited because of a disk failure.
 fn ended_by_its_disk(log: &str) -> bool {
     let last_life = log.rsplit_once("replica started").map_or(log, |(_, boot_id)| boot_id);
     last_life.contains("can't promise anything any more") && last_life.contains("IO error")

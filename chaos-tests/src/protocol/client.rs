@@ -1,4 +1,4 @@
-//! A client: writes with a name of its own each time, retries what it does not know, and reads.
+//! A client that writes unique names, retries writes with an unknown outcome, and reads.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,9 +14,9 @@ use tokio::sync::watch;
 use super::{Breakage, Types, recorder::Recorder, world::Cluster};
 use crate::{history::Done, sim::Rng};
 
-/// How long a client waits for an answer.
+/// Timeout of one request.
 const DEADLINE: Duration = Duration::from_millis(800);
-/// The operators' limit of pools keeps a client from adding more.
+/// Keeps the clients within the cluster's limit on pools.
 const MOST_WRITES: u64 = 40;
 
 pub(super) struct Client {
@@ -26,12 +26,12 @@ pub(super) struct Client {
     pub recorder: Arc<Recorder>,
     pub broken: Option<Breakage>,
     pub stop: watch::Receiver<bool>,
-    /// Once it has one.
+    /// `None` until a session is open.
     pub session: Option<SessionId>,
     pub sequence: u64,
 }
 
-/// What came of one try.
+/// The outcome of one attempt.
 enum Tried {
     Done {
         index: u64,
@@ -97,14 +97,13 @@ impl Client {
         self.recorder.note(format_args!("client {client}: {name} at {index}: {reply:?}"));
         let verdict = match reply {
             Reply::Applied { effect: Effect::Pool(_), .. } => Ok(()),
-            // The name is nobody else's: it was applied before, and the retry was not known for one.
+            // The name is unique, so the write was applied before and the retry was not recognized.
             Reply::Applied { .. } | Reply::Refused(_) => Err(format!("{name} was answered {reply:?}")),
         };
         self.recorder.judge("exactly once", verdict);
         self.recorder.record("acknowledged", |history| {
             history.pools.acknowledged(name);
-            // An answer to a retry tells the retry's own place in the log, which is as late as its first
-            // one's or later.
+            // A retry reports its own log index, which is at least that of the first attempt.
             history.done.push(Done { begun, ended, index, is_write: true });
             Ok(())
         });
@@ -124,7 +123,7 @@ impl Client {
         self.session
     }
 
-    /// One try at some replica; what may be believed of an error is as `Replica::propose` has it.
+    /// One attempt at some replica. Errors are classified as in `Replica::propose`.
     async fn attempt(&mut self, operation: Operation, request: Option<RequestId>) -> Tried {
         let Some((_, raft)) = self.cluster.some_replica(&mut self.rng) else {
             SimRuntime::sleep(Duration::from_millis(50)).await;

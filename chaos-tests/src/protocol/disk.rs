@@ -1,5 +1,4 @@
-//! A machine's disk under the log, in time: writes are seen at once, syncs take a while, and power may go in
-//! between.
+//! A simulated disk: writes are visible at once, syncs take time, and power may fail in between.
 
 use std::{
     collections::VecDeque,
@@ -20,7 +19,7 @@ use openraft_rt_sim::SimRuntime;
 use super::Breakage;
 use crate::sim::Rng;
 
-/// What survives of a machine when its power goes. The same object is booted from again.
+/// A machine's persistent storage, which survives reboots.
 pub(super) struct Storage {
     pub identity: Identity,
     log: SimLog,
@@ -34,7 +33,7 @@ impl Storage {
         Arc::new(Self { identity, log, snapshots, broken })
     }
 
-    /// What a backup of the machine holds that is made now, while it runs.
+    /// Takes a backup of the running machine.
     pub fn copy(&self) -> Arc<Self> {
         Arc::new(Self {
             identity: self.identity.clone(),
@@ -44,13 +43,13 @@ impl Storage {
         })
     }
 
-    /// Power goes: of what was written and not synced, a beginning has reached the platter.
+    /// Cuts the power. A random prefix of the unsynced writes survives.
     pub fn lose_power(&self, rng: &mut Rng) {
         let unsynced = self.log.unsynced();
         self.log.crash(rng.index(unsynced + 1));
     }
 
-    /// The process dies and the system lives on: all that was written is there.
+    /// Keeps all writes, as when only the process dies.
     pub fn keep_all(&self) {
         self.log.crash(usize::MAX);
     }
@@ -60,7 +59,7 @@ impl Storage {
     }
 }
 
-/// The disk as one life of a machine has it: after its end nothing reaches the platter any more.
+/// The disk during one boot. After unmounting, no write reaches the storage.
 pub(super) struct Mounted {
     pub storage: Arc<Storage>,
     pub is_gone: AtomicBool,
@@ -141,7 +140,7 @@ impl SnapshotDisk for Mounted {
 
 type Sync = Box<dyn FnOnce() + Send>;
 
-/// Syncs one after another, each a few milliseconds, now and then many.
+/// Runs syncs in order. Most take a few milliseconds, and some much longer.
 #[derive(Clone)]
 pub(super) struct SyncWorker(Arc<SyncState>);
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use super::network::LinkQuality;
 use crate::sim::Rng;
 
-/// Something that befalls the cluster, and when.
+/// A fault and its time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     /// Since the beginning.
@@ -31,15 +31,15 @@ pub enum FaultKind {
         ways: BTreeSet<(u64, u64)>,
         shape: &'static str,
     },
-    /// All ways are there again.
+    /// Restores all links.
     Join,
     Storm(LinkQuality),
     Calm,
-    /// Leadership is handed to this one, whoever leads.
+    /// Transfers leadership to the node.
     Transfer {
         to: u64,
     },
-    /// This one makes a snapshot now.
+    /// The node takes a snapshot.
     Snapshot {
         node: u64,
     },
@@ -68,7 +68,7 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Draws the faults of a first phase that is so long.
+/// Generates the faults for a first phase of the given length.
 pub(super) fn plan(rng: &mut Rng, replicas: u64, phase: Duration) -> Vec<Fault> {
     let mut plan = Vec::new();
     let mut at = Duration::from_millis(1_500);
@@ -145,7 +145,7 @@ fn cut(rng: &mut Rng, replicas: u64) -> FaultKind {
             let side: BTreeSet<u64> = all.iter().copied().filter(|_| rng.chance(50)).collect();
             (pairs(&|from, to| side.contains(&from) != side.contains(&to)), "two sides")
         }
-        // Two sides that meet in one: what keeps a deposed leader's lease alive for ever, if nobody probes.
+        // Two sides share one node. Without probing, this keeps a deposed leader's lease alive forever.
         _ => {
             let side: BTreeSet<u64> = all.iter().copied().filter(|_| rng.chance(50)).collect();
             let is_cut =

@@ -1,18 +1,16 @@
 //! The protocol simulation: the real openraft and our stores of log, state and snapshots, in virtual time.
 //!
-//! What is simulated is what they stand on: a network that delays, loses, reorders and repeats, whole and
-//! one-way; disks that forget what was not synced, take their time, and fail; machines that lose power. One
-//! seed gives a whole run, and the same seed the same run, byte for byte. Faults come in the first phase,
-//! while clients write and read; in the second all is mended, and within `TIMEOUT` a write must be accepted
-//! and all replicas be equal.
+//! The environment is simulated. The network delays, drops, reorders and duplicates messages, and has full
+//! and one-way partitions. Disks are slow, fail and lose unsynced data. Machines lose power. The same seed
+//! gives the same run, byte for byte. The first phase injects faults while clients write and read. The second
+//! repairs everything; within `TIMEOUT` a write must be accepted and all replicas must be equal.
 //!
 //! Machines are also reverted to a backup, emptied, and copied, one at a time. Their peers refuse them by the
 //! product's own rules, and the leader brings them back.
 //!
-//! Not simulated: gRPC and TLS between replicas, RocksDB (its own conformance and crash tests stand in
-//! `asterism-raft`), and `Replica`, which is bound to tokio: what a client may believe of an error is
-//! modelled as `Replica::propose` tells it, and the steps by which a member comes back as the daemon takes
-//! them.
+//! Not covered: gRPC and TLS between replicas, RocksDB (tested in `asterism-raft`), and `Replica`, which
+//! depends on tokio. The error classification of `Replica::propose` and the daemon's steps to readmit a
+//! member are modelled.
 
 mod client;
 mod disk;
@@ -43,10 +41,9 @@ type Types = asterism_raft::parts::Types<SimRuntime>;
 /// openraft, with all of its types.
 type Raft = openraft::Raft<Types, asterism_raft::parts::StateMachine>;
 
-/// How long faults come.
+/// Duration of fault injection.
 const FIRST_PHASE: Duration = Duration::from_secs(20);
-/// How soon after the last fault all must be well. A snapshot that was lost on its way is sent again after
-/// some seconds.
+/// Time limit for recovery after the last fault. Resending a lost snapshot takes several seconds.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The faults of a run.
@@ -67,7 +64,7 @@ pub fn run(seed: u64, options: &Options) -> Report {
     if let Err(panic) = ended {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-        recorder.judge("panic", Err(text.unwrap_or_else(|| "of something that is no text".to_owned())));
+        recorder.judge("panic", Err(text.unwrap_or_else(|| "the panic payload is not a string".to_owned())));
     }
     recorder.report(seed, plan)
 }

@@ -33,30 +33,30 @@ const APPEND_DEADLINE: Duration = Duration::from_secs(1);
 /// A lost snapshot is noticed after this long; production waits longer, for snapshots that are larger.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(3);
 
-/// Which life of a machine: what an earlier one sent is not answered to a later one.
+/// Identifies one boot of a machine. Answers to an earlier boot do not reach a later one.
 pub(super) type BootId = u32;
 
-/// The wires between all machines.
+/// The links between all machines.
 #[derive(Clone)]
 pub(super) struct Links(Arc<Mutex<State>>);
 
 struct State {
     rng: Rng,
-    /// Who is reached at each node's address.
+    /// The peer at each node's address.
     running: BTreeMap<u64, Peer>,
-    /// Processes that run on a copy of a node's disk, at addresses of their own that nobody knows.
+    /// Processes that run on a copy of a node's disk, at addresses unknown to the others.
     copies: BTreeSet<(u64, BootId)>,
-    /// From one to the other, not back.
+    /// The cut links; each entry is one direction.
     cut: BTreeSet<(u64, u64)>,
     quality: LinkQuality,
 }
 
-/// What befalls messages.
+/// Loss, duplication and delay of messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LinkQuality {
     pub lost_percent: u64,
     pub twice_percent: u64,
-    /// The longest way in milliseconds.
+    /// The maximum delay.
     pub slow_ms: u64,
 }
 
@@ -96,12 +96,12 @@ impl Links {
         self.state().quality = quality;
     }
 
-    /// These ways are cut, and no others.
+    /// Replaces the set of cut links.
     pub fn cut(&self, ways: impl IntoIterator<Item = (u64, u64)>) {
         self.state().cut = ways.into_iter().collect();
     }
 
-    /// Whoever runs as `node` now.
+    /// The Raft instance that currently runs as `node`.
     pub fn raft(&self, node: u64) -> Option<Raft> {
         self.peer(node).map(|peer| peer.raft)
     }
@@ -126,7 +126,7 @@ impl Links {
         (!is_lost && !state.cut.contains(&(from, to))).then_some(span)
     }
 
-    /// After what time the same message comes once more, if it does.
+    /// The delay of a duplicate, if the message is duplicated.
     fn copy(&self) -> Option<Duration> {
         let mut state = self.state();
         let percent = state.quality.twice_percent;
@@ -138,7 +138,7 @@ impl Links {
     }
 }
 
-/// Why a peer does not do what a message asks for.
+/// The reason why a peer rejects a message.
 #[derive(Debug)]
 pub(super) struct Refusal {
     sentence: String,
@@ -157,7 +157,7 @@ impl Refusal {
     }
 }
 
-/// No answer that counts.
+/// The reason why a request got no usable answer.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Unanswered {
     #[error("no answer in time")]
@@ -166,14 +166,14 @@ pub(super) enum Unanswered {
     Refused(String),
 }
 
-/// Makes clients for one life of a machine.
+/// Creates clients for one boot of a machine.
 #[derive(Clone)]
 pub(super) struct Network {
     pub links: Links,
     pub own: Own,
 }
 
-/// Who sends: the part of a [`Peer`] that is there before its consensus.
+/// The sender's identity: the part of a [`Peer`] that exists before Raft starts.
 #[derive(Clone)]
 pub(super) struct Own {
     pub node: u64,
@@ -215,7 +215,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Sends a message, and its answer back. What is under way arrives whether or not the asker still waits.
+    /// Sends a request and returns the answer. A message in flight arrives even if the sender stops waiting.
     pub async fn ask<A, F>(
         &self,
         deadline: Duration,
@@ -234,7 +234,7 @@ impl Client {
             let Some(span) = way else { return };
             SimRuntime::sleep(span).await;
             let Some(peer) = links.peer(to) else {
-                // The system that is left answers that nobody listens.
+                // Without the process, the kernel refuses the connection.
                 let _ = sender.send(Err(Refusal { sentence: "connection refused".to_owned(), loss: None }));
                 return;
             };
@@ -259,7 +259,7 @@ impl Client {
                 }
                 Err(Unanswered::Refused(refusal.sentence))
             }
-            // Lost on the way: whoever asked waits in vain.
+            // The message was lost, so the sender times out.
             Ok(Err(_)) => {
                 SimRuntime::sleep(deadline).await;
                 Err(Unanswered::Timeout)
@@ -268,7 +268,7 @@ impl Client {
         }
     }
 
-    /// Asks somebody who may take part, and remembers that it does.
+    /// Sends a request to a peer that may participate, and records its participation.
     async fn consult<A, F>(
         &self,
         action: RPCTypes,

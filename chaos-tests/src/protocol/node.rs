@@ -1,4 +1,4 @@
-//! One machine through all of its lives: booted from its platter, killed, booted again.
+//! A simulated machine that boots from its storage, is killed and boots again.
 
 use std::sync::{
     Arc,
@@ -27,7 +27,7 @@ use crate::sim::Rng;
 
 /// So small that snapshots are made, sent and installed all the time.
 const SNAPSHOT_EVERY: u64 = 25;
-/// Lives of copies are counted from here.
+/// The first boot id of cloned machines.
 const COPIES: BootId = 1 << 16;
 
 pub(super) struct Node {
@@ -41,7 +41,7 @@ pub(super) struct Node {
     rng: Rng,
 }
 
-/// What a machine is while it runs.
+/// The state of a running machine.
 pub(super) struct Alive {
     pub raft: Raft,
     pub machine: StateMachine,
@@ -80,14 +80,14 @@ impl Node {
         self.backup.is_some()
     }
 
-    /// Its disk is what the last backup holds. Only while it is down.
+    /// Restores the last backup. The machine must be down.
     pub fn revert(&mut self) {
         if let Some(backup) = &self.backup {
             self.storage = backup.copy();
         }
     }
 
-    /// Its disk is empty. Only while it is down.
+    /// Empties the disk. The machine must be down.
     pub fn wipe(&mut self) {
         let mut identity = identity(self.id, &mut self.rng);
         if self.broken == Some(Breakage::LossesHidden) {
@@ -97,10 +97,10 @@ impl Node {
         self.backup = None;
     }
 
-    /// Starts on what the platter holds, and answers with the vote that was found there.
+    /// Boots from the storage and returns the stored vote.
     ///
     /// # Errors
-    /// What the platter holds is refused; it never should be.
+    /// When the stored data is rejected, which is a bug.
     pub async fn boot(&mut self, links: &Links) -> Result<Option<Vote>, String> {
         self.boot_id += 1;
         let (disk, failure) = (Mounted::new(self.storage.clone()), Failure::default());
@@ -154,7 +154,7 @@ impl Node {
         Ok(vote)
     }
 
-    /// The end of a life, at whatever point it stands. With `power`, what was not synced is lost.
+    /// Kills the machine at once. With `power`, unsynced writes are lost.
     pub async fn die(&mut self, links: &Links, power: bool) {
         let Some(alive) = self.alive.take() else { return };
         links.unplug(self.id, alive.boot_id);
@@ -164,7 +164,7 @@ impl Node {
         } else {
             self.storage.keep_all()
         }
-        // Its tasks end; whatever they still try meets a disk without power and wires that are unplugged.
+        // The remaining tasks can no longer reach the disk or the network.
         let _ = alive.raft.shutdown().await;
     }
 
@@ -175,12 +175,12 @@ impl Node {
         }
     }
 
-    /// Whether its disk stopped it, as it must stop then.
+    /// Whether a disk failure has stopped the node.
     pub fn has_failed(&self) -> bool {
         self.alive.as_ref().is_some_and(|alive| alive.failure.get().is_some())
     }
 
-    /// Whether the cluster has it begin again with an empty disk.
+    /// Whether the cluster has asked the node to restart with an empty disk.
     pub fn is_to_be_renewed(&self) -> bool {
         self.alive.as_ref().is_some_and(|alive| alive.renewal.load(Ordering::SeqCst))
     }

@@ -1,18 +1,18 @@
-//! What a run is told, and what it tells.
+//! The options and the report of a run.
 
 use std::{fmt, str::FromStr};
 
 use super::Fault;
 use crate::sim::Rng;
 
-/// How to run a seed.
+/// Options of a run.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// 3 or 5 unless told otherwise.
+    /// Number of replicas (default: 3 or 5, depending on the seed).
     pub replicas: Option<u64>,
-    /// Places of the plan that are kept; all without it.
+    /// Positions in the plan to keep; `None` for all.
     pub only: Option<Vec<usize>>,
-    /// Something of the simulation's own that is broken on purpose.
+    /// A deliberate bug in the harness.
     pub broken: Option<Breakage>,
     /// Whether the lines of the trace are kept.
     pub is_traced: bool,
@@ -24,15 +24,15 @@ impl Options {
     }
 }
 
-/// What the harness breaks to see whether its oracles notice. Each is in what is simulated or in a client,
-/// none in the product.
+/// A deliberate bug that tests the oracles. It affects the simulated environment or a client, never the
+/// product.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Breakage {
-    /// Disks say that they synced, and did not.
+    /// Disks acknowledge syncs without persisting the data.
     NoSync,
     /// Disks forget votes at a crash.
     VotesLost,
-    /// Clients read whatever a replica has.
+    /// Clients treat a stale read from any replica as current.
     StaleReads,
     /// Clients send a retry as a new request.
     NoRequestIds,
@@ -70,14 +70,14 @@ impl FromStr for Breakage {
             .iter()
             .copied()
             .find(|one| one.name() == text)
-            .ok_or_else(|| format!("`{text}` is nothing that can be broken: expected one of {names}"))
+            .ok_or_else(|| format!("unknown breakage `{text}`: expected one of {names}"))
     }
 }
 
-/// A promise that was not kept.
+/// A failed check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which one.
+    /// Name of the check.
     pub oracle: &'static str,
     pub what: String,
 }
@@ -88,11 +88,11 @@ impl fmt::Display for Violation {
     }
 }
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Debug)]
 pub struct Report {
     pub seed: u64,
-    /// Of the trace: equal runs have equal ones.
+    /// Digest of the trace; equal for equal runs.
     pub digest: String,
     /// Lines of the trace.
     pub events: u64,
@@ -101,7 +101,7 @@ pub struct Report {
     pub reads: u64,
     /// Replicas that lost power or were stopped by their disk, and came back.
     pub crashes: u64,
-    /// How long after the last fault all was well.
+    /// Time from the last fault to recovery.
     pub healed_after_ms: Option<u64>,
     pub plan: Vec<Fault>,
     pub violation: Option<Violation>,

@@ -1,4 +1,4 @@
-//! A replica as others meet it: what it checks before it answers, and what it asks before it takes part.
+//! A replica's peer protocol: the checks before it answers and before it participates.
 
 use std::{
     sync::{
@@ -20,7 +20,7 @@ use super::{
     network::{BootId, Network, Own, Refusal, Unanswered},
 };
 
-/// One life of a machine, on the wires.
+/// One boot of a machine, as the network sees it.
 #[derive(Clone)]
 pub(super) struct Peer {
     pub node: u64,
@@ -30,11 +30,11 @@ pub(super) struct Peer {
     pub machine: StateMachine,
     pub log: LogStore,
     pub is_silent: bool,
-    /// Set when the cluster has this node begin again with an empty disk.
+    /// Set when the cluster asks this node to restart with an empty disk.
     pub renewal: Arc<AtomicBool>,
 }
 
-/// What a node says when it is asked.
+/// A node's description of itself.
 #[derive(Debug, Clone)]
 pub(super) struct Description {
     pub is_empty: bool,
@@ -61,7 +61,7 @@ impl Peer {
         met.map_err(|_| Refusal::stopped())
     }
 
-    /// Answers also if it may take no part.
+    /// Answers even if this node may not participate.
     async fn describe(&self, envelope: &Envelope) -> Result<Description, Refusal> {
         let sender = self.station.check(envelope)?;
         let met = self
@@ -118,7 +118,7 @@ impl Peer {
     }
 }
 
-/// Questions that are answered whoever may take part.
+/// Requests that are answered regardless of clearance.
 impl Network {
     pub async fn describe(&self, node: u64, deadline: Duration) -> Result<Description, Unanswered> {
         let client = self.client(node);
@@ -128,7 +128,7 @@ impl Network {
         Ok(description)
     }
 
-    /// The same of a node that is refused, and on which disk it runs.
+    /// Describes a refused node and identifies its disk.
     pub async fn inspect(
         &self,
         node: u64,

@@ -1,4 +1,4 @@
-//! Sees all, says nothing until the end: the trace, the history, and the first promise that was not kept.
+//! Records the trace, the history and the first violation of a run.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -34,7 +34,7 @@ impl Recorder {
         }))
     }
 
-    /// From here on time counts.
+    /// Starts the clock.
     pub fn begin(&self) {
         self.seen().began = Some(SimInstant::now());
     }
@@ -56,7 +56,7 @@ impl Recorder {
         self.seen().violation.get_or_insert(Violation { oracle, what });
     }
 
-    /// Works on the history, and judges what comes of it.
+    /// Updates the history and records any resulting violation.
     pub fn record(&self, oracle: &'static str, work: impl FnOnce(&mut History) -> Result<(), String>) {
         let verdict = work(&mut self.seen().history);
         self.judge(oracle, verdict);

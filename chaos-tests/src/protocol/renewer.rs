@@ -1,4 +1,4 @@
-//! Brings members back that lost data, as the daemon's leader does (`asterismd/src/renewal.rs` and
+//! Readmits members that lost data, as the daemon's leader does (`asterismd/src/renewal.rs` and
 //! `members.rs`).
 
 use std::{collections::BTreeSet, time::Duration};
@@ -20,9 +20,9 @@ const STEP: Duration = Duration::from_secs(5);
 const ANSWER: Duration = Duration::from_millis(450);
 /// A learner that lacks no more entries than that has caught up.
 const CAUGHT_UP: u64 = 64;
-/// One of two processes under one id that was refused longer ago may have been stopped.
+/// After this time, a refused duplicate of a node may have been stopped.
 const LATELY: Duration = Duration::from_secs(10);
-/// Within that time another process under the same id is heard of, if there is one.
+/// Time within which a second process with the same id is detected.
 const RIVALS: Duration = Duration::from_secs(2);
 
 pub(super) struct Renewer {
@@ -31,7 +31,7 @@ pub(super) struct Renewer {
 }
 
 impl Renewer {
-    /// Until this life of the machine ends.
+    /// Runs until the machine stops.
     pub async fn work(self) {
         while self.network.links.is_alive(self.peer.node, self.peer.boot_id) {
             SimRuntime::sleep(PACE).await;
@@ -39,7 +39,7 @@ impl Renewer {
             self.ask_silent().await;
             let metrics = self.peer.raft.metrics().borrow_watched().clone();
             if metrics.state == ServerState::Leader {
-                // What is not done is tried again.
+                // The next round retries unfinished work.
                 let _ = SimRuntime::timeout(STEP, self.reconcile(&metrics)).await;
             }
         }

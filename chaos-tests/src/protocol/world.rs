@@ -1,4 +1,4 @@
-//! A run: replicas, clients and faults, then peace, and what must be so then.
+//! One run: starts replicas and clients, injects faults, repairs them and checks the result.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,13 +26,13 @@ use super::{
 use crate::sim::Rng;
 
 const CLIENTS: u64 = 4;
-/// How often replicas are looked at.
+/// Interval between checks of the replicas.
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);
 /// Is added to a node's id to name its copy.
 const COPY: u64 = 100;
-/// How long all may take to be there before a disk goes back.
+/// Time limit for all nodes to be ready before a disk is reverted.
 const GATHERING: Duration = Duration::from_secs(5);
-/// How long the others are left in peace then, to hear of it.
+/// Fault-free time in which the other nodes can detect the revert.
 const HEARING: Duration = Duration::from_millis(600);
 
 /// What clients see of the replicas.
@@ -43,7 +43,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// The leader as somebody knows it, most of the time; else just anybody.
+    /// Usually the leader as some replica knows it; otherwise a random replica.
     pub fn some_replica(&self, rng: &mut Rng) -> Option<(u64, Raft)> {
         let any = rng.between(1, self.count);
         let raft = self.links.raft(any)?;
@@ -56,7 +56,7 @@ impl Cluster {
         self.machines().get(&node).map(StateMachine::view)
     }
 
-    /// Waits until a replica has applied so much; false if it ended before.
+    /// Waits until a replica has applied `index`; false if it stopped first.
     pub async fn applied(&self, node: u64, index: u64) -> bool {
         let Some(mut applied) = self.machines().get(&node).map(StateMachine::watch_applied) else {
             return false;
@@ -85,7 +85,6 @@ struct World<'a> {
     recorder: &'a Arc<Recorder>,
 }
 
-/// Plays a run to its end.
 pub(super) async fn execute(seed: u64, options: &Options, plan: &[Fault], recorder: &Arc<Recorder>) {
     recorder.begin();
     let count = options.replicas_of(seed);
@@ -178,7 +177,7 @@ impl World<'_> {
         self.recorder.crashed();
     }
 
-    /// Makes the replicas one cluster. Whoever is asked may be asked again.
+    /// Initializes the cluster. The request may be repeated.
     async fn bootstrap(&mut self, count: u64) {
         let members: BTreeMap<u64, Address> = (1..=count).map(|id| (id, address(id))).collect();
         let raft = self.cluster.links.raft(1).expect("it was booted just now");
@@ -205,8 +204,7 @@ impl World<'_> {
         }
     }
 
-    /// Looks at all replicas, boots those whose time has come, and takes those away that their disks have
-    /// stopped.
+    /// Checks all replicas, boots those that are due, and takes down those with failed disks.
     async fn check_nodes(&mut self) {
         let ids: Vec<u64> = self.nodes.iter().map(|node| node.id).collect();
         for id in ids {
@@ -239,7 +237,7 @@ impl World<'_> {
     async fn restart_on(&mut self, id: u64, change: impl FnOnce(&mut Node)) {
         self.kill(id, false, Duration::ZERO).await;
         change(self.node(id));
-        // What was seen of the other disk binds it no more.
+        // The vote on the previous disk no longer applies.
         self.votes.remove(&id);
         self.boot(id).await;
     }
@@ -261,7 +259,7 @@ impl World<'_> {
         })
     }
 
-    /// Whether all take part, nobody is on the way back, and no second process runs under anybody's identity.
+    /// Whether all nodes participate, none is rejoining, and no clone runs.
     fn is_complete(&self) -> bool {
         let is_settled = |view: View| {
             let membership = view.state.membership();
@@ -280,8 +278,8 @@ impl World<'_> {
             })
     }
 
-    /// A disk goes back while all others run and hear of it: what nobody who answers knows of can't be
-    /// noticed. False if that does not come about in time.
+    /// Waits until all nodes run, because only a node that knew the lost data can detect a revert. Returns
+    /// false on timeout.
     async fn gather(&mut self) -> bool {
         self.repair().await;
         let deadline = SimInstant::now() + GATHERING;
@@ -337,7 +335,7 @@ impl World<'_> {
             FaultKind::Calm => self.cluster.links.set_quality(LinkQuality::HEALTHY),
             FaultKind::Transfer { to } => {
                 for raft in (1..=self.cluster.count).filter_map(|id| self.cluster.links.raft(id)) {
-                    // Whoever does not lead, or has stopped, has nothing to hand over.
+                    // Followers and stopped nodes have no leadership to transfer.
                     let _ = raft.trigger().transfer_leader(*to).await;
                 }
             }
@@ -355,8 +353,8 @@ impl World<'_> {
                 }
             }
             FaultKind::Wipe { node } => {
-                // Whoever answers knows the old disk, so the others may be down. Of two that lost data an
-                // operator would have to know.
+                // Any node that answers knows the old disk, so others may be down. Data loss on two nodes
+                // needs an operator.
                 if self.lost.is_none_or(|lost| lost == *node || self.is_complete()) {
                     self.lost = Some(*node);
                     self.restart_on(*node, Node::wipe).await;
@@ -376,7 +374,7 @@ impl World<'_> {
         }
     }
 
-    /// Everything is mended: the network is whole, the weather fair, all machines run on disks that work.
+    /// Repairs all links and disks, and boots all machines.
     async fn repair(&mut self) {
         self.recorder.note(format_args!("all is mended"));
         self.stop_copy().await;
@@ -413,7 +411,8 @@ impl World<'_> {
             }
         }
         let views: Vec<String> = (1..=self.cluster.count).map(|id| self.describe(id)).collect();
-        let what = format!("not well {TIMEOUT:?} after the last fault: {written:?} {}", views.join(", "));
+        let what =
+            format!("not recovered {TIMEOUT:?} after the last fault: {written:?} {}", views.join(", "));
         self.recorder.judge("healing", Err(what));
     }
 
@@ -447,7 +446,7 @@ impl World<'_> {
         )
     }
 
-    /// A write, by whoever leads; its index when it is in.
+    /// Writes through the current leader and returns the committed index.
     async fn write(&self, operation: Operation) -> Option<u64> {
         for raft in (1..=self.cluster.count).filter_map(|id| self.cluster.links.raft(id)) {
             let command =
@@ -461,7 +460,7 @@ impl World<'_> {
         None
     }
 
-    /// What must be so at the end.
+    /// Runs the final checks.
     async fn end(&mut self) {
         let Some(view) = self.cluster.view(1) else { return };
         let present: BTreeSet<String> =

@@ -1,5 +1,4 @@
-//! What was acknowledged is never lost, what was refused has not happened, and what nobody answered may be
-//! either.
+//! Checks that acknowledged writes persist and refused ones have no effect. Unanswered writes may do either.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +9,7 @@ use crate::sim::{
     operator::{Expectation, Operator},
 };
 
-/// What operators have asked for.
+/// The requests that operators have issued.
 #[derive(Default)]
 pub struct Acknowledged {
     issued: BTreeMap<(u64, u64), Operation>,
@@ -22,7 +21,7 @@ impl Acknowledged {
     }
 
     /// # Errors
-    /// An answer that the log knows nothing of.
+    /// The log has no entry for the answer.
     pub fn answered(&self, id: RequestId, reply: &Reply, log: &Consensus) -> Result<(), String> {
         let mut entries = log.entries.iter().rev().filter(|entry| entry.command.request == Some(id));
         if entries.any(|entry| entry.reply == *reply) {
@@ -31,15 +30,15 @@ impl Acknowledged {
         Err(format!("{}#{} was answered {reply:?}, and no entry of the log says so", id.session, id.sequence))
     }
 
-    /// What holds when everything has come to rest.
+    /// Runs the checks after convergence.
     ///
     /// # Errors
-    /// Something was done that nobody asked for, or an operator was told otherwise.
+    /// The log has an unrequested operation, or the state contradicts an answer.
     pub fn at_the_end(&self, log: &Consensus, operators: &[Operator]) -> Result<(), String> {
         for entry in &log.entries {
             let Some(id) = entry.command.request else { continue };
             if self.issued.get(&(id.session.0, id.sequence)) != Some(&entry.command.operation) {
-                return Err(format!("nobody asked for {:?}", entry.command));
+                return Err(format!("no operator requested {:?}", entry.command));
             }
         }
         let state = log.state();

@@ -1,5 +1,5 @@
-//! After everything is mended: one leader, equal replicas, every OVSDB at its target, all pairs reach one
-//! another, nothing left over, and nobody does anything any more.
+//! Checks convergence after all repairs: one leader, equal replicas, every OVSDB at its target, all pairs
+//! connected, no leftovers and no further activity.
 
 use asterism_model::{
     NetworkId,
@@ -12,7 +12,7 @@ use asterism_planner::{
 
 use crate::sim::{fabric::Groups, leader_state::LeaderState, world::World};
 
-/// How much was decided, and how often rows of hosts and pools have changed.
+/// Counts of log entries and of row changes on hosts and pools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extent {
     entries: usize,
@@ -21,8 +21,8 @@ pub struct Extent {
 }
 
 impl World {
-    /// What is not as it shall be, if anything is. `sound` is when all was: rows are not compared again
-    /// before any changes.
+    /// Returns the first unmet condition. `sound` is the extent at the last success; rows are compared again
+    /// only after a change.
     pub fn what_differs(&self, sound: Option<Extent>) -> Result<(), String> {
         self.operators_are_done()?;
         self.replicas_are_equal()?;
@@ -56,7 +56,7 @@ impl World {
         }
     }
 
-    /// A clock that was ahead has set the replicated one ahead, if any: it must not stay so.
+    /// A fast clock may have advanced the replicated clock. That must have been corrected.
     fn the_clock_is_right(&self) -> Result<(), String> {
         let (replicated, present) = (self.consensus.state().clock(), self.present());
         if runs_ahead(replicated, present) {
@@ -76,8 +76,8 @@ impl World {
         }
     }
 
-    /// What a slow host was sent may change it yet, though the leader has given up waiting for the answer.
-    /// What a switch is about to notice may give the leader something to do.
+    /// A slow host may still apply a request that timed out, and a pending BFD change may give the leader
+    /// more work.
     fn nothing_is_under_way(&self) -> Result<(), String> {
         if let Some(order) = self.orders.values().next() {
             return Err(format!("{} has not answered yet", self.machines[order.machine].label));
@@ -96,7 +96,7 @@ impl World {
             LeaderState::Idle | LeaderState::Claiming | LeaderState::Resting => None,
         });
         let (Some(leader), None) = (leading.next(), leading.next()) else {
-            return Err("not one leads, but none or several".into());
+            return Err("there is not exactly one leader".into());
         };
         if leader.epoch != self.consensus.state().epoch() {
             return Err(format!(
@@ -115,7 +115,7 @@ impl World {
             return Err(format!("the leader has no session with {}: {:?}", lane.host, lane.last_error));
         }
         if leader.reconciler.follows_turns() {
-            return Err("a bond has just turned".into());
+            return Err("a bond has just failed over".into());
         }
         if leader.reconciler.is_at_rest() {
             return Ok(());
@@ -129,7 +129,7 @@ impl World {
                 )
             })
             .collect();
-        Err(format!("the leader does not rest: {}; {:?}", busy.join(", "), leader.reconciler.findings()))
+        Err(format!("the leader is not idle: {}; {:?}", busy.join(", "), leader.reconciler.findings()))
     }
 
     fn hosts_have_their_targets(&self) -> Result<(), String> {
@@ -145,7 +145,7 @@ impl World {
                 return Err(format!("{label} is not at its target: {:?} {:?}", found.diff, found.conflicts));
             }
         }
-        // A machine that nobody answers for any more and that was put back keeps what it had.
+        // An unmanaged machine whose database was restored keeps its rows.
         let others = self
             .machines
             .iter()

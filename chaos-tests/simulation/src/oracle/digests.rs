@@ -15,7 +15,7 @@ pub struct Digests {
 
 impl Digests {
     /// # Errors
-    /// A replica's state after so many entries is not what it is elsewhere.
+    /// The replica's state differs from that of others at the same index.
     pub fn compare(
         &mut self,
         node: NodeId,

@@ -1,10 +1,10 @@
-//! One leader in each term, epochs that only rise, and nobody who leads an epoch that is another's.
+//! Checks that each term has one leader, that epochs increase, and that a leader uses only its own epoch.
 
 use std::collections::BTreeMap;
 
 use asterism_model::{Command, Effect, NodeId, Operation, Reply};
 
-/// Who was elected, and who claimed what.
+/// The elections and epoch claims so far.
 #[derive(Default)]
 pub struct Epochs {
     terms: BTreeMap<u64, usize>,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{Command, NetworkState, Refusal, Reply, RequestId};
 
-/// What each request was answered first.
+/// The first answer to each request.
 #[derive(Default)]
 pub struct ExactlyOnce {
     answers: BTreeMap<(u64, u64), Reply>,

@@ -1,8 +1,8 @@
-//! Fences never decrease, carry epochs that their writers claimed, and nobody writes after a later leader's
+//! Checks that fences never decrease and carry their writer's epoch, and that no leader writes after a later
 //! claim.
 //!
-//! A database that is put back to an earlier one has its earlier fence: then the memory of it goes back as
-//! well. One that is emptied has none, and still no deposed leader may write to it.
+//! A restored database has its old fence, so the oracle's record is reset too. An emptied database has no
+//! fence, but a deposed leader must still not write to it.
 
 use std::collections::BTreeMap;
 
@@ -24,12 +24,12 @@ struct Known {
 }
 
 impl Fences {
-    /// The database is a new one.
+    /// Records that the database was recreated.
     pub fn renewed(&mut self, machine: usize) {
         self.machines.entry(machine).or_default().last = None;
     }
 
-    /// The database is an earlier one.
+    /// Records that an older database was restored.
     pub fn put_back(&mut self, machine: usize, stored: &StoredFence) {
         let last = match stored {
             StoredFence::Present(fence) => Some(*fence),
@@ -38,7 +38,7 @@ impl Fences {
         self.machines.insert(machine, Known { last, epoch: last.map_or(0, |fence| fence.epoch) });
     }
 
-    /// A claim or a write of a replica was carried out.
+    /// A claim or a write of a replica was executed.
     ///
     /// # Errors
     /// The machine should have refused it.

@@ -1,4 +1,4 @@
-//! Rows that are not ours stay as they are.
+//! Checks that rows which Asterism does not own stay unchanged.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! A VM that is restored finds the network that its import has made or found. That no network is destroyed
-//! while a VM has an interface on it is judged by the pool itself.
+//! Checks that a restored VM finds the network that its import created or found. The fake pool itself checks
+//! that no network is destroyed while a VM uses it.
 
 /// `has_forgotten`: the pool went back to an earlier database meanwhile, and the import with it.
 ///

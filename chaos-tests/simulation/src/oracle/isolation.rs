@@ -1,4 +1,4 @@
-//! No frame of one network comes to another.
+//! Checks that no frame crosses between networks.
 
 use crate::sim::world::World;
 

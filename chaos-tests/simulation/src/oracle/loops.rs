@@ -1,9 +1,8 @@
-//! The links in use close no ring, so that no frame comes twice; and no ring of tunnels is laid either,
-//! whichever of their hosts are alive.
+//! Checks that active links form no loop, which would duplicate frames. Configured tunnels must form no loop
+//! either, whichever hosts are alive.
 //!
-//! A database that was put back to an earlier one may hold anything: until a leader has brought it to its
-//! target, and the rings that it made are open, rings through it are nobody's fault. A ring through a host
-//! that is away can't be seen before it is back.
+//! A restored database may hold anything. Loops through it are tolerated until a leader has brought it to its
+//! target and broken them. A loop through an unreachable host cannot be seen before the host returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +14,7 @@ use crate::sim::{
     world::World,
 };
 
-/// The links over which broadcasts may go and do, and which machines' databases are earlier ones.
+/// The input of the last check: configured links, active links and restored machines.
 #[derive(PartialEq, Eq)]
 pub struct Judged {
     laid: Vec<(Place, Place)>,
@@ -28,7 +27,7 @@ pub struct Judged {
 type Laid = BTreeMap<usize, Vec<(RowUuid, Place)>>;
 
 impl World {
-    /// After anything that the switches noticed: unless the links are those that were judged before.
+    /// Checks the fabric after a change, unless the links are the same as in the last check.
     pub fn judge_fabric(&mut self) {
         let judged = Judged {
             laid: self.fabric.links_in_use(true).collect(),
@@ -45,8 +44,7 @@ impl World {
         self.judge("loops", verdict);
     }
 
-    /// A broadcast goes over each link in use once: it comes twice somewhere exactly if these links close a
-    /// ring.
+    /// A broadcast crosses each active link once, so it is duplicated exactly if these links form a loop.
     fn no_frame_comes_twice(&self) -> Result<(), String> {
         let mut groups: Groups<(NetworkId, usize)> = Groups::new();
         for (one, other) in self.fabric.links_in_use(self.broken == Some(Breakage::BondsIgnored)) {
@@ -55,7 +53,7 @@ impl World {
             if !groups.join((network, one.0), (network, other.0)) && !self.is_any_host_restored(network) {
                 let (from, to) = (&self.machines[one.0].label, &self.machines[other.0].label);
                 return Err(format!(
-                    "a broadcast of {network} comes twice: {from}-{to} closes a ring of links in use"
+                    "a broadcast of {network} comes twice: {from}-{to} closes a loop of links in use"
                 ));
             }
         }
@@ -67,23 +65,22 @@ impl World {
         its.into_iter().any(|((machine, _), _)| self.machines[*machine].is_restored)
     }
 
-    /// No ring of tunnels with both their ends leads through a machine, from one port to another on each
-    /// host.
+    /// Checks that no loop of complete tunnels passes through the machine, using two ports on each host.
     ///
     /// # Errors
-    /// There is one.
+    /// There is such a loop.
     pub fn no_cycle_through(&self, machine: usize) -> Result<(), String> {
         match self.cycles_through(machine).find(|(network, _)| !self.is_any_host_restored(*network)) {
             Some((network, way)) => {
                 let names: Vec<String> =
                     way.iter().map(|machine| self.machines[*machine].label.to_string()).collect();
-                Err(format!("tunnels of {network} make a ring: {}", names.join(" - ")))
+                Err(format!("tunnels of {network} make a loop: {}", names.join(" - ")))
             }
             None => Ok(()),
         }
     }
 
-    /// The networks in which rings lead through a machine, each with the machines of one.
+    /// The networks with a loop through the machine, each with the machines of one loop.
     pub fn cycles_through(&self, machine: usize) -> impl Iterator<Item = (NetworkId, Vec<usize>)> {
         let ends = self.fabric.ends.iter().filter(move |((of, _), _)| *of == machine);
         let networks: BTreeSet<NetworkId> = ends.map(|(_, end)| end.network).collect();
@@ -114,7 +111,7 @@ fn comes_back(laid: &Laid, first: usize, first_port: RowUuid, place: Place, way:
     let (machine, _) = place;
     let before = *way.last().expect("a way has a beginning");
     if machine == first {
-        // In by the port that it left by is no ring.
+        // Returning through the same port is not a loop.
         let port = laid
             .get(&first)
             .into_iter()

@@ -1,5 +1,5 @@
-//! What must be true of a world, one promise a file. Each oracle keeps its own memory, and believes nothing
-//! that the code under test says of itself.
+//! The invariants of the simulation, one per file. Each oracle keeps its own state and does not trust reports
+//! from the code under test.
 
 pub mod acknowledged;
 pub mod convergence;
@@ -14,7 +14,7 @@ pub mod loops;
 pub mod orders;
 pub mod rows;
 
-/// Those that remember something.
+/// The stateful oracles.
 #[derive(Default)]
 pub struct Oracles {
     pub acknowledged: acknowledged::Acknowledged,

@@ -1,5 +1,5 @@
-//! A fence of its own on everything that a leader sends, one transaction at a time to each host, nothing
-//! after the end.
+//! Checks a leader's orders: each has a unique fence, a host has one transaction at a time, and none follows
+//! a step-down.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +11,7 @@ use asterism_planner::{Action, Event};
 
 use crate::sim::Time;
 
-/// After which a reconciler gives an answer up, by its default settings.
+/// The reconciler's default timeout for an answer.
 const GIVES_UP_AFTER: Duration = Duration::from_secs(15);
 
 /// What each leadership has sent.
@@ -40,7 +40,7 @@ impl Orders {
         self.leaderships.insert(generation, leadership);
     }
 
-    /// What it is told frees a host for the next transaction.
+    /// An event may free a host for the next transaction.
     pub fn on_event(&mut self, generation: u64, event: &Event) {
         let Some(leadership) = self.leaderships.get_mut(&generation) else { return };
         if let Event::Transacted { host, fence, .. } = event {
@@ -51,14 +51,14 @@ impl Orders {
     }
 
     /// # Errors
-    /// It must not do that.
+    /// The action violates one of the rules.
     pub fn acts(&mut self, generation: u64, action: &Action, now: Time) -> Result<(), String> {
         let Some(leadership) = self.leaderships.get_mut(&generation) else { return Ok(()) };
         if leadership.has_ended {
             return Err(format!("a leader that stepped down says {action:?}"));
         }
         if let Action::Disconnect { host } | Action::Connect { host, .. } = action {
-            // Its session ends, and with it the wait for an answer. A claim shuts out what is under way yet.
+            // Closing the session ends the wait. The next claim fences off requests still in flight.
             leadership.under_way.remove(host);
             Ok(())
         } else if let Action::Claim { host, fence, .. } = action {

@@ -55,7 +55,7 @@ impl Fact {
     }
 }
 
-/// Judges what a write has added, by all states that there were.
+/// Checks the rows that a write added against all past states.
 ///
 /// # Errors
 /// A row that no target explains.
@@ -70,18 +70,18 @@ pub fn explain(
     let mut added: Vec<Fact> = facts(after, before).difference(&old).cloned().collect();
     let upto = states.partition_point(|state| state.revision() <= fence.revision);
     let mut last = None;
-    // Most rows are wanted by the newest.
+    // The newest state explains most rows.
     for state in states.iter().take(upto).rev() {
         if added.is_empty() {
             return Ok(());
         }
-        // Those of one revision have one target.
+        // States of the same revision have the same target.
         let is_other = last.replace(state.revision()) != Some(state.revision());
         let mut hosts = state.hosts().values().filter(|_| is_other);
         let Some(host) = hosts.find(|host| endpoints.contains(&host.ovsdb)) else { continue };
         let networks: BTreeSet<NetworkId> = added.iter().map(Fact::network).collect();
         let networks = networks.iter().filter_map(|network| state.networks().get(network));
-        // What BFD costs is no matter here.
+        // The BFD budget is irrelevant here.
         let target = Targets::with(state, Arc::default()).part(host.id, networks);
         added.retain(|fact| !fact.is_wanted_by(&target));
     }
@@ -94,7 +94,7 @@ pub fn explain(
     }
 }
 
-/// Of the bridges that are others there.
+/// The facts of the bridges in `rows` that differ from `there`.
 fn facts(rows: &ObservedHost, there: &ObservedHost) -> BTreeSet<Fact> {
     let mut facts = BTreeSet::new();
     let differs = |(uuid, bridge): &(&RowUuid, _)| there.bridges.get(uuid) != Some(*bridge);

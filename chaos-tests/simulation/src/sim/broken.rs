@@ -1,11 +1,10 @@
-//! Things that are broken on purpose in the harness's own fakes, to show that the oracles see it. No part of
-//! the product knows of them.
+//! Deliberate bugs in the harness's fakes, which test the oracles. None of them changes the product.
 
 use std::{fmt, str::FromStr};
 
 macro_rules! breakages {
     ($($(#[$doc:meta])* $variant:ident $name:literal,)+) => {
-        /// What is broken.
+        /// A deliberate bug.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub enum Breakage {
             $($(#[$doc])* $variant,)+
@@ -24,19 +23,19 @@ macro_rules! breakages {
 }
 
 breakages! {
-    /// Hosts carry out whatever they are told, whoever left the stored fence.
+    /// Hosts accept writes regardless of the stored fence.
     GuardIgnored "guard-ignored",
     /// A leader writes with an epoch that it never claimed.
     ForgedFence "forged-fence",
     /// A leader sends whole targets, without regard to what must wait for other hosts.
     RingsIgnored "rings-ignored",
-    /// One replica applies with its own clock in place of the command's.
+    /// One replica applies with its own clock instead of the command's.
     LocalApply "local-apply",
     /// One replica skips an entry.
     SkippedEntry "skipped-entry",
     /// The log acknowledges an operator's write and loses it.
     LostWrite "lost-write",
-    /// Requests come without their place in their session.
+    /// Requests lack their request id.
     BareRetry "bare-retry",
     /// Each request comes twice, and takes effect each time.
     AppliedTwice "applied-twice",
@@ -50,7 +49,7 @@ breakages! {
     KeysIgnored "keys-ignored",
     /// Switches forward over all members of a bond.
     BondsIgnored "bonds-ignored",
-    /// Nobody is woken when a deadline has come.
+    /// Timers never fire.
     LostWakeUps "lost-wake-ups",
     /// Hosts keep the ports that they are told to remove.
     KeptPorts "kept-ports",

@@ -1,5 +1,4 @@
-//! The clocks of the replicas' machines, which jump, and what replicas make of them: the product's own
-//! decisions.
+//! Machine clocks that can jump. Replicas handle them with the product's own logic.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -25,7 +24,7 @@ pub struct Timekeeping {
 }
 
 impl World {
-    /// The present, whatever any clock says.
+    /// The true time.
     pub fn present(&self) -> Timestamp {
         Timestamp(EPOCH_MS + self.now.0 / 1000)
     }
@@ -47,7 +46,7 @@ impl World {
     pub fn compare_clocks(&mut self, replica: usize) {
         let own = self.machine_clock(replica);
         if self.replicas.iter().all(|replica| replica.skews.is_empty()) {
-            // They agree, as they mostly do.
+            // The common case: all clocks agree.
             if self.has_majority(replica) {
                 self.replicas[replica].timekeeping.agreed = Some((self.now, own));
             }
@@ -66,7 +65,7 @@ impl World {
         it.timekeeping.agreed = Some((self.now, Timestamp(own.0.saturating_add_signed(correction))));
     }
 
-    /// Whoever leads sets the replicated clock back that has been ahead for long enough.
+    /// The leader resets a replicated clock that has been ahead for long enough.
     pub fn correct_clock(&mut self, replica: usize) {
         let (state, wall) = (self.replicas[replica].state.clone(), self.wall_clock(replica));
         let leads = self.replicas[replica].leads.is_some();

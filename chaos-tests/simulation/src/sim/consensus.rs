@@ -1,9 +1,8 @@
-//! Raft as what it promises: one log, delivered late and in pieces; one leader in each term, and old ones
-//! that don't know it yet; proposals whose outcome nobody can tell.
+//! A model of Raft's guarantees: one log, delivered late and in pieces; one leader per term, with deposed
+//! leaders that do not know it yet; proposals with unknown outcomes.
 //!
-//! How Raft comes to that is not modelled. What is: a leader without a majority commits nothing; one that is
-//! followed by another may have some of its last proposals committed all the same, in their order; an answer
-//! may be lost.
+//! The protocol itself is not modelled. A leader without a majority commits nothing. Its successor may commit
+//! a prefix of its pending proposals. Answers may be lost.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,10 +25,10 @@ const PROPOSAL_DEADLINE: Duration = Duration::from_secs(5);
 /// The log and who leads.
 pub struct Consensus {
     pub entries: Vec<Entry>,
-    /// After each entry, the empty one first.
+    /// The state after each entry, starting with the empty state.
     pub states: Vec<Arc<NetworkState>>,
     pub term: u64,
-    /// Who was elected for that term, whether it lives or not.
+    /// The leader of the current term, dead or alive.
     pub leader: Option<usize>,
     pending: BTreeMap<u64, Pending>,
     unanswered: BTreeMap<u64, Proposer>,
@@ -40,7 +39,7 @@ pub struct Consensus {
 /// An entry of the log.
 pub struct Entry {
     pub command: Command,
-    /// What applying it answers.
+    /// The result of applying the entry.
     pub reply: Reply,
 }
 
@@ -51,12 +50,12 @@ struct Pending {
     command: Command,
 }
 
-/// Since when there is no leader that can commit, and when the others have had enough.
+/// A period without a leader that can commit. It ends with the election timeout.
 struct Leaderless {
     until: Time,
 }
 
-/// Who waits for an answer.
+/// The sender of a proposal.
 #[derive(Debug, Clone)]
 pub enum Proposer {
     /// The claim of an epoch.
@@ -78,11 +77,11 @@ pub enum Proposer {
     Timekeeping,
 }
 
-/// What a proposer is told.
+/// The answer to a proposal.
 #[derive(Debug, Clone)]
 pub enum Answer {
     Committed(Reply),
-    /// Nothing was proposed; that one leads, as far as this replica knows.
+    /// Nothing was proposed. Holds the leader that this replica knows.
     NotLeader(Option<usize>),
     Unknown(&'static str),
 }
@@ -134,13 +133,13 @@ impl World {
         let (replica, term) = (pending.replica, pending.term);
         if !self.can_commit(replica, term) {
             if self.consensus.term > term && self.replicas[replica].leads != Some(term) {
-                // A later leader's log takes the place of its own.
+                // A later leader's log replaces this entry.
                 self.consensus.pending.remove(&id);
                 return;
             }
             return self.later(Duration::from_millis(100), SimEvent::Replicated(id));
         }
-        // What was proposed before stands before it in the log.
+        // Earlier proposals commit first.
         let upto: Vec<u64> = self
             .consensus
             .pending
@@ -155,7 +154,7 @@ impl World {
         }
     }
 
-    /// A proposer has waited long enough. What it proposed may be committed yet.
+    /// Times out a proposal, which may still commit.
     pub fn overdue(&mut self, id: u64) {
         if let Some(proposer) = self.consensus.unanswered.remove(&id) {
             self.answer(proposer, Answer::Unknown("no answer within 5 s"));
@@ -223,7 +222,7 @@ impl World {
         }
     }
 
-    /// A replica has ended, or leads no longer: whoever waits for it is told, or finds out.
+    /// Ends the waits for a replica that has stopped or lost leadership.
     pub fn drop_unanswered(&mut self, replica: usize) {
         let its: Vec<u64> = self
             .consensus
@@ -256,7 +255,7 @@ impl World {
             && cut.is_none_or(BTreeSet::is_empty)
     }
 
-    /// Heartbeats: who lags is served, who leads no longer hears of it, and without a leader one is elected.
+    /// A heartbeat: updates lagging replicas, notifies deposed leaders and elects a leader if needed.
     pub fn raft_tick(&mut self) {
         let delay = self.rng.consensus.millis(50, 100);
         self.later(delay, SimEvent::RaftTick);
@@ -292,7 +291,7 @@ impl World {
         }
     }
 
-    /// Elects somebody who has a majority; not `except`, if there is a choice.
+    /// Elects a replica that reaches a majority, avoiding `except` if possible.
     pub fn elect(&mut self, except: Option<usize>) {
         let all = 0..self.replicas.len();
         let mut candidates: Vec<usize> = all.filter(|replica| self.has_majority(*replica)).collect();
@@ -332,8 +331,8 @@ impl World {
         self.send(delay, elected, incarnation, Message::StartLeading);
     }
 
-    /// Of what the leader before left pending the new one may have a first part; the rest is gone. Its
-    /// proposers hear nothing of either.
+    /// Commits a prefix of the previous leader's pending proposals and drops the rest. Proposers are not
+    /// notified.
     fn carry_over(&mut self) {
         let before = self.consensus.term - 1;
         let mut has_lost = false;
@@ -356,7 +355,7 @@ impl World {
             && self.rng.consensus.chance(30)
     }
 
-    /// Breakages: requests lose their place in their session, all or those that come again.
+    /// Breakages: strips the request id from all requests, or from retries.
     fn bare(&self, command: Command) -> Command {
         let comes_again = command.request.is_some_and(|id| self.oracles.exactly_once.knows(id));
         let is_bare = self.broken == Some(Breakage::BareRetry) || self.breaks_retries() && comes_again;

@@ -1,9 +1,8 @@
-//! What the switches do by themselves: tunnels that match at both ends, BFD, bonds. Nobody has to decide
-//! anything for it.
+//! The data plane: tunnel matching, BFD and bonds, which work without a controller.
 //!
-//! A tunnel's two ends find one another by type, key and addresses, as on the wire, and not by what we call
-//! them. A plain port forwards whatever BFD says; of a bond's members one is in use, and frames that arrive
-//! on another are dropped.
+//! A tunnel's two ends match by type, key and addresses, as on the wire, and not by name. A plain port
+//! forwards whatever BFD says; of a bond's members one is in use, and frames that arrive on another are
+//! dropped.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,7 +17,7 @@ use super::{
     world::{SimEvent, World},
 };
 
-/// A place of a tunnel: a machine and the interface's row.
+/// A tunnel end's location: machine and interface row.
 pub type Place = (usize, RowUuid);
 
 /// All tunnels' ends, and which bond's member is in use.
@@ -27,7 +26,7 @@ pub struct Fabric {
     pub ends: BTreeMap<Place, End>,
     /// By machine and port.
     active: BTreeMap<Place, RowUuid>,
-    /// The bridges of which these are the ends, by machine.
+    /// The bridges from which `ends` was derived, by machine.
     surveyed: BTreeMap<usize, Bridges>,
 }
 
@@ -37,9 +36,9 @@ type Bridges = BTreeMap<RowUuid, Shared<ObservedBridge>>;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct End {
     pub network: NetworkId,
-    /// The port that has it.
+    /// The port that contains the interface.
     pub port: RowUuid,
-    /// Whether that has others besides.
+    /// Whether the port has other interfaces.
     pub is_bonded: bool,
     wire: Wire,
     interval_ms: u64,
@@ -50,12 +49,12 @@ pub struct End {
     pub is_live: bool,
     said: BfdState,
     was_up: bool,
-    /// Counts what BFD is about to say; a change before that takes it back.
+    /// Generation of the pending BFD transition. A newer change cancels it.
     turn: u64,
     coming: BfdState,
 }
 
-/// By what ends match.
+/// The attributes by which two ends match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Wire {
     kind: Option<Encapsulation>,
@@ -80,19 +79,19 @@ impl Fabric {
         self.ends.values().all(|end| end.coming == end.said)
     }
 
-    /// Whether it is the one that its bond forwards over.
+    /// Whether the interface is its bond's active member.
     pub fn is_active(&self, machine: usize, row: RowUuid) -> bool {
         self.ends.get(&(machine, row)).is_some_and(|end| self.active.get(&(machine, end.port)) == Some(&row))
     }
 
-    /// A switch that starts forgets what it said.
+    /// Clears the state of a restarted switch.
     pub fn forget(&mut self, machine: usize) {
         self.ends.retain(|(of, _), _| *of != machine);
         self.active.retain(|(of, _), _| *of != machine);
         self.surveyed.remove(&machine);
     }
 
-    /// Takes the ends of a machine's tunnels in, unless its bridges are as they were.
+    /// Updates a machine's tunnel ends if its bridges have changed.
     fn survey(&mut self, machine: usize, bridges: &Bridges, ignores_keys: bool) {
         if self.surveyed.get(&machine) == Some(bridges) {
             return;
@@ -139,7 +138,7 @@ impl Fabric {
 }
 
 impl World {
-    /// Looks at all tunnels anew, after rows, power or ways have changed.
+    /// Re-evaluates all tunnels after a change of rows, power or links.
     pub fn rewire(&mut self) {
         let ignores_keys = self.broken == Some(Breakage::KeysIgnored);
         for (number, machine) in self.machines.iter().enumerate() {
@@ -180,7 +179,7 @@ impl World {
         carries(&self.machines[one]) && carries(&self.machines[other]) && !is_cut
     }
 
-    /// BFD notices after some of its intervals.
+    /// Schedules BFD transitions, which take several intervals.
     fn expect_turns(&mut self) {
         let expected = |end: &End| {
             let is_drained =
@@ -217,11 +216,11 @@ impl World {
         }
     }
 
-    /// BFD says something else.
+    /// Applies a scheduled BFD transition.
     pub fn bfd_turns(&mut self, place: Place, turn: u64) {
         let Some(end) = self.fabric.ends.get_mut(&place).filter(|end| end.turn == turn) else { return };
         if !self.machines[place.0].switches() {
-            // Goes on when its machine does.
+            // BFD resumes when the machine does.
             end.coming = end.said;
             return;
         }
@@ -237,7 +236,7 @@ impl World {
         self.judge_fabric();
     }
 
-    /// What bonds do: a member that is in use no longer is followed by another one that may be.
+    /// Fails each bond over from an unusable member to a usable one.
     fn follow_bonds(&mut self) {
         let mut bonds: BTreeMap<Place, Vec<(RowUuid, bool)>> = BTreeMap::new();
         for ((machine, row), end) in self.fabric.ends.iter().filter(|(_, end)| end.is_bonded) {
@@ -303,7 +302,7 @@ fn survey(number: usize, bridges: &Bridges, ignores_keys: bool, ends: &mut BTree
     }
 }
 
-/// Which of some things are joined.
+/// A union-find structure.
 #[derive(Default)]
 pub struct Groups<K>(BTreeMap<K, K>);
 
@@ -320,7 +319,7 @@ impl<K: Copy + Ord> Groups<K> {
         at
     }
 
-    /// Whether they were not joined yet.
+    /// Merges two groups. Returns whether they were separate.
     pub fn join(&mut self, one: K, other: K) -> bool {
         let (one, other) = (self.find(one), self.find(other));
         one != other && self.0.insert(one, other).is_none()

@@ -1,5 +1,4 @@
-//! What goes wrong, and when: planned before the run as data, so that a failing run can be tried again with
-//! less of it.
+//! The fault plan. It is generated before the run, so that a failing run can be repeated with fewer faults.
 
 use std::{fmt, str::FromStr, time::Duration};
 
@@ -9,11 +8,11 @@ use super::{Rng, Time};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
     pub at: Time,
-    /// Until it is mended; faults that are over at once have none.
+    /// Time until the repair; zero for instant faults.
     pub lasts: Duration,
     pub kind: FaultKind,
-    /// Whom it hits: places are counted round over what there is. Of replicas, an even `other` means whoever
-    /// leads.
+    /// Index of the target, modulo the number of candidates. For replicas, an even `other` selects the
+    /// leader.
     pub place: usize,
     pub other: usize,
 }
@@ -40,7 +39,7 @@ impl fmt::Display for Fault {
 
 macro_rules! kinds {
     ($($(#[$doc:meta])* $variant:ident $name:literal $weight:literal,)+) => {
-        /// What can go wrong.
+        /// The kinds of faults.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum FaultKind {
             $($(#[$doc])* $variant,)+
@@ -55,7 +54,7 @@ macro_rules! kinds {
                 }
             }
 
-            /// How often it comes up among others.
+            /// Relative frequency in a plan.
             fn weight(self) -> u64 {
                 match self {
                     $(Self::$variant => $weight,)+
@@ -68,7 +67,7 @@ macro_rules! kinds {
 kinds! {
     /// A replica's process ends; it comes back with its snapshot and its log.
     Kill "kill" 8,
-    /// A replica's process stops, and goes on as if nothing had been.
+    /// A replica's process is paused and resumed.
     Pause "pause" 8,
     /// Every replica ends at once.
     KillAll "kill-all" 1,
@@ -78,15 +77,15 @@ kinds! {
     CutPair "cut-pair" 4,
     /// Another replica is elected though nothing is wrong.
     Transfer "transfer" 5,
-    /// Whoever is deposed hears of it late.
+    /// Deposed leaders are notified late.
     SlowNews "slow-news" 4,
-    /// A replica's clock jumps by minutes to weeks, and back when it is mended.
+    /// A replica's clock jumps by minutes to weeks, and back when it is repaired.
     ClockJump "clock-jump" 2,
     /// A replica applies what is committed late.
     SlowApply "slow-apply" 3,
     /// A host loses power, and is switched on again.
     PowerOff "power-off" 8,
-    /// The same, and its database is empty then.
+    /// A host loses power and restarts with an empty database.
     Reinstall "reinstall" 4,
     /// A host's `ovsdb-server` hangs: it takes requests and answers them later.
     Freeze "freeze" 6,
@@ -100,21 +99,21 @@ kinds! {
     CutLink "cut-link" 6,
     /// A host's database is emptied while its machine runs.
     Empty "empty" 3,
-    /// A host's database is put back to an earlier one.
+    /// A host's database is restored to an earlier state.
     Restore "restore" 2,
-    /// A host's `ovsdb-server` starts anew, and hears from its switch later.
+    /// A host's `ovsdb-server` restarts, and its switch reconnects late.
     RestartDatabase "restart-database" 3,
     /// A host answers slowly.
     Slow "slow" 5,
     /// A host's connections break before answers come.
     Reset "reset" 5,
-    /// Somebody removes a row of ours, or changes one.
+    /// One of Asterism's rows is removed or changed by hand.
     Edit "edit" 4,
-    /// What is told to a leader is told twice.
+    /// Events reach the leader twice.
     Twice "twice" 2,
     /// A pool's XAPI takes calls and answers none.
     PoolHang "pool-hang" 3,
-    /// A pool's XAPI is away.
+    /// A pool's XAPI is down.
     PoolAway "pool-away" 4,
     /// A pool's XAPI refuses what it is asked for.
     PoolRefuse "pool-refuse" 2,
@@ -160,7 +159,7 @@ pub fn plan(seed: u64, kinds: &[FaultKind], until: Time) -> Vec<Fault> {
     let count = rng.between(2, 16);
     let mut faults: Vec<Fault> = (0..count)
         .map(|_| {
-            // Half of them close to another one: what is hard comes of two things at once.
+            // Half of the faults are close to another one: hard bugs need two at once.
             let at = Time(rng.between(2_000_000, until.0));
             let lasts = match rng.below(4) {
                 0 => rng.millis(20, 500),

@@ -1,4 +1,4 @@
-//! The second phase: everything is mended, and within a bound everything must be as it shall be, and stay so.
+//! The second phase: all faults are repaired, and the cluster must converge in time and stay converged.
 
 use std::time::Duration;
 
@@ -10,29 +10,28 @@ use super::{
 };
 use crate::oracle::{convergence::Extent, foreign, rows};
 
-/// Longest way back: a pause of the reconciler's is 30 s at most, another's answer is awaited for 15 s, and
-/// one may follow the other.
+/// Time limit for convergence. The reconciler's back-off of up to 30 s and its timeout of 15 s can add up.
 const HEALS_WITHIN: Duration = Duration::from_secs(120);
-/// How long nobody must do anything when all is done.
+/// How long the converged cluster must stay idle.
 const RESTS_FOR: Duration = Duration::from_secs(3);
 
-/// How far it is.
+/// Progress of the recovery.
 pub struct Healing {
     pub since: Time,
-    /// Since when all is done.
+    /// The current idle period.
     rests: Option<Rest>,
     pub done_at: Option<Time>,
     /// When all rows were last found to be right.
     sound: Option<Extent>,
 }
 
-/// All is done, it seems.
+/// A period in which the cluster appears converged.
 #[derive(Clone, Copy)]
 struct Rest {
     since: Time,
-    /// How much was written until then.
+    /// Number of writes at the start.
     writes: usize,
-    /// How much was decided until then.
+    /// Number of log entries at the start.
     entries: usize,
 }
 
@@ -55,7 +54,7 @@ impl World {
         healing.sound = differs.is_ok().then_some(extent);
         match (differs, healing.rests) {
             (Ok(()), Some(rest)) if rest.entries == entries && rest.writes != writes => {
-                let why = "rows are written though everything is as it shall be".to_owned();
+                let why = "rows were written after convergence".to_owned();
                 return self.judge("convergence", Err(why));
             }
             (Ok(()), Some(rest)) if rest.entries == entries => {
@@ -65,7 +64,7 @@ impl World {
                     return self.end();
                 }
             }
-            // A choice may wait for its time: then it rests anew.
+            // A delayed decision restarts the idle period.
             (Ok(()), Some(_) | None) => {
                 healing.rests = Some(Rest { since: now, writes, entries });
                 healing.done_at = Some(now);
@@ -73,7 +72,7 @@ impl World {
             (Err(why), _) => {
                 healing.rests = None;
                 if now.since(healing.since) > HEALS_WITHIN {
-                    let why = format!("{} s after everything was mended: {why}", HEALS_WITHIN.as_secs());
+                    let why = format!("{} s after everything was repaired: {why}", HEALS_WITHIN.as_secs());
                     return self.judge("convergence", Err(why));
                 }
             }
@@ -108,8 +107,7 @@ impl World {
         self.judge("loops", verdict);
     }
 
-    /// Machines that were put back count again when they are where they shall be, and the rings that they
-    /// made are open.
+    /// Checks restored machines again once they match their targets and their loops are broken.
     pub fn clear_restored(&mut self) {
         let state = self.consensus.state().clone();
         for host in state.hosts().values() {

@@ -1,4 +1,4 @@
-//! Carries the plan of faults out, and mends what it did.
+//! Injects and repairs the planned faults.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -22,7 +22,7 @@ impl World {
         self.later(fault.lasts, SimEvent::FaultEnds(number));
     }
 
-    /// Whom a fault of replicas hits.
+    /// The replica that a fault targets.
     fn replica_of(&self, number: usize) -> usize {
         let fault = self.plan[number];
         match self.consensus.leader.filter(|_| fault.other.is_multiple_of(2)) {
@@ -31,7 +31,7 @@ impl World {
         }
     }
 
-    /// Whether there was anything to hit.
+    /// Injects a fault. Returns whether it had a target.
     fn hit(&mut self, number: usize) -> bool {
         let fault = self.plan[number];
         let machine = fault.place % self.machines.len();
@@ -152,7 +152,7 @@ impl World {
         self.cuts.entry((one.min(other), one.max(other))).or_default().insert(number);
     }
 
-    /// Mends one fault, if it is not mended yet.
+    /// Repairs a fault if it is still active.
     pub fn end_fault(&mut self, number: usize) {
         if !self.on.remove(&number) {
             return;
@@ -216,7 +216,7 @@ impl World {
         }
     }
 
-    /// Everything is mended. Operators finish what they have begun.
+    /// Repairs all faults. Operators finish their current requests.
     pub fn repair_all(&mut self) {
         let on: BTreeSet<usize> = std::mem::take(&mut self.on);
         for number in on {
@@ -229,5 +229,5 @@ impl World {
     }
 }
 
-/// How often what shall be is compared with what is.
+/// Interval between convergence checks.
 pub const EXAMINED_EACH: Duration = Duration::from_millis(500);

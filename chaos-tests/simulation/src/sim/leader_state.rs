@@ -1,5 +1,5 @@
-//! The leader's shell, as `asterismd` has it: it claims an epoch, hands events to the real reconciler, and
-//! carries out what that wants. Whether consensus still lets it lead it may learn late.
+//! A model of the leader loop of `asterismd`: claims an epoch, passes events to the real reconciler and
+//! executes its actions. The loop may learn late that it was deposed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -24,7 +24,7 @@ pub enum LeaderState {
     Idle,
     Claiming,
     Leading(Box<Leading>),
-    /// Until it tries again.
+    /// Waiting before the next attempt.
     Resting,
 }
 
@@ -43,7 +43,7 @@ pub struct Leading {
 }
 
 impl World {
-    /// The leader's loop finds itself elected.
+    /// Starts the leader loop after an election.
     pub fn start_leading(&mut self, replica: usize) {
         let it = &mut self.replicas[replica];
         match it.leader_state {
@@ -118,7 +118,7 @@ impl World {
         self.now.tick()
     }
 
-    /// Hands an event to the reconciler, and carries out what comes of it.
+    /// Passes an event to the reconciler and executes the resulting actions.
     pub fn notify(&mut self, replica: usize, generation: u64, event: Event) {
         let now = self.tick();
         self.oracles.orders.on_event(generation, &event);
@@ -128,7 +128,7 @@ impl World {
         self.carry_out(replica);
     }
 
-    /// Its loop looks at the state soon, if it leads.
+    /// Schedules a state update for the replica's leader loop, if it leads.
     pub fn show_state_soon(&mut self, replica: usize) {
         let it = &mut self.replicas[replica];
         let incarnation = it.incarnation;
@@ -167,7 +167,7 @@ impl World {
         self.notify(replica, generation, Event::Proposed { operation, outcome });
     }
 
-    /// Does what the reconciler wants done.
+    /// Executes the reconciler's actions.
     fn carry_out(&mut self, replica: usize) {
         loop {
             let LeaderState::Leading(leading) = &mut self.replicas[replica].leader_state else { return };
@@ -222,7 +222,7 @@ impl World {
         self.send(at.since(now), replica, incarnation, Message::Wake { generation });
     }
 
-    /// The leader's loop hears that it leads no longer.
+    /// Notifies the leader loop that it was deposed.
     pub fn stop_leading(&mut self, replica: usize, generation: u64) {
         let now = self.tick();
         let Some(leading) = self.leading(replica, generation) else { return };
@@ -235,7 +235,7 @@ impl World {
         self.rest(replica);
     }
 
-    /// Sessions end with the leadership; what was sent over them is on its way.
+    /// Closes the leadership's sessions. Requests already sent stay in flight.
     pub fn end_leadership(&mut self, replica: usize) {
         let leader_state = std::mem::replace(&mut self.replicas[replica].leader_state, LeaderState::Idle);
         if let LeaderState::Leading(leading) = leader_state {
@@ -248,7 +248,7 @@ impl World {
         }
     }
 
-    /// Breakages of the shell.
+    /// Applies deliberate bugs of the leader loop.
     fn apply_breakage(&mut self, replica: usize, epoch: u64, action: Action) -> Action {
         match (self.broken, action) {
             (

@@ -1,4 +1,4 @@
-//! Hosts: machines with an OVSDB and a switch, and what befalls them.
+//! Simulated hosts, each with an OVSDB and a switch, and their faults.
 
 use std::{
     borrow::Cow,
@@ -19,9 +19,9 @@ use super::{
 };
 use crate::fake_host::{FakeHost, apply_diff, empty};
 
-/// Where rows that the harness writes by hand begin; no other row of a machine is there.
+/// The first id of manually edited rows, above all other row ids.
 const BY_HAND: u128 = 1 << 60;
-/// How many earlier databases a machine may be put back to.
+/// Number of earlier databases kept for restores.
 const BACKUPS: usize = 24;
 
 /// One host.
@@ -30,7 +30,7 @@ pub struct Machine {
     pub pool: usize,
     pub address: Ipv4Addr,
     pub db: FakeHost,
-    /// Faults that keep it from power.
+    /// Faults that keep the machine powered off.
     pub off: BTreeSet<usize>,
     /// Faults that make its `ovsdb-server` hang.
     pub frozen: BTreeSet<usize>,
@@ -44,21 +44,20 @@ pub struct Machine {
     /// Faults that keep its switch from connecting to its `ovsdb-server` again.
     pub unheard: BTreeSet<usize>,
     pub resets: BTreeSet<usize>,
-    /// Counts the lives of its `ovsdb-server`.
+    /// Counts the starts of `ovsdb-server`.
     pub boot: u64,
-    /// Orders that lie in its sockets while it hangs.
+    /// Orders buffered in sockets while the server hangs.
     pub backlog: Vec<u64>,
     backups: Vec<ObservedHost>,
     shown: BTreeMap<RowUuid, Shown>,
     /// VMs by bridge: ports that are not ours.
     pub plugged: BTreeMap<String, usize>,
-    /// Whether its database is an earlier one that no leader has brought to its target yet, or that has made
-    /// a ring.
+    /// Whether the database was restored, and still differs from its target or causes a loop.
     pub is_restored: bool,
     last_by_hand: u128,
 }
 
-/// A bridge as it was last shown, and the row that this was made of. Sessions share what is as it was.
+/// A bridge as last shown, with its source row. Sessions share unchanged bridges.
 struct Shown {
     row: Shared<ObservedBridge>,
     said: Shared<ObservedBridge>,
@@ -102,7 +101,7 @@ impl Machine {
         self.off.is_empty()
     }
 
-    /// Whether its `ovsdb-server` answers whom it hears.
+    /// Whether `ovsdb-server` answers requests.
     pub fn serves(&self) -> bool {
         self.is_on() && self.frozen.is_empty() && self.dark.is_empty()
     }
@@ -124,7 +123,7 @@ impl World {
         self.machines.iter().position(|machine| IpAddr::V4(machine.address) == address.ip())
     }
 
-    /// Carries an order out, and has it judged.
+    /// Executes an order and runs the oracles.
     pub fn execute(&mut self, order: &Order) -> Event {
         let machine = order.machine;
         let host = order.host;
@@ -255,7 +254,7 @@ impl World {
         picture
     }
 
-    // What befalls it.
+    // Faults.
 
     /// The machine loses power; its switch and its connections are gone.
     pub fn power_off(&mut self, machine: usize) {
@@ -268,7 +267,7 @@ impl World {
         self.rewire();
     }
 
-    /// The machine starts; those who still have a connection learn that there is none.
+    /// Starts the machine and resets stale connections.
     pub fn power_on(&mut self, machine: usize, is_empty: bool) {
         if is_empty {
             self.wipe(machine);
@@ -278,7 +277,7 @@ impl World {
         self.rewire();
     }
 
-    /// The server goes on: what lies in its sockets is carried out, whoever sent it.
+    /// Resumes the server, which executes the buffered orders of all senders.
     pub fn thaw(&mut self, machine: usize) {
         for number in std::mem::take(&mut self.machines[machine].backlog) {
             self.executes(number);
@@ -287,7 +286,7 @@ impl World {
         self.rewire();
     }
 
-    /// The database is made anew.
+    /// Recreates the database.
     pub fn wipe(&mut self, machine: usize) {
         let it = &mut self.machines[machine];
         it.boot += 1;
@@ -306,7 +305,7 @@ impl World {
         self.rewire();
     }
 
-    /// The database server starts anew, and the switch goes on.
+    /// Restarts the database server while the switch keeps running.
     pub fn restart_database(&mut self, machine: usize) {
         let it = &mut self.machines[machine];
         it.boot += 1;
@@ -315,7 +314,7 @@ impl World {
         self.changed(machine);
     }
 
-    /// The database is put back to an earlier one; the server is started anew for that.
+    /// Restores an earlier database and restarts the server.
     pub fn put_back(&mut self, machine: usize, place: usize) {
         let it = &mut self.machines[machine];
         let Some(earlier) = it.backups.get(place.checked_rem(it.backups.len()).unwrap_or(0)).cloned() else {
@@ -334,7 +333,7 @@ impl World {
         self.rewire();
     }
 
-    /// Somebody changes rows of ours by hand.
+    /// Edits Asterism's rows as an administrator might.
     pub fn edit_by_hand(&mut self, machine: usize, what: usize) {
         let it = &mut self.machines[machine];
         if !it.is_on() {
@@ -373,7 +372,7 @@ impl World {
         self.rewire();
     }
 
-    /// A VM comes to a bridge, or goes.
+    /// Attaches a VM to a bridge, or detaches it.
     pub fn plug(&mut self, machine: usize, place: usize, is_there: bool) {
         let it = &mut self.machines[machine];
         if !it.is_on() {
@@ -392,7 +391,7 @@ impl World {
         self.changed(machine);
     }
 
-    /// All VMs go where no network is wanted.
+    /// Detaches all VMs from bridges that are no longer wanted.
     pub fn unplug_unwanted(&mut self) {
         let state = self.consensus.state().clone();
         for machine in 0..self.machines.len() {

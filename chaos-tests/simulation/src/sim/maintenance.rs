@@ -14,10 +14,10 @@ use super::{
 };
 use crate::oracle::interfaces;
 
-/// From everything's mending until the owners of VMs delete those whose network is gone.
+/// Delay from the final repair until VMs of deleted networks are deleted.
 const KEPT_FOR: Duration = Duration::from_secs(10);
 
-/// What was begun in a pool.
+/// A maintenance operation in progress.
 pub enum Maintenance {
     Disabled { machine: usize },
     Protected,
@@ -26,7 +26,7 @@ pub enum Maintenance {
 }
 
 impl World {
-    // Each says whether there was anything to begin with.
+    // Like the other maintenance operations, returns whether it had a target.
 
     pub fn disable_host(&mut self, number: usize, side: usize) -> bool {
         let Some((host, machine)) = self.host_of(number, side) else { return false };
@@ -131,7 +131,7 @@ impl World {
         self.judge("interfaces", verdict);
     }
 
-    /// When all is mended for a while, the owners of VMs delete those whose network is gone: it may go then.
+    /// Deletes the VMs of deleted networks, so that the pool can remove these networks.
     pub fn delete_unserved_guests(&mut self) {
         let is_time = self.healing.as_ref().is_some_and(|healing| self.now.since(healing.since) > KEPT_FOR);
         if !is_time {
@@ -167,8 +167,8 @@ fn bond() -> TransportName {
     "xapi9".parse().expect("that is a name")
 }
 
-/// A host's address is on another network's PIF now, and XAPI moves the tunnels along: they are made anew.
-/// Whether it was there.
+/// Moves a host's address to another network's PIF; XAPI recreates the tunnels there. Returns whether `from`
+/// had the address.
 fn move_address(side: &mut XapiSide, host: XapiUuid, from: &TransportName, to: &TransportName) -> bool {
     let listed = side.inventory.hosts.get_mut(&host);
     let Some((listed, address)) =

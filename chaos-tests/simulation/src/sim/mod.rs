@@ -1,7 +1,7 @@
 //! The model simulation: one seed gives a whole run, and the same seed the same run, byte for byte.
 //!
-//! In its first phase a plan of faults is carried out while operators work, and safety is judged at every
-//! step; in the second everything is mended, and it must come to rest as it shall be.
+//! The first phase injects faults while operators work, and checks safety at every step. The second repairs
+//! all faults and checks convergence.
 
 pub mod broken;
 mod clocks;
@@ -61,7 +61,7 @@ pub fn run(seed: u64, options: &Options) -> Report {
             .downcast_ref::<String>()
             .cloned()
             .or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()))
-            .unwrap_or_else(|| "of something that is no text".to_owned());
+            .unwrap_or_else(|| "the panic payload is not a string".to_owned());
         world.judge("panic", Err(what));
     }
     let healing = world.healing.as_ref();

@@ -1,5 +1,4 @@
-//! Operators: requests in sessions, retried over several replicas until somebody answers; and what they may
-//! believe.
+//! Simulated operators. They send requests in sessions, retry across replicas and track the expected state.
 
 use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 
@@ -17,7 +16,7 @@ use super::{
 
 /// How long an operator waits for one replica.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// How often an operator tries before giving up; what became of the request is not known then.
+/// Attempts before an operator gives up and the outcome stays unknown.
 const ATTEMPTS: u32 = 7;
 /// Networks of one operator at a time, so that worlds stay small.
 const MOST_NETWORKS: usize = 2;
@@ -31,18 +30,18 @@ pub struct Operator {
     request: Option<Request>,
     last_attempt: u64,
     last_name: u32,
-    /// What it may believe of its own networks.
+    /// The expected state of the operator's networks.
     pub networks: BTreeMap<Name, Expectation>,
-    /// Whether it begins nothing new.
+    /// Whether the operator has stopped issuing requests.
     pub is_resting: bool,
 }
 
-/// What an operator knows of something.
+/// Whether an operator expects an object to exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expectation {
     There,
     Gone,
-    /// A request for the one or the other was never answered.
+    /// A create or delete request was never answered.
     Either,
 }
 
@@ -67,7 +66,7 @@ pub enum OperatorEvent {
         attempt: u64,
         answer: Answer,
     },
-    /// Nobody has answered.
+    /// The attempt timed out.
     Waits {
         attempt: u64,
     },
@@ -197,7 +196,7 @@ impl World {
         if request.attempts >= ATTEMPTS {
             self.tally.count("requests given up");
             operator.request = None;
-            // What became of it is not known: a session that has lost its place is of no use.
+            // After an unknown outcome the session's sequence number is unknown too, so drop the session.
             operator.session = None;
             operator.sequence = 0;
             return self.act_later(number);
@@ -280,7 +279,7 @@ impl World {
         Operation::EnableHost { host: disabled.get(place).cloned().unwrap_or(host) }
     }
 
-    /// Another address of its transport, or another way to its OVSDB, or both at once.
+    /// Changes a host's transport address, its OVSDB endpoint, or both.
     fn change_host(&mut self, number: usize, host: HostRef) -> Operation {
         let known = self.consensus.state().host_named(&host).map(|host| host.ovsdb.clone());
         let rng = &mut self.operators[number].rng;
@@ -301,7 +300,7 @@ impl World {
         Operation::UpdateHost { host, change }
     }
 
-    /// A host that is gone comes back; else one of a static pool goes.
+    /// Adds a removed host again, or else removes a host of a static pool.
     fn remove_or_add(&mut self, number: usize, host: HostRef) -> Operation {
         let state = self.consensus.state().clone();
         let is_known =
@@ -373,7 +372,7 @@ fn change(rng: &mut Rng, host: &HostRef, pool: &Name) -> NetworkChange {
     change
 }
 
-/// A request that makes or deletes something is on its way.
+/// Marks a network as unknown while its create or delete request is in flight.
 fn mark_unknown(networks: &mut BTreeMap<Name, Expectation>, operation: &Operation) {
     if let Operation::CreateNetwork(NetworkSpec { name, .. }) | Operation::DeleteNetwork { network: name } =
         operation
@@ -385,7 +384,8 @@ fn mark_unknown(networks: &mut BTreeMap<Name, Expectation>, operation: &Operatio
 fn expect_state(networks: &mut BTreeMap<Name, Expectation>, operation: &Operation, reply: &Reply) {
     let is_applied = matches!(reply, Reply::Applied { .. });
     if let Operation::CreateNetwork(NetworkSpec { name, .. }) = operation {
-        // Its name is its own: refused means that it is not there, unless the session is what is refused.
+        // The name is unique, so a refusal means that the network does not exist, unless the session was
+        // refused.
         let belief = match (is_applied, is_about_session(reply)) {
             (true, _) => Expectation::There,
             (false, false) => Expectation::Gone,

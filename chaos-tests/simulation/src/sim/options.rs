@@ -1,19 +1,19 @@
-//! What a run is given, and what comes of it.
+//! The options and the report of a run.
 
 use std::collections::BTreeMap;
 
 use super::{Breakage, Fault, FaultKind};
 
-/// The size of the world and what befalls it. What is absent follows from the seed.
+/// The size and faults of a run. Unset values are derived from the seed.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
     pub replicas: Option<usize>,
     pub pools: Option<usize>,
-    /// In each pool.
+    /// Number of hosts per pool.
     pub hosts: Option<usize>,
     /// Kinds to plan with; absent: all.
     pub faults: Option<Vec<FaultKind>>,
-    /// The places in the plan that are kept; absent: all.
+    /// Positions in the plan to keep; `None` for all.
     pub only: Option<Vec<usize>>,
     pub broken: Option<Breakage>,
     /// Whether the trace's lines are kept.
@@ -26,16 +26,16 @@ impl Options {
     }
 }
 
-/// A promise that was broken.
+/// A failed check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which oracle says so.
+    /// Name of the check.
     pub oracle: &'static str,
     pub at: String,
     pub what: String,
 }
 
-/// What one run did, for the summary: a harness that does nothing finds nothing.
+/// Activity counters, which show whether a run exercised anything.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Tally {
     pub counts: BTreeMap<&'static str, u64>,
@@ -62,14 +62,14 @@ impl Tally {
     }
 }
 
-/// What came of one run.
+/// The result of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
     pub seed: u64,
-    /// Of the trace: equal for equal runs.
+    /// Digest of the trace; equal for equal runs.
     pub digest: String,
     pub events: u64,
-    /// In virtual milliseconds, from the end of the first phase until everything was as it shall be.
+    /// Virtual time from the end of the first phase to convergence.
     pub healed_after_ms: Option<u64>,
     pub plan: Vec<Fault>,
     pub violation: Option<Violation>,

@@ -1,4 +1,4 @@
-//! Calls of a pool's XAPI: on their way there, carried out, and answered.
+//! Sends, executes and answers XAPI calls.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{
     world::{SimEvent, World},
 };
 
-/// A call under way.
+/// A call in progress.
 #[derive(Debug, Clone)]
 pub struct Call {
     link: u64,
@@ -22,7 +22,7 @@ pub struct Call {
 }
 
 impl World {
-    /// Makes a call; without a session nothing is sent, and the caller is told so.
+    /// Sends a call. Without a session, the call fails at once.
     pub fn call_pool(&mut self, replica: usize, pool: PoolId, ticket: u64, call: PoolCall) {
         let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
             return;
@@ -47,7 +47,7 @@ impl World {
             return self.answer_call(5, call, CallOutcome::Unknown("the connection was closed".into()));
         }
         if !side.hung.is_empty() {
-            // Carried out when it goes on, whoever waits for it.
+            // The call executes when XAPI resumes, even if the caller has given up.
             return self
                 .later(Duration::from_millis(250), SimEvent::Pool(PoolEvent::Arrives(Box::new(call))));
         }
@@ -79,7 +79,7 @@ impl World {
             self.match_bridges(call.side);
             self.pool_changed(call.side);
         }
-        // A host that has something to do for it needs its time.
+        // Calls that involve a host take longer.
         let delay = match call.call.host() {
             Some(_) => self.rng.network.millis(20, 900),
             None => self.rng.network.millis(2, 60),

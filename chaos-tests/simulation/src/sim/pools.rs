@@ -1,7 +1,7 @@
-//! Pools behind a XAPI: what their masters show and do, and what that makes of their hosts.
+//! Simulated XAPI pools: their masters, and their effects on hosts.
 //!
-//! A network's bridge on such a host is its pool's: it is there while the tunnel's PIF is plugged. The hosts
-//! listen for controllers once their pool has been told of one.
+//! The pool owns a network's bridge, which exists while the tunnel's PIF is plugged. Hosts listen for
+//! controllers once one was introduced to the pool.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +26,7 @@ use super::{
 };
 use crate::fake_pool::FakePool;
 
-/// How many earlier databases a slave may take over with.
+/// Number of earlier databases kept for restores.
 const BACKUPS: usize = 12;
 
 /// A pool behind a XAPI.
@@ -42,7 +42,7 @@ pub struct XapiSide {
     pub away: BTreeSet<usize>,
     /// Faults that make it refuse.
     pub refusing: BTreeSet<usize>,
-    /// What administrators have begun, by the fault that it is.
+    /// Maintenance in progress, by fault.
     pub maintenance: BTreeMap<usize, Maintenance>,
     /// Networks that were lost with an earlier database.
     forgotten: BTreeSet<ObjectRef>,
@@ -80,7 +80,7 @@ pub enum PoolEvent {
 }
 
 impl XapiSide {
-    /// `uuid` begins the numbers of its hosts.
+    /// Host UUIDs are numbered from `uuid`.
     pub fn new(name: Name, uuid: u128, machines: &[(usize, &Machine)]) -> Self {
         let hosts: BTreeMap<XapiUuid, usize> =
             machines.iter().map(|(number, _)| (host_uuid(uuid, *number), *number)).collect();
@@ -250,7 +250,7 @@ impl World {
         self.inform_of_pool(id, replica, generation, Event::PoolPicture { pool, inventory, picture });
     }
 
-    /// The master is away, or another one: sessions end.
+    /// Ends the sessions after the master stops or changes.
     pub fn lose_pool(&mut self, side: usize) {
         let ids: Vec<u64> =
             self.pool_sessions.iter().filter(|(_, link)| link.side == side).map(|(id, _)| *id).collect();
@@ -294,7 +294,7 @@ impl World {
                 .filter(|(name, _)| !has.contains(name))
                 .map(|(name, key)| (name.clone(), *key))
                 .collect();
-            // A bridge that its database does not know of any more it leaves alone.
+            // The pool leaves bridges alone that its database no longer lists.
             let surplus: BTreeSet<RowUuid> = rows
                 .bridges
                 .iter()

@@ -1,5 +1,4 @@
-//! What is going to happen, in order of time; what falls on one moment happens in the order in which it was
-//! put there.
+//! The event queue, ordered by time and then by insertion.
 
 use std::{cmp::Reverse, collections::BinaryHeap};
 
@@ -7,7 +6,7 @@ use super::Time;
 
 /// A queue of events.
 pub struct Queue<E> {
-    /// When, in which order, and where in `events`: these move often, and events are large.
+    /// Time, sequence number and index into `events`. Heap entries move often, and events are large.
     heap: BinaryHeap<Reverse<(Time, u64, usize)>>,
     events: Vec<Option<E>>,
     free: Vec<usize>,

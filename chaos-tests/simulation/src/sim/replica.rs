@@ -1,4 +1,4 @@
-//! One controller: its copy of the state, its life, and what its leader's loop is handed.
+//! A simulated controller: its state, its process lifecycle and its messages.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,16 +23,16 @@ use super::{
 /// One controller.
 pub struct Replica {
     pub node: NodeId,
-    /// Faults that keep its process from being there.
+    /// Faults that keep the process killed.
     pub killed: BTreeSet<usize>,
-    /// Faults that keep its process from running.
+    /// Faults that keep the process paused.
     pub paused: BTreeSet<usize>,
     /// Faults that make it slow to apply.
     pub slowed: BTreeSet<usize>,
     /// By how much its clock is off, by fault.
     pub skews: BTreeMap<usize, i64>,
     pub timekeeping: Timekeeping,
-    /// Counts its lives: nothing that is meant for an earlier one reaches it.
+    /// Counts process starts. Messages for an earlier incarnation are dropped.
     pub incarnation: u64,
     /// The term that it believes to lead.
     pub leads: Option<u64>,
@@ -49,17 +49,17 @@ pub struct Replica {
     deferred: Vec<Message>,
 }
 
-/// Something for a replica's process.
+/// A message to a replica's process.
 #[derive(Debug, Clone)]
 pub enum Message {
     Apply,
     /// It was elected.
     StartLeading,
-    /// Somebody knows a later term than this one.
+    /// Another replica knows a later term.
     Deposed {
         term: u64,
     },
-    /// The leader's loop hears of it.
+    /// The leader loop learns that it was deposed.
     StopLeading {
         generation: u64,
     },
@@ -149,7 +149,7 @@ impl World {
         }
     }
 
-    /// Has a replica apply what it lacks, as far as it hears of it.
+    /// Schedules applying the missing entries that the replica can receive.
     pub fn apply_soon(&mut self, replica: usize) {
         let it = &self.replicas[replica];
         let lags = it.applied < self.consensus.entries.len() && !it.is_apply_due && it.is_alive();
@@ -226,7 +226,7 @@ impl World {
         let truth = &self.consensus.states[index];
         let verdict = self.oracles.digests.compare(node, index, &it.state, truth);
         if verdict.is_ok() {
-            // Equal states may as well be one: the next comparison is about what has changed by then.
+            // Share equal states, so that the next comparison covers only new changes.
             it.state = Arc::clone(truth);
         }
         self.judge("digests", verdict);
@@ -266,7 +266,7 @@ impl World {
         self.judge("digests", is_equal);
     }
 
-    /// The process ends. What it sent stays on its way.
+    /// Kills the process. Its messages stay in flight.
     pub fn kill_replica(&mut self, replica: usize) {
         self.drop_unanswered(replica);
         self.end_leadership(replica);
@@ -280,12 +280,12 @@ impl World {
         it.is_apply_due = false;
     }
 
-    /// The process starts: a snapshot, the log after it, and then what the leader tells.
+    /// Starts the process from its snapshot and log. It then catches up from the leader.
     pub fn start_replica(&mut self, replica: usize) {
         let had = self.replicas[replica].applied;
         let (index, bytes) = self.replicas[replica].snapshot.clone();
         self.restore(replica, index, bytes);
-        // What it knew to be committed it may apply at once; some of it it has to be told again.
+        // Entries known as committed apply at once. The leader must confirm the last few again.
         let known = had.saturating_sub(self.rng.consensus.index(4)).max(index);
         while self.replicas[replica].applied < known && !self.is_over() {
             let place = self.replicas[replica].applied;
@@ -299,8 +299,8 @@ impl World {
         self.apply_soon(replica);
     }
 
-    /// The process goes on where it stopped. What sessions told comes in its order, and before anything that
-    /// they tell from now on; the rest before that or after.
+    /// Resumes the process. Deferred session events arrive in order and before new ones; other messages may
+    /// arrive before or after them.
     pub fn resume_replica(&mut self, replica: usize) {
         let incarnation = self.replicas[replica].incarnation;
         let mut told = Vec::new();

@@ -1,14 +1,14 @@
-//! Chance, all of it from one seed.
+//! Deterministic random numbers from one seed.
 //!
-//! Each actor throws dice of its own, seeded by the run's seed and the actor's name: what one actor does more
-//! or less often does not change what falls to the others.
+//! Each actor has its own generator, seeded with the run's seed and the actor's name, so one actor's draws do
+//! not affect another's.
 
 use std::time::Duration;
 
 use rand::{Rng as _, SeedableRng as _, rngs::ChaCha8Rng};
 use sha2::{Digest as _, Sha256};
 
-/// One actor's dice.
+/// One actor's random number generator.
 pub struct Rng(ChaCha8Rng);
 
 impl Rng {
@@ -51,7 +51,7 @@ impl Rng {
         items.get(self.index(items.len())).copied()
     }
 
-    /// By weight.
+    /// Makes a weighted random choice.
     pub fn choose<T: Copy>(&mut self, weighted: &[(u64, T)]) -> T {
         let all = weighted.iter().map(|(weight, _)| weight).sum();
         let mut left = self.below(all);

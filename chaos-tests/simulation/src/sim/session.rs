@@ -1,8 +1,7 @@
-//! A leader's session with one host's OVSDB: requests in order, pictures in order, and what a network does to
-//! them.
+//! A leader's session with a host's OVSDB: ordered requests and pictures over an unreliable network.
 //!
-//! What was sent may be carried out though its sender waits no longer, leads no longer, or is dead. It never
-//! is after the server that it was sent to has ended: a connection does not survive that.
+//! A request may execute after its sender has timed out, been deposed or died. It never executes after a
+//! server restart, which closes the connection.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -25,10 +24,10 @@ pub struct Session {
     pub replica: usize,
     pub generation: u64,
     pub host: HostId,
-    /// Whoever has the address; nobody may.
+    /// The machine with the host's address, if any.
     pub machine: Option<usize>,
     pub is_up: bool,
-    /// Counts connections: nothing of an earlier one concerns a later one.
+    /// Counts connections. Events of an earlier connection are ignored.
     pub connection: u64,
     /// An answer is overdue, and nothing is shown until it comes.
     late: BTreeSet<u64>,
@@ -39,14 +38,14 @@ pub struct Session {
     failures: u32,
 }
 
-/// What a host is told to do.
+/// The operation that an order requests.
 #[derive(Debug, Clone)]
 pub enum Work {
     Claim { root: RowUuid, stamp: Stamp },
     Transact { stored: Fence, stamp: Stamp, diff: Arc<HostDiff> },
 }
 
-/// Something that was sent to a host.
+/// A request sent to a host.
 #[derive(Debug, Clone)]
 pub struct Order {
     pub session: u64,
@@ -55,7 +54,7 @@ pub struct Order {
     pub generation: u64,
     pub host: HostId,
     pub machine: usize,
-    /// The server's life that it was sent in.
+    /// The server's start count when the order was sent.
     pub boot: u64,
     pub work: Work,
     /// Whether its sender still waits for the answer.
@@ -97,7 +96,7 @@ impl World {
         }
     }
 
-    /// Nobody waits for anything that was sent over it.
+    /// Closes a session and stops waiting for its orders.
     pub fn close_session(&mut self, session: u64) {
         self.sessions.remove(&session);
         for order in self.orders.values_mut().filter(|order| order.session == session) {
@@ -145,7 +144,7 @@ impl World {
         self.inform(id, replica, generation, event);
     }
 
-    /// Tells a leader what its session has to say, in order.
+    /// Delivers a session's events to the leader in order.
     fn inform(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
         let delay = self.rng.network.micros(20, 400);
         let at = self.now + delay;
@@ -165,7 +164,7 @@ impl World {
         self.send(span, replica, incarnation, Message::Notify { generation, event });
     }
 
-    /// Ends a connection: what was sent is unknown, and another one is tried.
+    /// Drops a connection and reconnects. Outstanding orders have unknown outcomes.
     pub fn lose_session(&mut self, id: u64, why: &'static str) {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         if !session.is_up {
@@ -208,7 +207,7 @@ impl World {
         self.orders.retain(|_, order| order.machine != machine);
     }
 
-    /// A machine has fallen silent: those who wait for it notice after a while, unless it comes back before.
+    /// Schedules timeouts for the sessions to a silent machine. They have no effect if it recovers first.
     pub fn watch_silence(&mut self, machine: usize) {
         for id in self.sessions_to(machine) {
             let Some(session) = self.sessions.get(&id).filter(|session| session.is_up) else { continue };
@@ -229,7 +228,7 @@ impl World {
         }
     }
 
-    /// Sends something to a host over the session that is there; without one nothing is sent.
+    /// Sends an order if the host has a session.
     pub fn order(&mut self, replica: usize, host: HostId, work: Work) {
         let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
             return;
@@ -291,12 +290,12 @@ impl World {
             return;
         }
         if !it.serves() {
-            // It lies in the server's socket.
+            // The order waits in the server's socket.
             it.backlog.push(number);
             return;
         }
         if !self.reaches(order.replica, machine) {
-            // Sent again and again while its connection lives; some of it got through before the cut.
+            // The order is retransmitted while the connection lives. Some orders got through before the cut.
             let is_alive = self
                 .sessions
                 .get(&order.session)
@@ -330,7 +329,7 @@ impl World {
             return;
         }
         if session.late.remove(&number) {
-            // Its fate is settled; what it is the next picture tells.
+            // The next picture shows the outcome.
             self.show_soon(order.session);
         } else if order.is_awaited {
             self.inform(order.session, order.replica, order.generation, event);
@@ -351,7 +350,7 @@ impl World {
         }
     }
 
-    /// Whether a leader is about to be shown something, or it is on its way.
+    /// Whether a picture is due or in flight.
     pub fn is_anything_to_show(&self) -> bool {
         self.sessions
             .values()
@@ -381,7 +380,7 @@ impl World {
         self.later(delay, SimEvent::Show(id));
     }
 
-    /// Shows a picture, unless nothing gets through: then as soon as something does.
+    /// Sends a picture as soon as the host is reachable.
     pub fn show(&mut self, id: u64) {
         let Some(session) = self.sessions.get(&id).filter(|session| session.is_up && session.is_show_due)
         else {

@@ -1,10 +1,8 @@
-//! Fewer faults for the same failure: a plan is data, so that parts of it can be left out one after the
-//! other.
+//! Shrinks a failing plan to fewer faults that cause the same failure.
 
 use super::{Options, Report, Violation, plan_of, run};
 
-/// The places of the plan that are enough to break the same promise, and the report of the run with just
-/// these.
+/// Returns the plan positions that suffice to fail the same check, and the report of that run.
 ///
 /// Halves are tried first, then smaller and smaller parts, as long as anything can be left out.
 pub fn shrink(seed: u64, options: &Options, violation: &Violation) -> (Vec<usize>, Report) {

@@ -13,7 +13,7 @@ impl Time {
         Self(millis * 1000)
     }
 
-    /// As the reconciler counts.
+    /// Converts to the reconciler's clock.
     pub fn tick(self) -> Tick {
         Tick(self.0 / 1000)
     }

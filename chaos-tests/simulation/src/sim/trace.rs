@@ -1,4 +1,4 @@
-//! What happened, as lines: hashed always, kept when somebody wants to read them.
+//! The trace of a run. Lines are always hashed, and stored on request.
 
 use std::fmt::{self, Write as _};
 
@@ -21,7 +21,7 @@ impl Trace {
 
     pub fn note(&mut self, now: Time, what: fmt::Arguments<'_>) {
         self.line.clear();
-        // A string takes whatever is written.
+        // Writing to a string cannot fail.
         let _ = writeln!(self.line, "{now} {what}");
         self.hash.update(self.line.as_bytes());
         self.count += 1;
@@ -30,7 +30,7 @@ impl Trace {
         }
     }
 
-    /// In hexadecimal, the first half of it, which is enough to tell two runs apart.
+    /// The first half of the hash in hexadecimal, which is enough to distinguish runs.
     pub fn digest(&self) -> String {
         self.hash.clone().finalize().iter().take(16).map(|byte| format!("{byte:02x}")).collect()
     }

@@ -1,4 +1,4 @@
-//! The world of one run: who is there, what is going to happen, and who judges it.
+//! The state and event loop of one run.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,14 +27,14 @@ use super::{
 };
 use crate::oracle::Oracles;
 
-/// How long faults go on.
+/// Duration of fault injection.
 pub const FIRST_PHASE: Time = Time(30_000_000);
 /// The cluster of every run.
 pub const CLUSTER: ClusterId = ClusterId(0xa57e);
-/// More than any run needs; what goes on for ever is a bug.
+/// More events than this indicate a livelock.
 const MOST_EVENTS: u64 = 400_000;
 
-/// Everything.
+/// The whole state of a run.
 pub struct World {
     pub now: Time,
     queue: Queue<SimEvent>,
@@ -49,7 +49,7 @@ pub struct World {
     /// Faults that cut two machines off from one another.
     pub cut_links: BTreeMap<(usize, usize), BTreeSet<usize>>,
     pub fabric: Fabric,
-    /// Whose transport has an address.
+    /// The machine that owns each transport address.
     pub addresses: BTreeMap<IpAddr, usize>,
     pub sides: Vec<XapiSide>,
     pub operators: Vec<Operator>,
@@ -60,7 +60,7 @@ pub struct World {
     pub last_order: u64,
     pub last_generation: u64,
     pub plan: Vec<Fault>,
-    /// Faults that are on.
+    /// Active faults.
     pub on: BTreeSet<usize>,
     pub slow_news: BTreeSet<usize>,
     pub twice: BTreeSet<usize>,
@@ -72,21 +72,21 @@ pub struct World {
     is_over: bool,
 }
 
-/// The dice of those who share none.
+/// Independent random streams.
 pub struct Streams {
     pub consensus: Rng,
     pub network: Rng,
     pub vms: Rng,
 }
 
-/// Something that is going to happen.
+/// A scheduled event.
 #[derive(Debug)]
 pub enum SimEvent {
     FaultBegins(usize),
     FaultEnds(usize),
-    /// The first phase is over: everything is mended.
+    /// Ends the first phase and repairs all faults.
     Heals,
-    /// Whether everything is as it shall be.
+    /// Checks convergence.
     Examines,
     RaftTick,
     Replicated(u64),
@@ -111,13 +111,13 @@ pub enum SimEvent {
     Vms,
 }
 
-/// What carries all tunnels, in every pool.
+/// The transport of all tunnels in every pool.
 pub fn transport() -> TransportName {
     "lan".parse().expect("that is a transport's name")
 }
 
 impl World {
-    /// A cluster that was initialised, with its pools, and nobody leads yet.
+    /// Creates an initialised cluster with pools and without a leader.
     pub fn new(seed: u64, options: &Options, plan: Vec<Fault>) -> Self {
         let mut rng = Rng::of(seed, "layout");
         let replicas = options.replicas.unwrap_or_else(|| if rng.chance(80) { 3 } else { 5 });
@@ -166,7 +166,7 @@ impl World {
         world
     }
 
-    /// What operators did long ago.
+    /// Commits the initial pools and hosts.
     fn bootstrap(&mut self, rng: &mut Rng, pools: usize, hosts: Option<usize>) {
         self.commit_at_start(Operation::InitCluster { cluster: CLUSTER, name: name("lab") });
         self.commit_at_start(Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
@@ -228,7 +228,7 @@ impl World {
         self.queue.put(self.now + delay, what);
     }
 
-    /// Runs until something is broken, or everything was mended and is as it shall be.
+    /// Runs until a check fails or the cluster has converged.
     pub fn run(&mut self) {
         while !self.is_over {
             let Some((at, what)) = self.queue.take() else {
@@ -280,7 +280,7 @@ impl World {
         self.later(delay, SimEvent::Vms);
     }
 
-    /// Takes an oracle's verdict: the first promise that is broken ends the run.
+    /// Records an oracle's result. The first violation ends the run.
     pub fn judge(&mut self, oracle: &'static str, verdict: Result<(), String>) {
         let Err(what) = verdict else { return };
         if self.violation.is_none() {

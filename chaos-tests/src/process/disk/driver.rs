@@ -1,5 +1,4 @@
-//! Answers the kernel's calls from the platter. Nothing is cached by the kernel for longer than a call, since
-//! a power cut changes what is there.
+//! The FUSE driver. Kernel caching is off, because a power cut changes the contents.
 
 use std::{
     ffi::OsStr,
@@ -19,7 +18,7 @@ use super::{
     storage::{Directory, File, Node, Storage},
 };
 
-/// How long the kernel may believe an answer.
+/// How long the kernel may cache an answer.
 const AT_ONCE: Duration = Duration::ZERO;
 const FIRST: Generation = Generation(0);
 const BLOCK: u32 = 4096;

@@ -1,8 +1,6 @@
-//! A disk of a replica's own, in memory and mounted through FUSE: it can lose its power, be full, be slow,
-//! fail, and lie.
+//! An in-memory FUSE disk for one replica. It can lose power, fill up, slow down, fail and skip syncs.
 //!
-//! What processes write is theirs to read at once, and gone with the power unless they synced it (the
-//! platter's affair).
+//! Writes are visible at once, but a power cut may lose those that were not synced.
 
 mod driver;
 mod storage;
@@ -20,19 +18,19 @@ use crate::sim::Rng;
 use driver::Driver;
 use storage::Storage;
 
-/// Where the kernel takes file systems from programs.
+/// The FUSE device.
 const FUSE: &str = "/dev/fuse";
 
 /// How a disk behaves at the moment.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Behavior {
-    /// Nothing grows, and nothing new fits.
+    /// Files cannot be created or extended.
     pub is_full: bool,
-    /// How long it takes to sync; all else waits meanwhile, as with a device that hangs.
+    /// Duration of a sync. All other operations wait, as on a hung device.
     pub sync_takes: Duration,
     /// Syncing fails with an I/O error.
     pub fails_to_sync: bool,
-    /// It says that it synced, and did not.
+    /// Syncs succeed without persisting the data.
     pub lies: bool,
 }
 
@@ -54,7 +52,7 @@ impl Disk {
     /// Mounts an empty disk on a directory.
     ///
     /// # Errors
-    /// When the kernel takes none.
+    /// When the mount fails.
     pub fn mount(on: &Path) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
         let mut options = Config::default();
@@ -64,20 +62,20 @@ impl Disk {
     }
 
     /// # Errors
-    /// Says what is missing.
+    /// When the FUSE device cannot be opened.
     pub fn available() -> Result<(), String> {
         match std::fs::File::options().read(true).write(true).open(FUSE) {
             Ok(_) => Ok(()),
-            Err(error) => Err(format!("{FUSE} can't be opened ({error}): `modprobe fuse` may bring it")),
+            Err(error) => Err(format!("cannot open {FUSE} ({error}); try `modprobe fuse`")),
         }
     }
 
-    /// The power goes. Whoever used the disk must be dead.
+    /// Cuts the power. The process that uses the disk must have exited.
     pub fn lose_power(&self, rng: &mut Rng) {
         self.shared.storage().lose_power(rng);
     }
 
-    /// Flips a bit of some file whose path `which` chooses, and tells which.
+    /// Flips a bit in a random file that `which` selects, and returns the file's path.
     pub fn damage(&self, rng: &mut Rng, which: impl Fn(&str) -> bool) -> Option<String> {
         let mut storage = self.shared.storage();
         let paths: Vec<(String, u64)> = storage.paths().into_iter().filter(|(path, _)| which(path)).collect();

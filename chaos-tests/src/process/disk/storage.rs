@@ -1,8 +1,8 @@
-//! What stands on a disk, and what would be left of it if the power went now. Pure.
+//! The contents of a disk, both visible and durable. Pure.
 //!
-//! A write is seen at once by whoever reads, and stays through a power cut only once its file was synced; a
-//! new name, a new place of a name, and a removed one only once their directory was. That is what POSIX
-//! promises and no more: file systems keep many names without being asked, and nothing should count on it.
+//! A write is visible at once, and durable after its file is synced. Creating, renaming and removing are
+//! durable after the directory is synced. POSIX guarantees no more, although real file systems often keep
+//! more.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub(super) enum Node {
 pub(super) struct File {
     pub seen: Vec<u8>,
     synced: Vec<u8>,
-    /// What makes `seen` of `synced`, oldest first.
+    /// The changes from `synced` to `seen`, oldest first.
     pending: Vec<Change>,
     /// Open files outlive their names.
     opens: u32,
@@ -84,7 +84,7 @@ impl Storage {
         files.sum()
     }
 
-    /// Puts something new under a name; nothing where there is no such directory.
+    /// Adds a directory entry. Returns `None` if the directory does not exist.
     pub fn add(&mut self, parent: u64, name: &str, node: Node) -> Option<u64> {
         let number = self.next;
         self.directory_mut(parent)?.seen.insert(name.to_owned(), number);
@@ -93,12 +93,12 @@ impl Storage {
         Some(number)
     }
 
-    /// Takes a name away.
+    /// Removes a directory entry.
     pub fn remove(&mut self, parent: u64, name: &str) -> Option<u64> {
         self.directory_mut(parent)?.seen.remove(name)
     }
 
-    /// Gives something another name, in the place of what had it.
+    /// Renames an entry and replaces any existing destination.
     pub fn rename(&mut self, from: (u64, &str), to: (u64, &str)) -> Option<()> {
         self.directory(to.0)?;
         let number = self.remove(from.0, from.1)?;
@@ -128,7 +128,7 @@ impl Storage {
         Some(())
     }
 
-    /// What was written to a file is there for good; or, of a directory, the names in it.
+    /// Makes a file's data or a directory's entries durable.
     pub fn sync(&mut self, number: u64) {
         match self.nodes.get_mut(&number) {
             Some(Node::File(file)) => {
@@ -144,8 +144,7 @@ impl Storage {
         }
     }
 
-    /// The power goes. Of what was not synced the oldest writes to each file may have arrived, the last of
-    /// them in part.
+    /// Cuts the power. Each file keeps a random prefix of its unsynced writes; the last one may be torn.
     pub fn lose_power(&mut self, rng: &mut Rng) {
         for node in self.nodes.values_mut() {
             match node {
@@ -156,8 +155,7 @@ impl Storage {
         self.remove_unlinked();
     }
 
-    /// Flips a bit of a stored file, `place` bytes in; counted round over its length. Gives whether it has
-    /// any.
+    /// Flips a bit at offset `place`, modulo the file's length. Returns false for an empty file.
     pub fn damage(&mut self, number: u64, place: usize) -> bool {
         let Some(file) = self.file_mut(number).filter(|file| !file.seen.is_empty()) else { return false };
         let place = place % file.seen.len();
@@ -186,7 +184,7 @@ impl Storage {
         found
     }
 
-    /// What neither a name leads to, now or after a power cut, nor anybody has open.
+    /// Frees nodes that are not open and have neither a visible nor a durable name.
     fn remove_unlinked(&mut self) {
         let mut reached = BTreeSet::new();
         let mut open = vec![ROOT];
@@ -261,7 +259,7 @@ mod tests {
         Rng::of(1, "power")
     }
 
-    /// A file with a name that stays.
+    /// A file with a durable directory entry.
     fn with_file() -> (Storage, u64) {
         let mut storage = Storage::default();
         let file = storage.add(ROOT, "log", Node::File(File::default())).unwrap();

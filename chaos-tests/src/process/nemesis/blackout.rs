@@ -1,5 +1,4 @@
-//! The power goes: a controller's process ends, and of its disk only what was synced is left, with the last
-//! writes cut off anywhere.
+//! Power loss: a controller is killed, and its unsynced writes are cut off at a random point.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +12,7 @@ use crate::sim::Rng;
 
 pub(super) const POWER: Nemesis = Nemesis {
     name: "power",
-    about: "a controller loses its power, and what its disk had not synced",
+    about: "a controller loses power and its unsynced writes",
     weight: 6,
     lasts_ms: (100, 5_000),
     available: has_disks,
@@ -29,7 +28,7 @@ pub(super) const BLACKOUT: Nemesis = Nemesis {
     inject: all,
 };
 
-/// Whether controllers have disks that the harness can trouble.
+/// Checks that controllers can use FUSE disks.
 pub(super) fn has_disks(_: &World) -> Result<(), String> {
     Disk::available()
 }
@@ -43,7 +42,7 @@ fn one(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 
 fn all(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let nodes = target!(world.pick_all());
-    // Nobody has the time to hear of another's end.
+    // No controller may notice another's failure first.
     for node in &nodes {
         world.lab.controller_mut(*node)?.pause()?;
     }

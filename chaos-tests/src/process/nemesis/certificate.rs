@@ -1,4 +1,4 @@
-//! A controller's certificate is replaced while it works; or half of one is there, which it must not take up.
+//! Renews a running controller's certificate, or truncates it. The controller must not load a truncated one.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::sim::Rng;
 
 pub(super) const CERTIFICATE: Nemesis = Nemesis {
     name: "certificate",
-    about: "a controller's certificate is renewed, or cut short for a while",
+    about: "a controller's certificate is renewed, or truncated for a while",
     weight: 2,
     lasts_ms: (1_000, 12_000),
     available: always,
@@ -28,7 +28,7 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let whole = fs::read(&file).map_err(failed)?;
     fs::write(&file, &whole[..whole.len() / 2]).map_err(failed)?;
     let heal = move |world: &mut World| renew(&world.lab, node);
-    Ok(Installed::of_controller(node, format!("{title}'s certificate is cut short"), heal))
+    Ok(Installed::of_controller(node, format!("{title}'s certificate is truncated"), heal))
 }
 
 fn renew(lab: &Lab, node: u8) -> Result<()> {

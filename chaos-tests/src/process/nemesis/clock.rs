@@ -1,7 +1,6 @@
-//! A controller's clock jumps: what it reads as the time of day, not what it measures time by.
+//! Shifts a controller's wall clock. Its monotonic clock is unchanged.
 //!
-//! By libfaketime, which the controllers are started with where it is installed; each reads how far off it is
-//! from a file.
+//! Controllers run with libfaketime if it is installed, and read their offset from a file.
 
 use std::{fs, path::Path};
 
@@ -22,7 +21,7 @@ pub(super) const JUMP: Nemesis = Nemesis {
 /// Where Debian and Fedora install it.
 const LIBRARIES: [&str; 2] =
     ["/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1", "/usr/lib64/faketime/libfaketimeMT.so.1"];
-/// In a controller's own directory, in which its process works.
+/// The offset file in a controller's working directory.
 const OFFSET: &str = "clock";
 
 fn library() -> Result<&'static str, String> {
@@ -30,7 +29,7 @@ fn library() -> Result<&'static str, String> {
     found.ok_or_else(|| "libfaketime is not installed".to_owned())
 }
 
-/// Lets a controller have a clock that can jump, if that is possible.
+/// Enables libfaketime for a controller, if available.
 pub(in super::super) fn prepare(lab: &mut Lab, node: u8) -> Result<()> {
     let Ok(library) = library() else { return Ok(()) };
     set(lab, node, 0)?;

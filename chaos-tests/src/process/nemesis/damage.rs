@@ -1,5 +1,5 @@
-//! A bit flips in what a controller has stored. It may be where nobody reads; else the controller must refuse
-//! to start, and is replaced when all else is healed.
+//! Flips a bit in a controller's data. If the controller reads that data, it must refuse to start, and is
+//! replaced after all other faults are healed.
 
 use asterism_lab::Result;
 
@@ -15,7 +15,7 @@ pub(super) const DAMAGE: Nemesis = Nemesis {
     inject,
 };
 
-/// Each one that is lost for good needs another in its place.
+/// Each lost controller needs a spare.
 pub(super) fn can_replace(world: &World) -> Result<(), String> {
     if world.options.nodes < 3 {
         return Err("with fewer than three controllers none can be replaced".into());
@@ -25,7 +25,7 @@ pub(super) fn can_replace(world: &World) -> Result<(), String> {
 
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if world.spares.len() <= world.lost.len() || !world.lost.is_empty() {
-        return Ok(Injected::Skipped("one more could not be replaced".into()));
+        return Ok(Injected::Skipped("no spare controller is left".into()));
     }
     let node = target!(world.pick_follower(rng));
     world.lab.controller_mut(node)?.kill()?;

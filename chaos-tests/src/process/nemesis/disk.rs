@@ -1,5 +1,5 @@
-//! A controller's disk is full, slow, or fails. A controller that can't store what it promises must end, and
-//! say why.
+//! A controller's disk is full, slow or failing. A controller that cannot persist its data must exit and log
+//! why.
 
 use std::time::Duration;
 

@@ -80,7 +80,7 @@ fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Installed::of_host(host, format!("{host}'s database hangs"), move |world| world.lab.thaw(host)))
 }
 
-/// A host of a static pool has its VMs at once; one of a pool behind a XAPI starts with an empty database.
+/// A host of a static pool has its VMs at once; one of a XAPI pool starts with an empty database.
 fn came_back(world: &mut World, host: HostName) -> Result<()> {
     if world.lab.is_behind_xapi(host.pool) {
         world.came_back_empty(host);

@@ -1,4 +1,4 @@
-//! Frames between a controller and everybody else vanish by chance.
+//! Drops a random share of a controller's frames.
 
 use asterism_lab::{Loss, Result, Underlay};
 

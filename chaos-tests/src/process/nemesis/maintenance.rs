@@ -1,5 +1,5 @@
-//! What administrators do with XCP-ng pools every day: backups, bonds, maintenance, high availability,
-//! toolstack restarts. And a pool's database that lost its last minutes.
+//! Routine XCP-ng administration: backups, bonds, maintenance, high availability and toolstack restarts. Also
+//! a pool database that loses its last minutes.
 
 use asterism_lab::{HostName, HostState, Result};
 
@@ -144,7 +144,7 @@ fn restart(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Injected::Installed(Installed::passed(format!("the toolstack of {host} restarted"))))
 }
 
-/// VMs that were restored since are gone with the records, which is the pool's loss.
+/// VMs restored since then are lost with the records. That is not the controllers' fault.
 fn forget(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let pool = pool::pick(world, rng);
     let all = world.lab.hosts().filter(|host| host.name().pool == pool).count();
@@ -158,14 +158,14 @@ fn forget(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Injected::Installed(Installed::passed(format!("the database of p{pool} has lost its last minutes"))))
 }
 
-/// A host of a pool behind a XAPI, whom nothing befalls.
+/// A host of a XAPI pool without an active fault.
 fn pick_host(world: &World, rng: &mut Rng) -> Result<HostName, String> {
     let mut free = world.free_hosts();
     free.retain(|host| world.lab.is_behind_xapi(host.pool));
-    rng.pick(&free).ok_or_else(|| "no host of a pool with a XAPI is free to be befallen".to_owned())
+    rng.pick(&free).ok_or_else(|| "all hosts of XAPI pools already have a fault".to_owned())
 }
 
-/// Hosts of a pool that are on, whatever else befalls them.
+/// The powered-on hosts of a pool, including those with other faults.
 fn running(world: &World, pool: u8) -> Vec<HostName> {
     let of_pool = world.lab.hosts().filter(|host| host.name().pool == pool);
     of_pool.filter(|host| host.state() == HostState::Running).map(|host| host.name()).collect()

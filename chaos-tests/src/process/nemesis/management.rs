@@ -1,4 +1,4 @@
-//! Controllers and hosts lose one another, while the hosts forward as before.
+//! Cuts controllers off from hosts, which keep forwarding.
 
 use asterism_lab::{Loss, Result, Underlay};
 
@@ -16,7 +16,7 @@ pub(super) const CUT: Nemesis = Nemesis {
 
 pub(super) const HOLD_BACK: Nemesis = Nemesis {
     name: "late-writes",
-    about: "what the leader sends to hosts arrives later, when it may lead no longer",
+    about: "the leader's writes to hosts are delayed, possibly until it is deposed",
     weight: 4,
     lasts_ms: (300, 6_000),
     available: always,
@@ -33,7 +33,7 @@ fn cut(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 
 fn hold_back(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let node = target!(world.pick_controller(rng));
-    let what = format!("what {} sends to hosts is held back", world.title(node));
+    let what = format!("writes of {} to hosts are delayed", world.title(node));
     world.lab.hold_back_writes(node)?;
     Ok(Installed::of_controller(node, what, move |world| world.lab.release_writes(node)))
 }

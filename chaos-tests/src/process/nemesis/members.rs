@@ -1,5 +1,4 @@
-//! A controller is replaced by a new one while all goes on: the new one is fed, votes, and the old one is
-//! gone for ever.
+//! Replaces a controller under load: the new one catches up and becomes a voter, and the old one is removed.
 
 use asterism_api::v1::{
     AddMember, ChangeMembersRequest, GetClusterStatusRequest, ReplaceMember, change_members_request::Change,
@@ -9,7 +8,7 @@ use asterism_lab::Result;
 use super::{super::world::World, Injected, Installed, Nemesis, target};
 use crate::sim::Rng;
 
-/// How often the cluster is asked whether a replacement was taken up, some seconds each time.
+/// Number of attempts, of a few seconds each, to learn whether a replacement was accepted.
 const ASKED_MOST: usize = 5;
 
 pub(super) const REPLACE: Nemesis = Nemesis {
@@ -19,7 +18,7 @@ pub(super) const REPLACE: Nemesis = Nemesis {
     lasts_ms: (4_000, 10_000),
     available: |world| {
         if world.options.nodes < 3 {
-            Err("one or two controllers can't do without one".into())
+            Err("a replacement needs at least three controllers".into())
         } else {
             Ok(())
         }
@@ -71,7 +70,7 @@ pub(in super::super) fn replace(
     world.ask(ChangeMembersRequest { change, force: false }).map(drop)
 }
 
-/// Nobody has heard whether the replacement was taken up: the cluster's list tells, once there is a leader.
+/// Resolves an unknown outcome of a replacement from the leader's member list.
 fn find_out(world: &mut World, old: u8, new: u8) -> Result<()> {
     for _ in 0..ASKED_MOST {
         if let Ok(status) = world.ask(GetClusterStatusRequest { local: false }) {
@@ -80,7 +79,7 @@ fn find_out(world: &mut World, old: u8, new: u8) -> Result<()> {
             if listed.chain(invited).any(|node| node == u64::from(new)) {
                 return retire(world, old, new);
             }
-            // Others may not have heard of it yet.
+            // Followers may lag behind.
             if status.leader == Some(status.node) {
                 world.lab.controller_mut(new)?.kill()?;
                 world.spares.insert(0, new);
@@ -88,12 +87,12 @@ fn find_out(world: &mut World, old: u8, new: u8) -> Result<()> {
             }
         }
     }
-    // Seen when all is healed.
+    // Resolved after all faults are healed.
     Ok(())
 }
 
-/// The new one can be befallen from here on, whether it votes already or not. The old one is left to run: it
-/// is told that it is gone.
+/// Makes the new controller a target for faults, even before it votes. The old one keeps running and learns
+/// of its removal.
 fn retire(world: &mut World, old: u8, new: u8) -> Result<()> {
     world.succeed(old, new);
     Ok(())

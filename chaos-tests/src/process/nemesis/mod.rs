@@ -1,5 +1,4 @@
-//! What can befall a laboratory, one file each: whether it can happen here, how it is brought about, how it
-//! is healed.
+//! The fault types. Each defines its prerequisites, its injection and its repair.
 
 mod blackout;
 mod certificate;
@@ -34,18 +33,18 @@ use crate::sim::Rng;
 /// One kind of fault.
 pub struct Nemesis {
     pub name: &'static str,
-    /// For those who choose.
+    /// Description for the help text.
     pub about: &'static str,
-    /// How often it comes up among others.
+    /// Relative frequency in a plan.
     pub weight: u64,
-    /// From and to, until it is healed. Zero for what is over at once.
+    /// Shortest and longest duration; zero for instant faults.
     pub lasts_ms: (u64, u64),
-    /// Why it can't happen here, if it can't.
+    /// Checks the fault's prerequisites.
     pub(super) available: fn(&World) -> Result<(), String>,
     pub(super) inject: fn(&mut World, &mut Rng) -> Result<Injected>,
 }
 
-/// What came of an injection.
+/// The result of an injection.
 pub(super) enum Injected {
     Installed(Installed),
     /// Nothing was done, and why.
@@ -54,20 +53,20 @@ pub(super) enum Injected {
     Indeterminate(Installed),
 }
 
-/// What is so until it is healed.
+/// An active fault.
 pub(super) struct Installed {
-    /// Whom it hit, and how, in words.
+    /// Describes the target and the effect.
     pub what: String,
-    /// Whom no other fault shall hit meanwhile.
+    /// Targets that other faults must avoid meanwhile.
     pub controllers: BTreeSet<u8>,
     pub hosts: BTreeSet<HostName>,
     pub heal: Heal,
 }
 
-/// The way back.
+/// Repairs a fault.
 pub(super) type Heal = Box<dyn FnOnce(&mut World) -> Result<()>>;
 
-/// All there are.
+/// All fault types.
 pub const ALL: &[&Nemesis] = &[
     &kill::KILL,
     &kill::KILL_ALL,
@@ -112,7 +111,7 @@ pub const ALL: &[&Nemesis] = &[
 ];
 
 /// # Errors
-/// Says which there are.
+/// When the name is unknown. The message lists the valid names.
 pub(super) fn find(name: &str) -> Result<&'static Nemesis, String> {
     ALL.iter().copied().find(|nemesis| nemesis.name == name).ok_or_else(|| {
         let names: Vec<&str> = ALL.iter().map(|nemesis| nemesis.name).collect();
@@ -127,7 +126,7 @@ impl fmt::Debug for Nemesis {
 }
 
 impl Installed {
-    /// Something that befell a controller.
+    /// A fault of one controller.
     fn of_controller(
         node: u8,
         what: String,
@@ -146,23 +145,23 @@ impl Installed {
         Injected::Installed(Self { what, controllers, hosts, heal: Box::new(heal) })
     }
 
-    /// Something that takes no controller and no host away.
+    /// A fault that reserves no controller or host.
     fn without_target(what: String, heal: impl FnOnce(&mut World) -> Result<()> + 'static) -> Injected {
         Injected::Installed(Self { heal: Box::new(heal), ..Self::passed(what) })
     }
 
-    /// Something that is over already, and leaves nothing to heal.
+    /// An instant fault that needs no repair.
     fn passed(what: String) -> Self {
         Self { what, controllers: BTreeSet::new(), hosts: BTreeSet::new(), heal: Box::new(|_| Ok(())) }
     }
 }
 
-/// It can happen anywhere.
+/// For faults without prerequisites.
 fn always(_: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// Goes on with a target, or says why there is none.
+/// Unwraps a target, or skips the fault with the reason.
 macro_rules! target {
     ($picked:expr) => {
         match $picked {

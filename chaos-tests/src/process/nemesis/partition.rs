@@ -1,5 +1,5 @@
-//! Partitions among controllers: nothing passes between one and the others, or nothing in one direction; or
-//! two halves hear one controller each, and not one another. Hosts and operators still reach all of them.
+//! Partitions between controllers: full, one-way, or two halves that share one bridging controller. Hosts and
+//! operators still reach all controllers.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::sim::Rng;
 
 pub(super) const PARTITION: Nemesis = Nemesis {
     name: "partition",
-    about: "a controller and the others don't hear one another",
+    about: "a controller is partitioned from the others",
     weight: 7,
     lasts_ms: (300, 12_000),
     available: always,
@@ -19,7 +19,7 @@ pub(super) const PARTITION: Nemesis = Nemesis {
 
 pub(super) const ONE_WAY: Nemesis = Nemesis {
     name: "one-way",
-    about: "a controller does not hear the others, or they don't hear it",
+    about: "a controller is partitioned from the others in one direction",
     weight: 5,
     lasts_ms: (300, 12_000),
     available: always,
@@ -28,7 +28,7 @@ pub(super) const ONE_WAY: Nemesis = Nemesis {
 
 pub(super) const BRIDGE: Nemesis = Nemesis {
     name: "bridge",
-    about: "two halves of the controllers hear one controller between them, and not one another",
+    about: "the controllers are split in two, and one controller reaches both halves",
     weight: 4,
     lasts_ms: (300, 12_000),
     available: always,
@@ -37,7 +37,7 @@ pub(super) const BRIDGE: Nemesis = Nemesis {
 
 fn part(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let node = target!(world.pick_controller(rng));
-    let what = format!("{} and the others don't hear one another", world.title(node));
+    let what = format!("{} is partitioned from the others", world.title(node));
     let losses = from(world, node).into_iter().chain(to(world, node)).collect();
     lose(world, node, what, losses)
 }
@@ -47,10 +47,10 @@ fn partition_one_way(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let title = world.title(node);
     if rng.chance(50) {
         let losses = from(world, node);
-        return lose(world, node, format!("{title} is not heard by the others"), losses);
+        return lose(world, node, format!("{title} cannot send to the others"), losses);
     }
     let losses = to(world, node);
-    lose(world, node, format!("{title} does not hear the others"), losses)
+    lose(world, node, format!("{title} cannot receive from the others"), losses)
 }
 
 fn partition_with_bridge(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -58,14 +58,14 @@ fn partition_with_bridge(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let others: Vec<u8> = world.free_controllers().into_iter().filter(|node| *node != bridge).collect();
     let (near, far) = others.split_at(others.len() / 2);
     if near.is_empty() {
-        return Ok(Injected::Skipped("there are no two controllers beside one that nothing befalls".into()));
+        return Ok(Injected::Skipped("fewer than three controllers are available".into()));
     }
     let pairs = near.iter().flat_map(|near| far.iter().map(move |far| (*near, *far)));
     let losses = pairs.flat_map(|(near, far)| [way(near, far), way(far, near)]).collect();
     let names = |nodes: &[u8]| nodes.iter().map(|node| format!("c{node}")).collect::<Vec<_>>().join(" and ");
     let what =
-        format!("{} hears all, {} and {} not one another", world.title(bridge), names(near), names(far));
-    // With the one between them, either half may be a majority.
+        format!("{} bridges a partition between {} and {}", world.title(bridge), names(near), names(far));
+    // Either half may form a majority with the bridging controller.
     lose_all(world, far.iter().copied().collect(), what, losses)
 }
 

@@ -1,4 +1,4 @@
-//! Frames between two hosts vanish, and both reach all others.
+//! Cuts the path between two hosts, which still reach all others.
 
 use asterism_lab::{HostName, Loss, Result, Underlay};
 
@@ -17,7 +17,8 @@ pub(super) const PATH: Nemesis = Nemesis {
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let one = target!(world.pick_host(rng));
     let others: Vec<HostName> = world.free_hosts().into_iter().filter(|host| *host != one).collect();
-    let other = target!(rng.pick(&others).ok_or_else(|| format!("all others than {one} are befallen")));
+    let other =
+        target!(rng.pick(&others).ok_or_else(|| format!("all hosts except {one} already have a fault")));
     let way = |from: HostName, to: HostName| Loss::Between {
         node: from.flat(),
         underlay: Underlay::Transport,

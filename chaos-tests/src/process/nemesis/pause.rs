@@ -1,5 +1,4 @@
-//! SIGSTOP and SIGCONT: a controller that goes on as if no time had passed, and may not know that it was
-//! deposed.
+//! Pauses a controller with SIGSTOP. It may resume without knowing that it was deposed.
 
 use asterism_lab::Result;
 
@@ -8,7 +7,7 @@ use crate::sim::Rng;
 
 pub(super) const PAUSE: Nemesis = Nemesis {
     name: "pause",
-    about: "a controller stands still (SIGSTOP), and goes on later",
+    about: "a controller is paused (SIGSTOP) and resumed",
     weight: 8,
     lasts_ms: (50, 8_000),
     available: always,
@@ -17,7 +16,7 @@ pub(super) const PAUSE: Nemesis = Nemesis {
 
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let node = target!(world.pick_controller(rng));
-    let what = format!("{} stands still", world.title(node));
+    let what = format!("{} is paused", world.title(node));
     world.lab.controller_mut(node)?.pause()?;
     Ok(Installed::of_controller(node, what, move |world| world.lab.controller_mut(node)?.resume()))
 }

@@ -1,4 +1,4 @@
-//! A pool's XAPI hangs, is away, or has another master.
+//! A pool's XAPI hangs, stops, or moves to another master.
 
 use asterism_lab::{HostName, Result};
 
@@ -34,7 +34,7 @@ pub(super) const MASTER: Nemesis = Nemesis {
 
 pub(super) fn has_xapi(world: &World) -> Result<(), String> {
     if world.options.xapi_pools == 0 {
-        Err("no pool is behind a XAPI: --xapi-pools 1".into())
+        Err("there is no XAPI pool; use --xapi-pools 1".into())
     } else {
         Ok(())
     }
@@ -52,7 +52,7 @@ fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 fn leave(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let master = target!(master(world, rng)?);
     world.lab.xapi(master.pool)?.simulator().stop_toolstack(&master.host_name());
-    Ok(Installed::of_host(master, format!("the XAPI of p{} is away", master.pool), move |world| {
+    Ok(Installed::of_host(master, format!("the XAPI of p{} is down", master.pool), move |world| {
         world.lab.xapi(master.pool)?.simulator().start_toolstack(&master.host_name());
         Ok(())
     }))
@@ -62,20 +62,20 @@ fn change_master(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let pool = pick(world, rng);
     let free: Vec<HostName> = world.free_hosts().into_iter().filter(|host| host.pool == pool).collect();
     let Some(next) = rng.pick(&free) else {
-        return Ok(Injected::Skipped(format!("nobody in p{pool} can be master")));
+        return Ok(Injected::Skipped(format!("no host in p{pool} can be master")));
     };
     world.lab.xapi(pool)?.simulator().hand_over_mastership(&next.host_name());
     Ok(Injected::Installed(Installed::passed(format!("{next} is master of p{pool}"))))
 }
 
-/// The master of a pool that has a XAPI, if nothing befalls it.
+/// The master of a XAPI pool, unless it has an active fault.
 fn master(world: &World, rng: &mut Rng) -> Result<Result<HostName, String>> {
     let pool = pick(world, rng);
     let database = world.lab.xapi(pool)?.simulator().database();
     let name = database.text("host", &database.master(), "name_label").to_owned();
     let master: HostName = format!("p{pool}/{name}").parse()?;
     let is_free = world.free_hosts().contains(&master);
-    Ok(if is_free { Ok(master) } else { Err(format!("the master of p{pool} is befallen already")) })
+    Ok(if is_free { Ok(master) } else { Err(format!("the master of p{pool} already has a fault")) })
 }
 
 pub(super) fn pick(world: &World, rng: &mut Rng) -> u8 {

@@ -1,6 +1,5 @@
-//! A machine that hangs and is reset. While it hangs its kernel takes connections for a program that answers
-//! none; then all that it knew of them is gone, and nobody is told. A controller must not wait for such a
-//! connection for ever.
+//! A machine hangs and is reset. While it hangs, its kernel accepts connections that get no answer. The reset
+//! then drops them silently. Other controllers must not wait forever on such a connection.
 
 use std::time::Duration;
 
@@ -12,22 +11,21 @@ use crate::sim::Rng;
 
 pub(super) const RESET: Nemesis = Nemesis {
     name: "reset",
-    about: "a controller's machine hangs and is reset: its connections end without a word",
+    about: "a controller's machine hangs and is reset: its connections end silently",
     weight: 4,
     lasts_ms: (200, 5_000),
     available: always,
     inject,
 };
 
-/// Longer than others keep a connection on which nothing comes (3 s): they have begun anew, and wait for an
-/// answer.
+/// Longer than the peers' idle timeout of 3 s, so they have reconnected and wait for an answer.
 const HANGS_MS: (u64, u64) = (3_500, 5_000);
-/// From its start until it has all that the others had; a debug build on a busy machine takes its time.
+/// Time limit for catching up after a restart, with a margin for a debug build on a busy machine.
 const FOLLOWS: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Entries that may be on their way while all are asked.
+/// Entries that may be in flight while the replicas are queried.
 const LAG: u64 = 20;
-/// For one question.
+/// Timeout of one request.
 const ANSWER: Duration = Duration::from_secs(3);
 
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -53,8 +51,7 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Installed::of_controller(node, what, heal))
 }
 
-/// Waits until a controller that was started again counts and has what the others have. With others in
-/// trouble it need not.
+/// Waits until a restarted controller votes and has caught up. This is not required while others have faults.
 pub(super) fn judge_return(world: &mut World, node: u8, fault_records: &str) {
     if world.free_controllers().len() + 1 < world.members().len() {
         return;
@@ -64,7 +61,7 @@ pub(super) fn judge_return(world: &mut World, node: u8, fault_records: &str) {
     world.record.judge("follows again", verdict);
 }
 
-/// Whether a controller counts, and has applied what the others have.
+/// Checks that a controller votes and has caught up.
 fn follows(world: &World, node: u8) -> std::result::Result<(), String> {
     let request = GetClusterStatusRequest { local: false };
     let status = world

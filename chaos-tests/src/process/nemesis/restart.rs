@@ -1,4 +1,4 @@
-//! An orderly restart, as of an upgrade: it hands leadership over before it ends.
+//! A graceful restart, as in an upgrade. The controller transfers leadership before it exits.
 
 use std::os::unix::process::ExitStatusExt as _;
 
@@ -9,22 +9,21 @@ use crate::sim::Rng;
 
 pub(super) const RESTART: Nemesis = Nemesis {
     name: "restart",
-    about: "a controller is stopped in good order, and started again",
+    about: "a controller is stopped gracefully, and started again",
     weight: 4,
     lasts_ms: (0, 2_000),
     available: always,
     inject,
 };
 
-/// By which a process ends that was started a moment ago and does not listen for it yet; it has done nothing
-/// then.
+/// A process that has just started has no handler yet and dies from this signal before it does any work.
 const SIGTERM: i32 = 15;
 
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let node = target!(world.pick_controller(rng));
     let title = world.title(node);
     let status = world.lab.controller_mut(node)?.stop()?;
-    let what = format!("{title} stopped in good order");
+    let what = format!("{title} stopped gracefully");
     if !status.success() && status.signal() != Some(SIGTERM) {
         world
             .record

@@ -1,6 +1,5 @@
-//! A controller's data goes back: its machine is reverted to a snapshot, or its disk is replaced by an empty
-//! one. It has forgotten what it acknowledged, and must not count before it was brought back with an empty
-//! data directory.
+//! Reverts a controller's disk to a snapshot, or empties it. The controller has lost acknowledged data, so it
+//! must not count toward a quorum until it has rejoined with an empty data directory.
 
 use std::{fs, io, path::Path};
 
@@ -27,14 +26,14 @@ pub(super) const WIPE: Nemesis = Nemesis {
     inject: wipe,
 };
 
-/// Two of three that lost data at once are a matter for an operator.
+/// If two of three controllers lose data at once, an operator must intervene.
 fn others_are_faulted(world: &World) -> bool {
     world.free_controllers().len() < world.members().len()
 }
 
 fn revert(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if others_are_faulted(world) {
-        return Ok(Injected::Skipped("another controller is in trouble".into()));
+        return Ok(Injected::Skipped("another controller has a fault".into()));
     }
     let node = target!(world.pick_follower(rng));
     let controller = world.lab.controller_mut(node)?;
@@ -60,7 +59,7 @@ fn revert(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 
 fn wipe(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if others_are_faulted(world) {
-        return Ok(Injected::Skipped("another controller is in trouble".into()));
+        return Ok(Injected::Skipped("another controller has a fault".into()));
     }
     let node = target!(world.pick_follower(rng));
     let controller = world.lab.controller_mut(node)?;
@@ -76,7 +75,7 @@ fn wipe(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Installed::of_controller(node, format!("c{node}'s disk is empty"), heal))
 }
 
-/// It will say so, and begin in an earlier term.
+/// The controller will log the loss and start in an earlier term.
 fn loses_data(world: &mut World, node: u8) {
     world.damaged.insert(node);
     world.record.seen().lost_data.insert(node);

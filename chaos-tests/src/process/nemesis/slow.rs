@@ -1,4 +1,4 @@
-//! A controller hears the others through a thin pipe with a long queue.
+//! Limits a controller's incoming bandwidth, with a long queue.
 
 use asterism_lab::{Result, Underlay};
 
@@ -17,9 +17,9 @@ pub(super) const SLOW: Nemesis = Nemesis {
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let node = target!(world.pick_controller(rng));
     let rate = u32::try_from(rng.between(64, 1_000)).unwrap_or(64);
-    let what = format!("{} hears the others at {rate} kbit/s", world.title(node));
+    let what = format!("{} is limited to {rate} kbit/s", world.title(node));
     let name = format!("c{node}");
-    // A kernel without the queue says so here: whether it has it can't be seen from outside.
+    // Kernel support for the queue can only be detected by trying.
     if let Err(error) = world.lab.fabric().throttle(&name, Underlay::Management, Some(rate)) {
         return Ok(Injected::Skipped(error.chain()));
     }

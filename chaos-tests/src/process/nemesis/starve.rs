@@ -1,5 +1,4 @@
-//! A controller gets too little of the processor, as a container whose quota is small: it stands still for
-//! most of each tenth of a second, and all that it says comes late.
+//! Starves a controller of CPU like a small container quota: it is paused for most of every 100 ms.
 
 use asterism_lab::Result;
 

@@ -17,9 +17,9 @@ pub(super) const TRANSFER: Nemesis = Nemesis {
 
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if world.record.leader().is_none() {
-        return Ok(Injected::Skipped("nobody leads".into()));
+        return Ok(Injected::Skipped("there is no leader".into()));
     }
-    // To whomever, dead or alive; or to the one that is caught up best.
+    // The target is any member, dead or alive, or the most up-to-date one.
     let members: Vec<u8> = world.members().iter().copied().collect();
     let to = rng.chance(60).then(|| rng.pick(&members)).flatten();
     let whom = to.map_or_else(|| "anybody".to_owned(), |node| format!("c{node}"));

@@ -1,4 +1,4 @@
-//! Whatever befell a controller, it has not grown without end.
+//! Checks that each controller's disk use stays bounded.
 
 use std::{fs, io, path::Path};
 
@@ -9,7 +9,7 @@ use super::super::world::World;
 const DISK_MAX: u64 = 256 << 20;
 
 /// # Errors
-/// Who has written more.
+/// Names the controller that exceeds the limit.
 pub(super) fn judge(world: &mut World) -> Result<(), String> {
     for node in world.members().clone() {
         let Ok(controller) = world.lab.controller_mut(node) else { continue };
@@ -29,7 +29,7 @@ fn size_of(dir: &Path) -> io::Result<u64> {
         size += match entry.metadata() {
             Ok(file) if file.is_dir() => size_of(&entry.path())?,
             Ok(file) => file.len(),
-            // The controller runs, and has taken it away.
+            // The running controller has just deleted the file.
             Err(gone) if gone.kind() == io::ErrorKind::NotFound => 0,
             Err(error) => return Err(error),
         };

@@ -1,5 +1,4 @@
-//! When the machine did not let a switch run, by its own log: `ovs-vswitchd` notes that BFD's messages went
-//! out late.
+//! Finds scheduling stalls of switches in the log of `ovs-vswitchd`, which reports late BFD messages.
 
 use std::fs;
 
@@ -7,16 +6,16 @@ use asterism_lab::{HostName, LabError, Result};
 
 use super::super::world::World;
 
-/// A switch that was kept from running.
+/// A scheduling stall of a switch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Delay {
     pub host: HostName,
-    /// When it ran again, on the record's clock.
+    /// End of the stall, on the record's clock.
     pub until_ms: u64,
     pub length_ms: u64,
 }
 
-/// Those of all hosts; the log leaves some out where there are many.
+/// The stalls of all hosts. The log omits some when there are many.
 pub(super) fn read(world: &World) -> Result<Vec<Delay>> {
     let mut delays = Vec::new();
     for host in world.lab.hosts() {
@@ -31,7 +30,7 @@ pub(super) fn read(world: &World) -> Result<Vec<Delay>> {
     Ok(delays)
 }
 
-/// The time of such a line, in milliseconds since 1970, and the delay that it tells of.
+/// Parses a log line into its Unix time in milliseconds and the reported delay.
 fn parse(line: &str) -> Option<(u64, u64)> {
     let (_, told) = line.split_once(": long delay of ")?;
     let length_ms = told.split_once("ms ")?.0.parse().ok()?;

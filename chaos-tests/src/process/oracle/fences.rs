@@ -1,9 +1,9 @@
-//! No host's fence ever fell: read from what its database has kept of every transaction.
+//! Checks in each host's transaction log that its fence never decreased.
 
 use asterism_lab::{HostName, rows::Journal};
 
-/// How many writes were looked at, and the first that should have been refused. A database that was made anew
-/// begins anew.
+/// Returns the number of checked writes and the first one that should have been refused. A recreated database
+/// starts over.
 pub(super) fn judge(journals: &[(HostName, Journal)]) -> (usize, Result<(), String>) {
     let mut count = 0;
     for (host, journal) in journals {

@@ -1,4 +1,4 @@
-//! What is not the controllers' on a host is as it was: ports of VMs, the transport's bridge.
+//! Checks that rows which the controllers do not own are unchanged: VM ports and the transport bridge.
 
 use asterism_lab::{
     AllRows, Result,
@@ -7,15 +7,13 @@ use asterism_lab::{
 
 use super::super::world::World;
 
-/// What hosts and their pools themselves come to change of foreign rows: a bridge lists its ports, of
-/// whomever they are.
+/// Columns of foreign rows that may change, because a bridge lists the ports of all owners.
 const LISTS: &[&str] = &["ports", "mirrors"];
-/// What a pool writes of a private network's bridge when it plugs the host's tunnel anew, as for a bond: its
-/// MAC, and how it forwards.
+/// Bridge columns that a pool writes when it replugs a tunnel, as for a bond: forwarding mode and MAC.
 const OF_POOLS: &[&str] = &["fail_mode", "other_config"];
 
-/// Hosts that started with an empty database are left out. Rows that came are left out too: pools make
-/// bridges for networks of others.
+/// Ignores hosts that restarted with an empty database. Also ignores new rows, because pools create bridges
+/// for other networks.
 pub(super) fn judge(world: &World, before: &AllRows) -> Result<Result<(), String>> {
     let after = world.lab.rows()?;
     for (host, before) in before {

@@ -1,4 +1,4 @@
-//! No VM of a pool behind a XAPI has lost an interface, and each host has the networks that all VMs are in.
+//! No VM of a XAPI pool has lost an interface, and each host has the networks that all VMs are in.
 
 use asterism_lab::{Lab, Result};
 
@@ -35,7 +35,7 @@ fn vms_keep_interfaces(lab: &Lab) -> Result<(), String> {
         };
         let has: Vec<String> = database.texts("VM", &record, "VIFs").into_iter().map(network).collect();
         if has != [vm.spec().network.clone()] {
-            return Err(format!("{} shall have an interface on {}: {has:?}", vm.name(), vm.spec().network));
+            return Err(format!("{} should have an interface on {}: {has:?}", vm.name(), vm.spec().network));
         }
     }
     Ok(())

@@ -1,5 +1,5 @@
-//! No controller panicked, and none told of a broken promise but those whose disks failed. The consensus
-//! library calls it an error, too, when somebody asks a replica that does not lead: its lines are left out.
+//! Checks that no controller panicked, or logged an error without a disk fault. Ignores the consensus
+//! library, which also logs requests to a non-leader as errors.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use asterism_lab::{LabError, Result};
 use super::super::world::World;
 
 const PANIC: &str = " panicked at ";
-/// In a line that tells of a broken promise.
+/// Marks an error line.
 const ERROR: &str = " ERROR ";
 const OF_LIBRARY: &str = " ERROR openraft::";
 

@@ -1,5 +1,5 @@
-//! What must be true of real processes, judged when all is over. What can be judged at once stands where it
-//! is seen: in the record, and with the operators.
+//! The checks at the end of a process run. The record and the operators do the checks that are possible
+//! during the run.
 
 mod bounds;
 mod delays;
@@ -23,11 +23,10 @@ use super::{
 
 pub(super) use silences::LEAST as WORTH_TELLING;
 
-/// Copies of one frame at one VM from which on it is a ring, and no slip of a switch that turned to another
-/// uplink.
+/// Copies of one frame at one VM that indicate a loop rather than an uplink change.
 const RING: u8 = 5;
 
-/// What was seen besides the record.
+/// Observations that are not in the record.
 pub(super) struct Evidence<'a> {
     /// Rows before the first fault.
     pub rows: &'a AllRows,
@@ -35,13 +34,13 @@ pub(super) struct Evidence<'a> {
     /// When the probing began, on the record's clock.
     pub probed_from_ms: u64,
     pub calls: Tally,
-    /// The longest time for which the machine did not let a witness run.
+    /// The longest scheduling stall of a monitor.
     pub stall: Duration,
     /// Between the first fault and the last healing.
     pub faults_ms: (u64, u64),
 }
 
-/// Judges all that is left to judge, and lists every promise with how much it was tried out.
+/// Runs the remaining checks and lists every promise with its coverage.
 ///
 /// # Errors
 /// When a host or a log can't be read.
@@ -91,7 +90,7 @@ pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<(Vec<P
     let (order, budget) = (seen.history.order(), seen.budget.judge());
     seen.judge("linearizable", at_ms, order);
     seen.judge("linearizable", at_ms, budget);
-    let frames = format!("{} broadcasts heard, {} twice", heard.heard, heard.twice);
+    let frames = format!("{} broadcasts received, {} twice", heard.heard, heard.twice);
     Ok((promises(&seen, &frames, (fences.0, records.0), world), silences))
 }
 
@@ -113,14 +112,14 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
         ("terms", terms),
         ("equal states", states.clone()),
         ("goes forward", states),
-        ("events", format!("{} events, told twice", seen.events.len())),
+        ("events", format!("{} events, two listeners", seen.events.len())),
         ("service", format!("{} calls", seen.calls.len())),
         ("stays up", format!("{controllers} controllers")),
         ("ends in good order", format!("{controllers} controllers")),
         ("follows again", "machines that were reset".into()),
         ("logs", format!("{} logs", world.client_pool.nodes().len())),
         ("bounds", format!("{controllers} controllers")),
-        ("records", format!("{records} leaderships decided again")),
+        ("records", format!("{records} leaderships replayed")),
         ("backups", "those that were taken".into()),
         ("fences", format!("{fences} writes to {hosts} hosts")),
         ("foreign rows", format!("{hosts} hosts")),
@@ -131,7 +130,7 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
         ("heals", format!("{controllers} controllers, {hosts} hosts")),
         ("all pairs", format!("{} VMs", world.lab.vms().count())),
         ("rests", format!("{hosts} hosts")),
-        ("targets", format!("{hosts} hosts; {pools} pools and networks that somebody was told of")),
+        ("targets", format!("{hosts} hosts; {pools} acknowledged pools and networks")),
     ];
     let mut broken: BTreeMap<&str, Vec<Violation>> = BTreeMap::new();
     for violation in &seen.violations {

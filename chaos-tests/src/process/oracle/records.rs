@@ -1,5 +1,4 @@
-//! A leader decides by what it is told and by nothing else: told the same again, a reconciler decides the
-//! same.
+//! Checks that leaders are deterministic: replaying their recorded events yields the same decisions.
 
 use std::{
     fs,
@@ -11,7 +10,7 @@ use asterism_lab::{LabError, Result};
 
 use super::super::{setup::RECORDS, world::World};
 
-/// How many leaderships were decided again, and what is wrong with the first where something is.
+/// Returns the number of replayed leaderships and the first difference.
 pub(super) fn judge(world: &World) -> Result<(usize, Result<(), String>)> {
     let mut count = 0;
     for file in files(world)? {

@@ -1,4 +1,4 @@
-//! While a majority of controllers is well, and has been for a while, writes are accepted.
+//! Checks availability: writes are accepted once a majority of controllers has been healthy for a while.
 
 use std::collections::BTreeSet;
 
@@ -7,13 +7,12 @@ use super::super::{
     world::{FaultWindow, World},
 };
 
-/// How long a majority must have been well: an election, clients that look for the leader, and a machine with
-/// better things to do.
+/// How long a majority must have been healthy. Covers an election, leader discovery and a busy machine.
 const SETTLED_MS: u64 = 8_000;
-/// The longest time without a write that is accepted, then. Operators pause for a third of a second at most.
+/// Longest allowed time without an accepted write. Operators pause for at most a third of a second.
 const TIMEOUT_MS: u64 = 5_000;
 
-/// When and for how long nobody could write though he should.
+/// Reports a period in which writes should have been accepted and were not.
 pub(super) fn judge(world: &World, (from, until): (u64, u64)) -> Result<(), (u64, String)> {
     let seen = world.record.seen();
     let is_write = |what: &str| ["add ", "remove ", "set "].iter().any(|verb| what.starts_with(verb));
@@ -38,7 +37,7 @@ fn judge_times(
             if is_healthy(fault_windows, rosters, at) {
                 return Err((
                     last,
-                    format!("no write was accepted for {} ms, with a majority well", next - last),
+                    format!("no write was accepted for {} ms, despite a healthy majority", next - last),
                 ));
             }
             at += TIMEOUT_MS / 5;
@@ -48,7 +47,7 @@ fn judge_times(
     Ok(())
 }
 
-/// Whether a majority has had nothing to suffer for long enough at some moment.
+/// Whether a majority had been free of faults for long enough at the given time.
 fn is_healthy(fault_windows: &[FaultWindow], rosters: &[(u64, BTreeSet<u8>)], at: u64) -> bool {
     let Some((_, members)) = rosters.iter().rfind(|(since, _)| *since <= at) else { return false };
     let is_ill = |node: &u8| {

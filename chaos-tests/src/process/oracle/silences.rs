@@ -1,6 +1,5 @@
-//! VMs that don't reach one another: for no longer than the faults of hosts explain. Controllers' faults
-//! explain nothing. Nor does a busy machine, but for as long as it was seen not to let the witnesses run, or
-//! the switches at that time.
+//! Checks that host faults explain every gap between VMs. Controller faults excuse no gap. A busy machine
+//! excuses only the measured stalls of the monitors, or of the switches at that time.
 
 use std::time::Duration;
 
@@ -15,19 +14,17 @@ use super::{
     delays::Delay,
 };
 
-/// Shorter ones are not worth a line: a switch that gains or loses a bridge drops a packet or two.
+/// Shorter gaps are ignored: a switch drops a packet or two when a bridge is added or removed.
 pub(in super::super) const LEAST: Duration = Duration::from_millis(100);
-/// Nothing befell any host: tunnels come and go beside those in use.
+/// Limit without a host fault, when only unused tunnels change.
 const CALM_MS: u64 = 600;
-/// A witness that was kept from running for so long may stand for a switch that was: after 300 ms without CPU
-/// it has lost its tunnels.
+/// A monitor stall this long suggests a stalled switch, which loses its tunnels after 300 ms without CPU.
 const STARVED_MS: u64 = 150;
-/// From then until they are up again, and addresses are learned.
+/// Time for such a switch to restore its tunnels and relearn addresses.
 const REVIVAL_MS: u64 = 2_000;
-/// One host is dead, and others went over it: BFD sees that in 300 ms, the bonds turn, and the machine
-/// stalls.
+/// Limit after one host fails: 300 ms for BFD, plus bond failover and machine stalls.
 const TURN_MS: u64 = 2_500;
-/// Several were away at once, center and standby among them: the controllers must elect others, if they can.
+/// Limit after both center and standby fail, when the controllers must elect new ones.
 const ELECT_MS: u64 = 40_000;
 /// From a host's return until its VMs are reached: its tunnels come up, and addresses are learned again.
 const RETURN_MS: u64 = 20_000;
@@ -49,13 +46,12 @@ pub(super) fn judge(world: &World, evidence: &Evidence<'_>, delays: &[Delay]) ->
     evidence.gaps.iter().map(silence).collect()
 }
 
-/// What the machine itself explains, by the longest time for which it did not let a witness run.
+/// The gap that a monitor stall of this length excuses.
 fn starved(stall_ms: u64) -> u64 {
     if stall_ms < STARVED_MS { 0 } else { stall_ms.saturating_add(REVIVAL_MS) }
 }
 
-/// The longest time for which a switch did not run as a silence began or went on, though nothing befell its
-/// host.
+/// The longest stall of a switch at the start of a gap or during it, on hosts without a fault.
 fn longest(delays: &[Delay], outages: &[HostOutage], from_ms: u64, until_ms: u64) -> u64 {
     let around = |delay: &&Delay| {
         delay.until_ms + STARVED_MS >= from_ms && delay.until_ms.saturating_sub(delay.length_ms) <= until_ms
@@ -71,7 +67,7 @@ fn longest(delays: &[Delay], outages: &[HostOutage], from_ms: u64, until_ms: u64
     of_machine.map(|delay| delay.length_ms).max().unwrap_or(0)
 }
 
-/// For how long two VMs may be silent, by what befell hosts around that time.
+/// The gap between two VMs that the host outages around that time allow.
 fn allowed(outages: &[HostOutage], own: [Option<HostName>; 2], from_ms: u64, until_ms: u64) -> u64 {
     let around = |outage: &&HostOutage, after: u64| {
         outage.from_ms <= until_ms && outage.until_ms.is_none_or(|end| end + after >= from_ms)

@@ -7,15 +7,15 @@ use super::{
 };
 
 const WIDTH: f64 = 1200.0;
-/// For the lanes' names.
+/// Width of the lane names.
 const LEFT: f64 = 170.0;
 const RIGHT: f64 = 10.0;
 const LANE: f64 = 20.0;
 const HEADING: f64 = 34.0;
 const AXIS: f64 = 26.0;
-/// Of a letter in a bar, for what fits.
+/// Width of a character, to decide whether a label fits.
 const LETTER: f64 = 6.4;
-/// Narrower ones could not be seen.
+/// Minimum width that keeps a bar visible.
 const NARROWEST: f64 = 2.0;
 /// Steps of the axis in seconds: the first that gives no more than a dozen marks.
 const STEPS: [u64; 9] = [1, 2, 5, 10, 20, 60, 120, 300, 600];

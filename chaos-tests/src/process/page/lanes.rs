@@ -9,11 +9,11 @@ use super::super::{CallOutcome, FaultRecord, Outcome, RunReport, Silence, plan::
 pub(super) struct Bar {
     pub from_ms: u64,
     pub until_ms: u64,
-    /// Of the style sheet.
+    /// CSS class.
     pub class: &'static str,
     /// Within the bar, where it fits.
     pub label: String,
-    /// Told where the reader points at it.
+    /// Tooltip.
     pub hint: String,
 }
 
@@ -39,17 +39,17 @@ pub(super) struct Lanes {
 
 /// Pairs of VMs that are shown: those that were silent longest.
 const PAIRS: usize = 12;
-/// Into so many parts the time is cut to show whether writes were accepted.
+/// Number of time buckets in the lane of writes.
 const PARTS: u64 = 240;
 
 impl Lanes {
     pub fn of(run_report: &RunReport) -> Self {
         let (from_ms, until_ms) = (0, run_report.ended_ms.max(1));
         let groups = vec![
-            Group { title: "What befell them", lanes: faults(run_report) },
-            Group { title: "Controllers: who led, and in which term", lanes: controllers(run_report) },
-            Group { title: "Writes of operators", lanes: vec![writes(run_report, until_ms)] },
-            Group { title: "VMs that did not reach one another", lanes: silences(&run_report.silences) },
+            Group { title: "Faults", lanes: faults(run_report) },
+            Group { title: "Controller roles and terms", lanes: controllers(run_report) },
+            Group { title: "Operator writes", lanes: vec![writes(run_report, until_ms)] },
+            Group { title: "Gaps between VMs", lanes: silences(&run_report.silences) },
         ];
         Self { groups, from_ms, until_ms, healed_ms: run_report.healed_ms }
     }
@@ -59,7 +59,7 @@ impl Lanes {
 fn faults(run_report: &RunReport) -> Vec<Lane> {
     let mut lanes: Vec<Lane> = Vec::new();
     for fault in run_report.faults.iter().filter(|fault| fault.outcome != Outcome::Skipped) {
-        // A fault that was over at once still wants to be seen, and its name to be read.
+        // An instant fault needs room for its bar and name.
         let width = run_report.ended_ms / 200;
         let is_free =
             |lane: &&mut Lane| lane.bars.last().is_none_or(|last| last.until_ms + width < fault.from_ms);

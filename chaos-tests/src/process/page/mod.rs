@@ -1,6 +1,5 @@
-//! One page that shows a run at a glance: what was promised, and above one another on one axis what befell
-//! whom, who led, when writes were accepted, and which VMs were silent. No script, no other file; the
-//! reader's own colours, light or dark.
+//! The HTML report of a run: the checks, and a timeline of faults, leaders, accepted writes and gaps. The
+//! page is a single file without scripts, and follows the reader's light or dark theme.
 
 mod chart;
 mod lanes;
@@ -34,7 +33,7 @@ pub(super) fn draw(run_report: &RunReport) -> String {
     put(&mut page, format_args!("<h2>Faults</h2>\n<table>{}</table>", faults(run_report)));
     put(
         &mut page,
-        format_args!("<h2>Waited for, once all was healed</h2>\n<table>{}</table>", waited(run_report)),
+        format_args!("<h2>Conditions awaited during recovery</h2>\n<table>{}</table>", waited(run_report)),
     );
     page.push_str("</body></html>\n");
     page
@@ -53,9 +52,9 @@ fn figures(run_report: &RunReport) -> String {
         ("faults", run_report.count(Outcome::Installed).to_string()),
         ("terms led", run_report.elections().to_string()),
         ("calls answered", format!("{accepted} of {}", run_report.calls.len())),
-        ("longest silence of two VMs", format!("{:.1} s", seconds(longest))),
+        ("longest gap between two VMs", format!("{:.1} s", seconds(longest))),
         (
-            "all well after healing",
+            "recovery after the last fault",
             format!("{:.1} s", seconds(run_report.ended_ms.saturating_sub(run_report.healed_ms))),
         ),
     ];
@@ -63,7 +62,7 @@ fn figures(run_report: &RunReport) -> String {
 }
 
 fn promises(run_report: &RunReport) -> String {
-    let mut rows = String::from("<tr><th>Promise</th><th></th><th>Tried out with</th></tr>");
+    let mut rows = String::from("<tr><th>Promise</th><th></th><th>Coverage</th></tr>");
     for promise in &run_report.promises {
         let (verdict, class) = if promise.broken.is_empty() { ("kept", "good") } else { ("broken", "bad") };
         let broken = promise.broken.iter().take(5).map(|violation| {

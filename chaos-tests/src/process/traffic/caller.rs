@@ -22,9 +22,9 @@ use super::super::{
 };
 use crate::{history::Moment, sim::Rng};
 
-/// How long an operator waits for one answer.
+/// Timeout of one request.
 const TIMEOUT: Duration = Duration::from_secs(4);
-/// How often a write is sent again under its identity before nobody wants to know any more.
+/// Attempts per write, all with the same request id.
 const TRIES: u32 = 4;
 
 pub(super) struct Caller {
@@ -35,14 +35,14 @@ pub(super) struct Caller {
     ending: Arc<AtomicBool>,
 }
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Written {
     Done {
         index: u64,
         effect: Effect,
     },
-    /// Refused, or nobody could do it: nothing was changed, and never will be.
+    /// Refused or unavailable: the write will never take effect.
     Not,
     Unknown,
 }
@@ -62,7 +62,7 @@ impl Caller {
         self.ending.load(Ordering::SeqCst)
     }
 
-    /// Waits for some time, and no longer than until the end.
+    /// Sleeps for `time`, or until the run ends.
     pub async fn pause(&self, time: Duration) {
         const LOOK: Duration = Duration::from_millis(100);
         let mut left = time;
@@ -73,7 +73,7 @@ impl Caller {
         }
     }
 
-    /// Writes once, over as many tries as it takes. What was begun is carried to its end.
+    /// Performs one write with retries. The end of the run does not interrupt it.
     pub async fn write(
         &mut self,
         what: String,
@@ -109,7 +109,7 @@ impl Caller {
                 Err(failure) => failure,
             };
             match failure.class {
-                // Said by the state itself, which remembers what it answered to this identity.
+                // The state machine refused, and remembers its answer to this request id.
                 Class::Refused | Class::NotFound => return (Written::Not, CallOutcome::Refused),
                 Class::Unavailable if !may_have_happened => return (Written::Not, CallOutcome::Unavailable),
                 Class::Unavailable | Class::OutcomeUnknown => may_have_happened = true,
@@ -124,7 +124,7 @@ impl Caller {
         (Written::Unknown, CallOutcome::Unknown)
     }
 
-    /// Reads; nothing where nobody could answer.
+    /// Reads; `None` if no replica answered.
     pub async fn read<R: Unary>(&mut self, what: &str, request: R) -> Option<(R::Answer, Moment, Moment)> {
         let begun = self.record.now();
         let answer = self.client.call(request).await;
@@ -137,7 +137,7 @@ impl Caller {
         Some((answer.ok()?, begun, ended))
     }
 
-    /// The same of one replica alone.
+    /// Reads from one specific replica.
     pub async fn read_of<R: Unary>(&self, node: u8, request: R) -> Option<(R::Answer, Moment, Moment)> {
         let begun = self.record.now();
         let answer = self.client_pool.client(&[node], TIMEOUT).call(request).await.ok()?;

@@ -1,4 +1,4 @@
-//! Follows the cluster's events from replica to replica, whatever befalls them.
+//! Follows the cluster's event stream and switches replicas on failure.
 
 use std::{
     sync::{
@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use super::super::{client_pool::ClientPool, record::Record};
 
-/// How long it listens before it looks whether it is to end.
+/// Interval between checks of the stop flag.
 const EACH: Duration = Duration::from_millis(200);
 /// For finding a replica that answers.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,7 +25,7 @@ pub(super) struct Listener {
     client: Client,
     record: Arc<Record>,
     ending: Arc<AtomicBool>,
-    /// The last event that it was told.
+    /// The last event received.
     last: u64,
 }
 
@@ -54,7 +54,7 @@ impl Listener {
                         self.record.record_event(self.last, event.sequence, event.text);
                         self.last = event.sequence;
                     }
-                    // The end, or nobody answers: begun again behind the last one.
+                    // The stream ended or failed. Resume after the last event.
                     Ok(Ok(None) | Err(_)) => break,
                     Err(_) => {}
                 }

@@ -1,5 +1,5 @@
-//! Operators at work, a watcher for each replica, and two who follow events: all on one thread at the
-//! operators' desk, with the real client.
+//! The client workload: operators, a watcher per replica and two event listeners. All use the real client in
+//! the operator's namespace.
 
 mod caller;
 mod listener;
@@ -26,10 +26,10 @@ use networks::NetworkOperator;
 use operator::Operator;
 use watcher::Watcher;
 
-/// Operators who change what no host sees; one more changes networks.
+/// Number of operators whose changes affect no host. One more operator changes networks.
 const OPERATORS: u8 = 3;
 
-/// Whom the operators work with.
+/// The pools, hosts and network that operators work on.
 #[derive(Clone, Debug)]
 pub(super) struct Site {
     /// By pool, the transport that networks use.
@@ -55,8 +55,7 @@ struct Workers {
 }
 
 impl Traffic {
-    /// `stale` are replicas whom operators believe without asking the leader: none, unless that is to be
-    /// noticed.
+    /// `stale` lists replicas that operators read without the leader. It is empty except in the self-test.
     ///
     /// # Errors
     /// When no thread can be started.
@@ -90,7 +89,7 @@ impl Traffic {
         Ok(Self { work, watch })
     }
 
-    /// Waits until every operator has got his last answer, or given up on it.
+    /// Waits until every operator has finished its last call.
     pub fn rest(&mut self) {
         self.work.end();
     }

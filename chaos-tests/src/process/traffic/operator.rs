@@ -16,16 +16,16 @@ use crate::{
 
 /// Pools that one operator has at a time: a cluster holds 256.
 const OWN_MOST: usize = 20;
-/// Budgets from here on up are all above what the laboratory's hosts could use: no tunnel's pace changes.
+/// These budgets exceed what the hosts can use, so no BFD interval changes.
 static NEXT_BUDGET: AtomicU32 = AtomicU32::new(ClusterSettings::BFD_BUDGET.1 / 2);
 
 pub(super) struct Operator {
     caller: Caller,
     number: u8,
     rng: Rng,
-    /// Whom to ask in the place of the leader, where the harness breaks that; else empty.
+    /// Replicas to read instead of the leader. Empty except in the self-test.
     stale: Vec<u8>,
-    /// Pools that he was told are there.
+    /// Pools whose creation was acknowledged.
     own: VecDeque<String>,
     named: u32,
 }
@@ -42,7 +42,7 @@ impl Operator {
                 0..4 => self.remove().await,
                 4..7 => {
                     self.change().await;
-                    // Whoever believes any replica is wrong most easily about what he has just done.
+                    // A stale read is most likely right after a write.
                     if !self.stale.is_empty() {
                         self.read_budget().await;
                     }
@@ -62,7 +62,7 @@ impl Operator {
         let (written, begun) = self.caller.write(format!("add {name}"), operation, &mut self.rng).await;
         match written {
             Written::Done { index, effect } => {
-                // Nobody else has the name: it was taken by a try of his own that was not known for one.
+                // The name is unique, so a conflict means that a retry was not recognized.
                 let is_new = matches!(effect, Effect::Pool(_));
                 let verdict = if is_new { Ok(()) } else { Err(format!("{name} was answered {effect:?}")) };
                 self.done(begun, index);

@@ -1,4 +1,4 @@
-//! Asks one replica five times a second what it is, and how its state is digested.
+//! Polls one replica's role and state digest five times a second.
 
 use std::{
     sync::{
@@ -24,7 +24,7 @@ pub(super) struct Watcher {
     record: Arc<Record>,
     node: u8,
     ending: Arc<AtomicBool>,
-    /// When the process began that was seen last, and what it had applied.
+    /// Start time and applied index of the last process seen.
     last: (u64, u64),
 }
 

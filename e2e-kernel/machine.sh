@@ -1,15 +1,13 @@
 #!/usr/bin/env bash
-# An emulated Debian machine with a kernel of its own: for what the laboratory's userspace switches can't show, which is the
-# kernel's datapath and its IPsec.
+# An emulated Debian machine, to test the kernel datapath and IPsec. The laboratory's userspace switches have neither.
 #
 #   machine.sh SETTING DIR [SECONDS]     run DIR/main in it as root, with DIR at /share, and give its exit code
 #
-# SETTING/suite names a release of Debian, and SETTING/packages what the machine has of it besides a kernel, Open vSwitch with
-# its IPsec monitor, and tools.
-# The machine boots once, runs SETTING/main, and is kept as it is then, memory and all; each run goes on from there and leaves no
-# trace. Its disk is made of Debian's packages, once, and so is its emulator: another version may not read the memory that was
-# kept. All are kept outside of the clone, in $ASTERISM_MACHINE_CACHE or the user's cache, and made again when what they come of
-# has changed. KVM is used where the processor has it, plain emulation elsewhere.
+# SETTING/suite names a Debian release. SETTING/packages lists packages in addition to the kernel, Open vSwitch, its
+# IPsec monitor and tools. The machine boots once, runs SETTING/main and is saved with its memory. Each run starts from
+# that snapshot and leaves it unchanged. Disk and emulator are built once from Debian packages, because another emulator
+# version may not read the snapshot. They are cached in $ASTERISM_MACHINE_CACHE or the user's cache directory, and
+# rebuilt when their inputs change. KVM is used if available.
 # Needs: mmdebstrap, genext2fs (and uidmap, for users other than root).
 set -euo pipefail
 
@@ -32,7 +30,7 @@ main() {
     [ -e "$emulator" ] || timed "its emulator" unpack_emulator
     [ -e "$disk" ] || timed "its disk" install_packages
     [ -e "$booted" ] || timed "its memory" boot "$setting"
-    # Older ones take gigabytes.
+    # Remove unused images, which take gigabytes.
     touch "$emulator" "$disk"* "$booted"*
     find "$cache" -mindepth 1 -maxdepth 1 -mtime +14 -regex '.*/\(emulator\|disk\|booted\)-[0-9a-f]+[^/]*' -exec rm -rf {} +
     run "$share" "${3:-600}"
@@ -60,7 +58,7 @@ unpack_emulator() {
     rm -rf "$tree" && mkdir "$tree"
     mmdebstrap --quiet --variant=extract --format=tar --aptopt='Acquire::Retries "5"' --include=qemu-system-x86,qemu-utils bookworm - |
         tar -x -C "$tree" --exclude='./dev/*'
-    # With the loader and the libraries that they came with.
+    # Run the programs with their own loader and libraries.
     for program in qemu-img qemu-system-x86_64; do
         cat >"$tree/$program" <<'PROGRAM'
 #!/bin/sh
@@ -78,7 +76,7 @@ install_packages() {
     local files path paths=() drivers='*/lib/modules/*/kernel/drivers'
     files=$(mktemp -d)
     init >"$files/init"
-    # Of the kernel's drivers the virtual machine's alone, and these and no more to find the disk with.
+    # Keep only the virtual machine's drivers, and only those for the disk in the initrd.
     for path in /usr/share/{doc,man,locale}/ '*/lib/modules/*/kernel/sound/' "$drivers/"; do
         paths+=(--dpkgopt="path-exclude=$path*")
     done
@@ -87,8 +85,8 @@ install_packages() {
     done
     printf '%s\n' virtio_pci virtio_blk ext4 >"$files/modules"
     echo MODULES=list >"$files/initramfs"
-    # What a machine without a service manager can't start is not started. The package of the switch's IPsec monitor is unpacked
-    # only: it wants strongSwan, and the monitor serves other daemons too.
+    # Start no services: there is no service manager. The IPsec monitor's package is only unpacked, because it depends
+    # on strongSwan although the monitor supports other daemons too.
     mmdebstrap --quiet --variant=minbase --format=ext2 --aptopt='Acquire::Retries "5"' \
         "${paths[@]}" --include="$(IFS=,; echo "${packages[*]}")" \
         --essential-hook='printf "#!/bin/sh\nexit 101\n" >"$1/usr/sbin/policy-rc.d" && chmod +x "$1/usr/sbin/policy-rc.d"' \
@@ -107,7 +105,7 @@ install_packages() {
     rm -r "$files"
 }
 
-# What the machine runs in the place of a service manager: the setting, and when it is told the time, what it is to do.
+# The machine's init: runs the setup, waits for the current time on the console, then runs the test.
 init() {
     cat <<'INIT'
 #!/bin/bash
@@ -146,7 +144,7 @@ boot() {
         kill -0 $qemu 2>/dev/null || { echo "machine.sh: it does not get ready:" >&2; tail -n 20 "$log" >&2; exit 1; }
         sleep 0.5
     done
-    # From the console to the emulator's own.
+    # Switch from the console to the QEMU monitor.
     printf '\001csavevm booted\nquit\n' >&3
     wait $qemu
     exec 3>&-
@@ -156,11 +154,11 @@ boot() {
 
 # machine SECONDS DISK SHARE [OPTIONS...]
 machine() {
-    # A clock that is read without a way out of the guest; and programs at the same addresses each time, since code that moves is
-    # translated anew: `true` takes a third of the time. There is nobody in it to guard against.
+    # Use a clock that needs no VM exit. Disable address randomization, because moved code is translated again; `true`
+    # then takes a third of the time. The machine runs no untrusted code.
     local limit=$1 image=$2 share=$3 accelerator=tcg,thread=multi
     shift 3
-    # A device alone says little: in some virtual machines it opens, and no guest starts.
+    # The device alone proves little: in some virtual machines it opens, but no guest starts.
     ! grep -qwE 'vmx|svm' /proc/cpuinfo || [ ! -w /dev/kvm ] || accelerator=kvm
     exec timeout "$limit" "$emulator/qemu-system-x86_64" -L "$emulator/usr/share/qemu" -L "$emulator/usr/share/seabios" \
         -machine q35 -accel "$accelerator" -cpu max -smp 2 -m 2000 -nographic -no-reboot -nic none \

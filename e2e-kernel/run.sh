@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a story in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else the optimised ones that are built here.
+# Runs a test in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else a release build.
 #
 #   run.sh short                                        what `make test` runs: encrypted and plain networks, new keys, a lost root
 #   run.sh plain                                        plain networks: deaths and planned moves
@@ -13,7 +13,7 @@ case $story in
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
-    # Before Open vSwitch 3.5 its monitor has both ends begin at once, which libreswan does not bear.
+    # Before Open vSwitch 3.5 the IPsec monitor makes both ends initiate at once, which libreswan cannot handle.
     libreswan) suite=trixie packages=(libreswan) ;;
     *) echo "run.sh: \`$ike\` is no IPsec daemon that is known here; expected strongswan or libreswan" >&2; exit 2 ;;
 esac
@@ -23,7 +23,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work"/{setting,share/bin,share/lib}
 
-# What does not change from run to run: the hosts, as an operator prepares them.
+# The setup that all runs share: hosts as an operator prepares them.
 cp e2e-kernel/inside/{hosts.sh,systemctl} cluster-config/host/{guard.nft,strongswan.conf} "$work/setting/"
 echo "$ike" >"$work/setting/ike"
 echo "$suite" >"$work/setting/suite"

@@ -1,4 +1,4 @@
-# What the stories of encrypted networks share: a capture of the underlay that judges them.
+# Captures the underlay for the tests of encrypted networks.
 
 capture_underlay() {
     tcpdump -i underlay -n -U -s 100 -w underlay.pcap udp port 4789 or proto gre or esp or udp port 6081 2>/dev/null &
@@ -9,7 +9,7 @@ seen() {
     tcpdump -n -r underlay.pcap "$1" 2>/dev/null | wc -l
 }
 
-# Plain networks are of Geneve in these stories: nothing of VXLAN and GRE is to be seen.
+# Plain networks use Geneve in these tests, so no VXLAN or GRE may be visible.
 nothing_left_in_clear() {
     local clear
     clear=$(seen "udp port 4789 or proto gre")
@@ -23,7 +23,7 @@ no_secret_is_left() {
     done
 }
 
-# Switches take two thirds of the emulated processors otherwise, and IPsec daemons wait. They send less BFD so.
+# Reduce BFD traffic. Otherwise the switches use two thirds of the emulated CPUs and starve the IPsec daemons.
 leave_processors_to_ipsec() {
     asterctl cluster settings --bfd-budget 100 >/dev/null
 }

@@ -1,12 +1,12 @@
 #!/bin/bash
-# Encrypted networks over two pools of two hosts: what is to be encrypted leaves no host in clear, from the network's creation
-# to its end, whatever befalls it. Judged by a capture of the underlay.
+# Tests encrypted networks over two pools of two hosts. A capture of the underlay checks that no host sends their
+# traffic in clear text, from creation to deletion and under faults.
 set -euo pipefail
 trap '[ $? = 0 ] || trouble' EXIT
 . /share/networks.sh
 . /share/capture.sh
 
-# One is dual: BFD on more links than these is too much for an emulated processor.
+# Only one network is dual: BFD on more links would overload an emulated CPU.
 networks=(
     "red 101 --encrypted"
     "blue 102 --encrypted --resilience single"
@@ -33,7 +33,7 @@ main() {
 
     at b "ipsec stop" >/dev/null 2>&1
     sleep 2
-    # Not with `!`, which no shell stops for.
+    # `set -e` ignores commands negated with `!`.
     reaches b a 101 && { echo "b reaches a without its IPsec daemon"; exit 1; }
     told "without its IPsec daemon a host sends nothing: $(dropped b) packets dropped by its guard"
     nothing_left_in_clear
@@ -68,7 +68,7 @@ main() {
     local root others
     gaps=()
     for _ in $(seq "$times"); do
-        # The standby too has its ways again.
+        # The standby's tunnels must be back too.
         within 300 asterctl verify red >/dev/null 2>&1
         root=$(root_of red) others=()
         for name in "${hosts[@]}"; do [ "$name" = "$root" ] || others+=("$name"); done

@@ -1,5 +1,5 @@
-# Hosts for the stories: a network namespace each, with a switch on the kernel's datapath, an IPsec daemon and the guard, as
-# Debian's packages have them. What packages want in /etc, /run and /var/lib/ipsec, each host has to itself.
+# Test hosts. Each is a network namespace with a kernel-datapath switch, an IPsec daemon and the guard, as Debian
+# packages them, and has its own files in /etc, /run and /var/lib/ipsec.
 #
 #   host NAME NUMBER      starts it, at 10.0.0.NUMBER on the bridge `underlay`; with the database that it had, if it had one
 #   off NAME              takes its power away
@@ -35,7 +35,7 @@ host() {
     at "$name" "
         [ -e $home/conf.db ] || ovsdb-tool create $home/conf.db /usr/share/openvswitch/vswitch.ovsschema
         ovsdb-server $home/conf.db --remote=punix:/run/openvswitch/db.sock --remote=ptcp:6640 --pidfile --detach --log-file=$home/ovsdb.log
-        # As ovs-ctl does: a switch that has not said its version has never run.
+        # Set the version as ovs-ctl does: a switch without one counts as never started.
         ovs-vsctl --no-wait init -- set Open_vSwitch . ovs_version=\$(ovs-vswitchd --version | sed -n 's/.* //p;q')
         nft -f /setting/guard.nft && ovs-vsctl --no-wait set Open_vSwitch . external_ids:asterism-guard=1
         ovs-vswitchd --pidfile --detach --log-file=$home/vswitchd.log
@@ -50,7 +50,7 @@ off() {
     local home=/tmp/hosts/$1
     ip netns pids "$1" | xargs -r kill -KILL
     ip netns del "$1"
-    # The kernel takes the namespace apart in its own time.
+    # The kernel removes the namespace asynchronously.
     while ip link show "to-$1" >/dev/null 2>&1; do sleep 0.1; done
     rm -rf "$home"/{pid,ready,run}
 }

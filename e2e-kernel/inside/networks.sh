@@ -1,8 +1,8 @@
-# What the stories share: a cluster outside of the hosts, networks over two pools of two, and VMs that ping one another.
+# Shared test setup: a cluster outside the hosts, networks over two pools of two hosts, and VMs that ping each other.
 #
-# A story says what its `networks` are, each NAME VNI OPTIONS, with VNIs from 101 on in the order in which they are created.
+# A test defines `networks` as NAME VNI OPTIONS entries. VNIs start at 101, in creation order.
 
-# Where a story tells of its trouble, though it end in a command that nobody listens to.
+# Failures are reported here, even from a command whose output is discarded.
 exec 3>&1
 
 cp -r /share/bin /share/lib /share/certificates /tmp
@@ -14,12 +14,12 @@ hosts=(a b c d)
 declare -A pool=([a]=p1 [b]=p1 [c]=p2 [d]=p2)
 controller_pids=()
 
-# An emulated processor that has much else to do may need more than the ten seconds that are usual.
+# A busy emulated CPU may need more than the default ten seconds.
 asterctl() {
     command asterctl --timeout 60s "$@"
 }
 
-# controllers COUNT: a cluster of so many, node N at port 740N, to which the hosts are added.
+# controllers COUNT: starts a cluster with node N at port 740N, and adds the hosts.
 controllers() {
     local node members=() endpoints=() number name address
     for node in $(seq "$1"); do
@@ -55,11 +55,11 @@ key = "certificates/cluster.key"
 TOML
     asterismd --config "node$1.toml" >>"/share/node$1.log" 2>&1 &
     controller_pids[$1]=$!
-    # Else the shell tells of its end.
+    # Keep the shell from reporting the job's exit.
     disown
 }
 
-# Creates the story's networks over both pools.
+# Creates the test's networks over both pools.
 create_networks() {
     local network name vni options
     for network in "${networks[@]}"; do
@@ -77,7 +77,7 @@ vms() {
         for network in "${networks[@]}"; do
             read -r _ vni _ <<<"$network"
             ports+=" -- --may-exist add-port ast$((vni - 100)) vm$vni -- set interface vm$vni type=internal mtu_request=1400"
-            # Asked a second time, `ovs-vsctl` does not wait for ports that are on their way.
+            # A repeated `ovs-vsctl` call does not wait for ports that are still being created.
             addresses+=" until ip addr replace 192.168.$vni.$((number + 1))/24 dev vm$vni; do [ \$SECONDS -lt 120 ] && sleep 1 || exit 1; done;"
             addresses+=" ip link set vm$vni up;"
         done
@@ -90,7 +90,7 @@ vms() {
     done
 }
 
-# Of the `hosts`, which a function may narrow for itself.
+# Covers `hosts`, which a caller may override locally.
 every_pair_reaches_one_another() {
     local network vni from pings=() vnis=() numbers=()
     for network in "${networks[@]}"; do
@@ -103,9 +103,10 @@ every_pair_reaches_one_another() {
             for vni in ${vnis[*]}; do
                 for to in ${numbers[*]}; do
                     until ping -c 1 -W 1 192.168.\$vni.\$to >/dev/null; do
-                        # Two IPsec daemons that miss each other are begun anew after 90 s, and again after three minutes more.
+                        # Two IPsec daemons that fail to connect are restarted after 90 s, and again three minutes
+                        # later.
                         [ \$SECONDS -lt 600 ] || { echo \"no way from $from to host \$to in the network of VNI \$vni\"; exit 1; }
-                        # What looks for a way must not take the processor that finds it.
+                        # Polling must leave the CPU to the daemons.
                         sleep 1
                     done
                 done
@@ -127,8 +128,7 @@ within() {
     done
 }
 
-# gap_during SECONDS VNI FROM TO COMMAND...: the longest time without an answer in a network, in ms, within so many seconds of the
-# command.
+# gap_during SECONDS VNI FROM TO COMMAND...: the longest gap in a network, in ms, within SECONDS of the command.
 gap_during() {
     local seconds=$1 from=$3 pings address
     address=192.168.$2.$(cat "/tmp/hosts/$4/number")

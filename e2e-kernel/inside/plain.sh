@@ -1,6 +1,6 @@
 #!/bin/bash
-# Plain networks on the kernel's datapath, which real hosts have and the laboratory doesn't: what is promised of deaths and planned
-# moves is tried out there. Times are an emulated processor's, and looked at, not judged.
+# Tests host failures and planned moves of plain networks on the kernel datapath, which real hosts use. Times come from
+# an emulated CPU, so they are reported but not checked.
 set -euo pipefail
 trap '[ $? = 0 ] || trouble' EXIT
 . /share/networks.sh
@@ -47,7 +47,7 @@ main() {
     told "the networks are deleted, and no tunnel is left"
 }
 
-# moved WHAT ARGUMENTS...: what a planned change costs a pair of VMs in both networks.
+# moved WHAT ARGUMENTS...: measures the effect of a planned change on a pair of VMs in both networks.
 moved() {
     local what=$1
     shift
@@ -55,7 +55,7 @@ moved() {
     every_pair_reaches_one_another
 }
 
-# died ROOT: what it costs others that it loses its power. Then it is back.
+# died ROOT: powers the root off, measures the effect on other hosts, and restarts it.
 died() {
     local name others=()
     for name in "${hosts[@]}"; do [ "$name" = "$1" ] || others+=("$name"); done

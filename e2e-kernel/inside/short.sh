@@ -1,6 +1,6 @@
 #!/bin/bash
-# What must hold on the kernel's datapath, in a few minutes: encrypted networks over VXLAN and GRE beside a plain one, over two pools
-# of two hosts, from their creation to their end, over new keys and a root that is cut off. Judged by a capture of the underlay.
+# The short test of the kernel datapath: encrypted VXLAN and GRE networks and a plain one, over two pools of two hosts.
+# Covers creation, key rotation, a disconnected root and deletion, and checks a capture of the underlay.
 set -euo pipefail
 trap '[ $? = 0 ] || trouble' EXIT
 . /share/networks.sh

@@ -1,14 +1,13 @@
-//! What the pool has its hosts do: the edge between the simulated XAPI and whatever stands for a host.
+//! The interface through which the simulated XAPI operates on hosts.
 //!
-//! The simulator itself only keeps books. Where there are real hosts (the laboratory's, with Open vSwitch)
-//! they are behind a [`HostAgent`]. Its methods run on the thread of the call that needs them, with no lock
-//! held: they may block.
+//! The simulator only maintains records. A [`HostAgent`] applies them to real hosts, such as the
+//! laboratory's. Its methods run on the XAPI call's thread without a lock, so they may block.
 
 use std::{fmt, sync::Mutex};
 
 use crate::failure::Failure;
 
-/// Which host is meant.
+/// Identifies a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentHost {
     /// The uuid of the host's record, also `external_ids:system-id` in its OVSDB.
@@ -19,7 +18,7 @@ pub struct AgentHost {
     pub address: String,
 }
 
-/// A bridge that a host is to have.
+/// The desired configuration of a bridge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bridge {
     /// Its name, the same on all hosts of the pool.
@@ -30,11 +29,11 @@ pub struct Bridge {
     pub hwaddr: String,
     /// `mtu_request` of the bridge's internal interface.
     pub mtu: i64,
-    /// What it stands on.
+    /// The kind of uplink of a bridge.
     pub kind: BridgeKind,
 }
 
-/// What a bridge stands on.
+/// The kind of uplink of a bridge.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BridgeKind {
     /// A network interface of the host, or a bond of several.
@@ -74,16 +73,16 @@ pub struct VifPort {
     pub mtu: i64,
 }
 
-/// The SDN controller that a host's Open vSwitch is told of.
+/// The SDN controller settings of a host's Open vSwitch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SdnController {
-    /// Who connects to whom.
+    /// The direction of the connection.
     pub mode: SdnMode,
     /// The text of `sdn-controller-ca.pem`, if the host has that file.
     pub authority: Option<String>,
 }
 
-/// Who connects to whom.
+/// The direction of the connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SdnMode {
     /// Controllers connect to the host: `set-manager pssl:6640`.
@@ -97,18 +96,17 @@ pub enum SdnMode {
     },
 }
 
-/// What a host could not do. The call that needed it fails with INTERNAL_ERROR and this text.
+/// A failed host operation. The XAPI call fails with INTERNAL_ERROR and this text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct AgentError(pub String);
 
-/// What really happens on hosts. Everything may be done twice: xapi repeats itself, and so does the
-/// simulator.
+/// Executes operations on hosts. They must be idempotent, because the simulator repeats them as xapi does.
 pub trait HostAgent: Send + Sync + 'static {
-    /// Makes a bridge, or sees to it that it is as described.
+    /// Creates or updates a bridge.
     ///
     /// # Errors
-    /// When the host cannot: the PIF stays unplugged.
+    /// On failure the PIF stays unplugged.
     fn bridge_up(&self, _host: &AgentHost, _bridge: &Bridge) -> Result<(), AgentError> {
         Ok(())
     }
@@ -116,7 +114,7 @@ pub trait HostAgent: Send + Sync + 'static {
     /// Destroys a bridge with all its ports.
     ///
     /// # Errors
-    /// When the host cannot: the PIF stays plugged.
+    /// On failure the PIF stays plugged.
     fn bridge_down(&self, _host: &AgentHost, _bridge: &str) -> Result<(), AgentError> {
         Ok(())
     }
@@ -124,23 +122,23 @@ pub trait HostAgent: Send + Sync + 'static {
     /// Plugs a VM's interface into its bridge.
     ///
     /// # Errors
-    /// When the host cannot: the VIF stays unplugged.
+    /// On failure the VIF stays unplugged.
     fn vif_up(&self, _host: &AgentHost, _vif: &VifPort) -> Result<(), AgentError> {
         Ok(())
     }
 
-    /// Takes a VM's interface away.
+    /// Unplugs a VM's interface.
     ///
     /// # Errors
-    /// When the host cannot: the VIF stays plugged.
+    /// On failure the VIF stays plugged.
     fn vif_down(&self, _host: &AgentHost, _vif: &VifPort) -> Result<(), AgentError> {
         Ok(())
     }
 
-    /// Tells Open vSwitch of the controller, or that there is none. If it is told so already nothing changes.
+    /// Sets or clears the controller in Open vSwitch.
     ///
     /// # Errors
-    /// When the host cannot. XAPI logs that, and says nothing to its caller.
+    /// XAPI logs a failure and does not report it to the caller.
     fn sdn_controller(
         &self,
         _host: &AgentHost,
@@ -149,11 +147,10 @@ pub trait HostAgent: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Gives the host `sdn-controller-ca.pem`, or takes it away. Open vSwitch reads the file again when it
-    /// changes.
+    /// Installs or removes `sdn-controller-ca.pem`. Open vSwitch reads the file again when it changes.
     ///
     /// # Errors
-    /// When the host cannot. XAPI logs that, and says nothing to its caller.
+    /// XAPI logs a failure and does not report it to the caller.
     fn sdn_authority(&self, _host: &AgentHost, _pem: Option<&str>) -> Result<(), AgentError> {
         Ok(())
     }
@@ -161,12 +158,12 @@ pub trait HostAgent: Send + Sync + 'static {
     /// Opens or closes UDP 4789 in the host's firewall.
     ///
     /// # Errors
-    /// When the host cannot. XAPI logs that, and says nothing to its caller.
+    /// XAPI logs a failure and does not report it to the caller.
     fn vxlan_port(&self, _host: &AgentHost, _is_open: bool) -> Result<(), AgentError> {
         Ok(())
     }
 
-    /// The host stops: what forwards on it stops with it, and its OVSDB is lost.
+    /// The host stops forwarding and loses its OVSDB.
     fn stopped(&self, _host: &AgentHost) {}
 
     /// The host starts, with an empty OVSDB. Bridges of its interfaces and the SDN controller follow by the
@@ -185,16 +182,16 @@ pub trait HostAgent: Send + Sync + 'static {
     }
 }
 
-/// An agent that succeeds at everything, does nothing, and remembers what it was told.
+/// An agent that only records its calls and always succeeds.
 #[derive(Debug, Default)]
 pub struct RecordingAgent(Mutex<Vec<AgentCall>>);
 
-/// What an agent was told to do.
+/// A recorded call to an agent.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AgentCall {
     /// The name of the host.
     pub host: String,
-    /// What was to be done, and with what: `bridge up xapi0`.
+    /// The operation and its arguments: `bridge up xapi0`.
     pub what: String,
 }
 
@@ -205,17 +202,17 @@ impl fmt::Debug for AgentCall {
 }
 
 impl RecordingAgent {
-    /// All that it was told, in order.
+    /// All calls, in order.
     pub fn calls(&self) -> Vec<AgentCall> {
         self.0.lock().expect("nobody panics while recording").clone()
     }
 
-    /// What one host was told, in order.
+    /// The calls for one host, in order.
     pub fn calls_to(&self, host: &str) -> Vec<String> {
         self.calls().into_iter().filter(|call| call.host == host).map(|call| call.what).collect()
     }
 
-    /// Forgets all.
+    /// Clears the recorded calls.
     pub fn clear(&self) {
         self.0.lock().expect("nobody panics while recording").clear();
     }

@@ -20,7 +20,7 @@ impl Clock {
         Clock { started: Instant::now(), factor: factor.max(f64::MIN_POSITIVE) }
     }
 
-    /// How long something of xapi's takes here.
+    /// Scales a real xapi duration to the simulator's speed.
     pub(crate) fn scaled(&self, real: Duration) -> Duration {
         real.div_f64(self.factor)
     }

@@ -1,4 +1,4 @@
-//! A refusal as XAPI words it: a code and its parameters.
+//! XAPI errors: a code and its parameters.
 //!
 //! Pure. The functions here are those whose shape is shared by many calls; the others are made where they
 //! arise.
@@ -11,11 +11,11 @@ use crate::value::Value;
 pub struct Failure {
     /// The error's code.
     pub code: String,
-    /// What the code needs to be understood.
+    /// The error's parameters.
     pub parameters: Vec<String>,
 }
 
-/// What a call answers.
+/// The result of a call.
 pub type Answer = Result<Value, Failure>;
 
 impl Failure {
@@ -51,7 +51,7 @@ impl Failure {
         Failure::new("OPERATION_NOT_ALLOWED", [reason])
     }
 
-    /// A call needs a host that the pool holds for dead, or that does not exist.
+    /// A call needs a host that the pool considers dead, or that does not exist.
     pub fn host_offline(host: &str) -> Failure {
         Failure::new("HOST_OFFLINE", [host])
     }

@@ -1,13 +1,13 @@
-//! Troubles that a test orders for calls: slow, broken or no answers.
+//! Faults that tests inject into calls: slow, truncated or missing answers.
 //!
-//! Pure: says which call is hit and how; `wire::connection` makes it so. What troubles whole hosts stands in
-//! `simulator`.
+//! Pure: selects the affected calls, and `wire::connection` applies the effect. See `simulator` for host
+//! faults.
 
 use std::time::Duration;
 
 use crate::failure::Failure;
 
-/// A trouble for some calls.
+/// A fault that affects matching calls.
 #[derive(Clone, Debug)]
 pub struct Fault {
     method: Option<String>,
@@ -16,22 +16,22 @@ pub struct Fault {
     effect: Effect,
 }
 
-/// What befalls a call.
+/// The effect of a fault on a call.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// It is carried out, and answered late.
+    /// The call executes and is answered late.
     Slow(Duration),
-    /// It is carried out never, and answered only when the fault is healed.
+    /// The call never executes, and is answered only when the fault is healed.
     Hang,
-    /// It is carried out, and its answer breaks off in the middle.
+    /// The call executes, and its answer is truncated.
     Cut,
-    /// It is carried out, and the connection closes without an answer.
+    /// The call executes, and the connection closes without an answer.
     LoseAnswer,
-    /// It is not carried out; the connection closes without an answer.
+    /// The call does not execute; the connection closes without an answer.
     LoseCall,
-    /// It is not carried out; HTTP answers with this status.
+    /// The call does not execute; HTTP answers with this status.
     Status(u16),
-    /// It is not carried out; XAPI answers with this failure.
+    /// The call does not execute; XAPI answers with this failure.
     Fail(Failure),
 }
 
@@ -41,19 +41,19 @@ impl Fault {
         Fault { method: None, host: None, times: None, effect }
     }
 
-    /// Only of this method.
+    /// Restricts the fault to this method.
     #[must_use]
     pub fn of_method(self, method: &str) -> Fault {
         Fault { method: Some(method.to_owned()), ..self }
     }
 
-    /// Only of calls to the address of this host (by name).
+    /// Restricts the fault to calls to the named host.
     #[must_use]
     pub fn at_host(self, host: &str) -> Fault {
         Fault { host: Some(host.to_owned()), ..self }
     }
 
-    /// Only so many times.
+    /// Limits the number of affected calls.
     #[must_use]
     pub fn times(self, times: u32) -> Fault {
         Fault { times: Some(times), ..self }

@@ -1,4 +1,4 @@
-//! What was asked of the pool: every call, who made it, and how it ended. Tests count it.
+//! A log of all calls with their originators and outcomes, for tests.
 
 use std::{sync::Mutex, time::Duration};
 
@@ -30,7 +30,7 @@ pub enum Outcome {
     NoAnswer,
 }
 
-/// All calls: those that ended, in that order, and the methods of those that are under way.
+/// All calls: those that ended, in that order, and the methods of those that are in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Journal {
     ended: Mutex<Vec<CallRecord>>,

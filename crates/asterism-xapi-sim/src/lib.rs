@@ -2,15 +2,15 @@
 //! HTTPS.
 //!
 //! For tests and for the laboratory; no program of Asterism's depends on it. Start one with
-//! [`Simulator::start`], talk to the URLs that it names, and give it trouble through its methods. What
-//! happens on hosts is left to a [`HostAgent`].
+//! [`Simulator::start`], talk to the URLs that it names, and inject faults through its methods. What happens
+//! on hosts is left to a [`HostAgent`].
 //!
 //! In layers, from the inside out: [`datamodel`] (which fields and calls there are), [`database`] (rows,
 //! relations, generations; pure), `calls` (what a call checks and does), `wire` (JSON-RPC, XML-RPC, HTTP,
 //! TLS), [`Simulator`] (hosts as machines, faults, time). There is no async runtime: each connection has a
 //! thread.
 //!
-//! How it is known to be faithful: every exchange of a recording of a real xapi is replayed against it
+//! Two tests check its fidelity: every exchange of a recording of a real xapi is replayed against it
 //! (`tests/wire`), and the official Python client is driven against it. What it does not model is listed in
 //! its README.
 

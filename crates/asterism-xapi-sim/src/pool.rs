@@ -1,5 +1,4 @@
-//! One pool as it runs: the database, its hosts as machines, sessions, faults, and the means to wait for
-//! changes.
+//! The shared state of a running pool: database, hosts, sessions, faults and change notification.
 //!
 //! All threads share a [`Pool`]. Its lock is held for reads and writes of the database only, never while an
 //! agent works or a client is written to. It starts no thread: `simulator` and `wire` do.
@@ -40,25 +39,24 @@ pub(crate) struct State {
     pub(crate) machines: BTreeMap<String, Machine>,
     pub(crate) user: String,
     pub(crate) password: String,
-    /// How long a wrong password is thought about.
+    /// The delay before a wrong password is rejected.
     pub(crate) wrong_password_delay: Duration,
     /// Whether `event.from` looks at its timeout every ten seconds only, as old versions do.
     pub(crate) overshoots: bool,
     pub(crate) faults: Vec<Fault>,
     /// Sessions of `slave_local_login_with_password`.
     pub(crate) local_sessions: Vec<String>,
-    /// What sessions registered for with `event.register`: lower-case classes, and the generation that was
-    /// told.
+    /// What sessions registered for with `event.register`: lower-case classes, and the last reported
+    /// generation.
     pub(crate) registered: BTreeMap<String, (Vec<String>, u64)>,
     /// The number of the next `xapiN`.
     pub(crate) bridges: u64,
-    /// The number that a domain was given last. VMs that start at one time must not share theirs: their ports
-    /// are named by it.
+    /// The last domain id. VMs that start concurrently need distinct ids, because port names contain them.
     pub(crate) domains: i64,
     pub(crate) is_closing: bool,
 }
 
-/// A host as a machine that runs, or does not.
+/// The runtime state of a host.
 #[derive(Clone, Debug)]
 pub(crate) struct Machine {
     pub(crate) name: String,
@@ -68,11 +66,11 @@ pub(crate) struct Machine {
     pub(crate) slave_of: Option<String>,
     /// Whether a slave can ask its master.
     pub(crate) reaches_master: bool,
-    /// What it answers everything with, in emergency mode.
+    /// The error code that the host returns in emergency mode.
     pub(crate) emergency: Option<String>,
     /// When its last heartbeat was.
     pub(crate) heartbeat: Instant,
-    /// The CA certificates that stand in its file system, as PEM, by name.
+    /// The CA certificates in its file system, as PEM, by name.
     pub(crate) certificates: BTreeMap<String, String>,
 }
 
@@ -101,7 +99,7 @@ impl Pool {
         read(&self.lock().database)
     }
 
-    /// Changes the database, and wakes who waits for that.
+    /// Changes the database and wakes all waiters.
     pub(crate) fn write<T>(&self, write: impl FnOnce(&mut Database) -> T) -> T {
         self.change(|state| write(&mut state.database))
     }
@@ -113,15 +111,14 @@ impl Pool {
         state.domains
     }
 
-    /// Changes anything, and wakes who waits for that.
+    /// Changes the state and wakes all waiters.
     pub(crate) fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let result = change(&mut self.lock());
         self.changed.notify_all();
         result
     }
 
-    /// Waits until the state yields something, at most so long. `None` when the time is over, or the
-    /// simulator ends.
+    /// Waits until `look` returns a value. Returns `None` after `limit` or on shutdown.
     pub(crate) fn wait<T>(&self, limit: Duration, mut look: impl FnMut(&State) -> Option<T>) -> Option<T> {
         let deadline = Instant::now() + limit;
         let mut state = self.lock();
@@ -137,15 +134,15 @@ impl Pool {
         }
     }
 
-    /// Passes time, unless the simulator ends.
+    /// Sleeps for `time`, or until shutdown.
     pub(crate) fn sleep(&self, time: Duration) {
         self.wait(time, |_| None::<()>);
     }
 
-    /// The host that a call needs, ready to be told something.
+    /// Returns a host for an agent operation.
     ///
-    /// One that is dead by the database is refused at once; one that crashed unnoticed keeps the call waiting
-    /// until it is held for dead, or until TCP gives up.
+    /// A host that is marked dead is refused at once. After an undetected crash, the call waits until the
+    /// host is marked dead or TCP times out.
     pub(crate) fn host(&self, host: &str) -> Result<AgentHost, Failure> {
         const TCP_TIMEOUT: Duration = Duration::from_secs(120);
         if !self.read(|database| database.is_live(host)) {

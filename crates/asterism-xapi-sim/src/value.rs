@@ -14,15 +14,15 @@ pub const NEVER: &str = "19700101T00:00:00Z";
 /// One value of an argument, an answer or a field.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// JSON's `null`. XAPI takes it nowhere, and answers it nowhere.
+    /// JSON's `null`. XAPI neither accepts nor returns it.
     Null,
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
     /// An integer of 64 bits: decimal text in XML-RPC.
     Int(i64),
     /// An integer of 32 bits, as in `valid_ref_counts`: an `<i4>` in XML-RPC.
     Int32(i32),
-    /// A number with a fraction.
+    /// A floating-point number.
     Float(f64),
     /// Text: strings, references, uuids, enumerated values.
     Text(String),
@@ -40,7 +40,7 @@ impl Value {
         Value::Text(text.into())
     }
 
-    /// What void calls answer.
+    /// The result of a void call.
     pub fn void() -> Value {
         Value::Text(String::new())
     }

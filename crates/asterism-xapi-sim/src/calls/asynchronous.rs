@@ -1,4 +1,4 @@
-//! Calls as tasks: `Async.PIF.plug` answers a task at once, and a thread of its own carries the call out.
+//! Asynchronous calls: `Async.PIF.plug` returns a task at once and runs in a new thread.
 
 use std::{sync::Arc, thread};
 
@@ -11,27 +11,27 @@ use crate::{
     wire,
 };
 
-/// How a call is wanted.
+/// Whether a call is synchronous or runs as a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
     Plain,
     Task,
 }
 
-/// How a method is called, and its name without that.
+/// Splits a method name into its mode and the plain name.
 pub(super) fn mode(method: &str) -> (Mode, &str) {
     let rest = method.strip_prefix("Async.").or_else(|| method.strip_prefix("InternalAsync."));
     rest.map_or((Mode::Plain, method), |name| (Mode::Task, name))
 }
 
-/// Whether a method can be a task: those of its class's own can, apart from those about sessions, events and
+/// Whether a method can run as a task. Class-specific methods can, except those of sessions, events and
 /// tasks.
 pub(super) fn has_task(method: &Method) -> bool {
     matches!(method.verb, Verb::Call(_))
         && !["session", "event", "task"].contains(&method.class.name.as_str())
 }
 
-/// Starts a task, and answers its reference.
+/// Starts a task, and returns its reference.
 pub(super) fn start(call: &Call<'_>, name: &str, method: &Method) -> Value {
     let created = call.pool.clock.date();
     let fields = [

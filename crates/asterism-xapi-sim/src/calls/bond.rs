@@ -107,8 +107,8 @@ fn create(call: &Call<'_>) -> Answer {
     Ok(Value::text(bond))
 }
 
-/// Makes all tunnels over a PIF anew over another one, with new references. Their bridges stay, with all that
-/// is plugged into them. Answers the access PIFs that were plugged.
+/// Recreates a PIF's tunnels on another PIF, with new references. Their bridges and ports stay. Returns the
+/// access PIFs that were plugged.
 fn move_tunnels(pool: &Pool, from: &str, to: &str) -> Vec<String> {
     pool.write(|database| {
         let mut plugged = Vec::new();

@@ -17,11 +17,11 @@ use crate::{
     value::Value,
 };
 
-/// Writes the file on the master, has it copied, and records it: all of that or nothing. A file that is there
-/// is in the way, with or without a record.
+/// Writes the file on the master, copies it to all hosts and records it, atomically. An existing file is an
+/// error, even without a record.
 pub(super) fn install(call: &Call<'_>) -> Answer {
     let (name, pem) = (call.text(0), call.text(1));
-    // The content is looked at first: where it is bad, a bad name is not told. One certificate a file.
+    // Content errors take precedence over name errors. A file holds one certificate.
     let found = X509::stack_from_pem(pem.as_bytes()).unwrap_or_default();
     let [x509] = &found[..] else { return Err(Failure::bare("CA_CERTIFICATE_INVALID")) };
     check_dates(call.pool, x509)?;
@@ -61,13 +61,13 @@ pub(super) fn install(call: &Call<'_>) -> Answer {
     void()
 }
 
-/// Takes the file away, from the master first, and then the record. Where a host is down the record stays;
-/// where there is none, that is an error once the files are gone.
+/// Removes the file, on the master first, and then the record. The record stays if a host is down. A missing
+/// record is reported after the files are removed.
 pub(super) fn uninstall(call: &Call<'_>) -> Answer {
     let (name, pool) = (call.text(0), call.pool);
     check_name(name)?;
     let master = pool.read(Database::master);
-    // With force it goes on without the file, up to the record.
+    // With force, a missing file is ignored.
     let is_forced = call.argument(1).is_true();
     if !is_forced && !files(pool, &master).contains_key(name) {
         return Err(Failure::new("CERTIFICATE_DOES_NOT_EXIST", [name]));
@@ -104,8 +104,8 @@ pub(super) fn list(pool: &Pool) -> Value {
     })
 }
 
-/// Gives every host the files that the master has and it lacks. One with another content is kept. Nothing is
-/// copied while a host is down.
+/// Copies missing files from the master to each host, without overwriting any. Copies nothing while a host is
+/// down.
 pub(super) fn sync(pool: &Pool) -> Result<(), Failure> {
     let master = files(pool, &pool.read(Database::master));
     for host in all_hosts(pool)? {
@@ -118,7 +118,7 @@ pub(super) fn sync(pool: &Pool) -> Result<(), Failure> {
     Ok(())
 }
 
-/// All hosts of the pool, if all of them can be told something.
+/// All hosts of the pool; an error if one is unreachable.
 fn all_hosts(pool: &Pool) -> Result<Vec<String>, Failure> {
     let hosts = pool.read(|database| database.refs("host"));
     hosts.iter().try_for_each(|host| pool.host(host).map(drop))?;

@@ -1,6 +1,6 @@
 //! Events: `event.from` and `event.inject`, and the older `event.register` and `event.next`.
 //!
-//! What changed is told by the database; here are tokens, subscriptions and waiting.
+//! This module handles tokens, subscriptions and waiting. The database computes the changes.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ fn from(call: &Call<'_>) -> Answer {
                 call.pool.sleep(BATCH);
             }
             let state = call.pool.lock();
-            // Time is over, or something changed: the answer is what is there in either case.
+            // Return the current changes, also after a timeout.
             look(&state).unwrap_or_else(|| Ok(Changes { events: Vec::new(), generation: since }))?
         }
     };
@@ -61,7 +61,7 @@ fn from(call: &Call<'_>) -> Answer {
     ]))
 }
 
-/// What there is to tell, if anything; or that the session is over.
+/// The pending changes, if any, or an error if the session has ended.
 fn look(
     state: &State,
     session: &str,
@@ -84,8 +84,8 @@ fn timeout(call: &Call<'_>) -> Duration {
     timeout.max(call.pool.clock.scaled(OVERSHOOT))
 }
 
-/// Two numbers, of the database and of messages; nothing is the beginning. Those before the beginning count
-/// as it.
+/// A token holds the generations of the database and of messages. An empty token or a negative generation
+/// means the beginning.
 fn parse_token(text: &str) -> Result<u64, Failure> {
     if text.is_empty() {
         return Ok(0);

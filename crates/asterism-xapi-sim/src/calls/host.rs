@@ -57,7 +57,7 @@ fn management_interface(pool: &Pool, host: &str) -> Answer {
     found.map(Value::text).ok_or_else(|| Failure::bare("HOST_HAS_NO_MANAGEMENT_IP"))
 }
 
-/// Where a VM that comes is to be sent.
+/// Returns the destination for an incoming VM.
 fn migrate_receive(call: &Call<'_>, host: &str) -> Value {
     call.pool.read(|database| {
         let address = |host: &str| database.text("host", host, "address").to_owned();

@@ -1,7 +1,7 @@
-//! What calls do. Here: the checks that all of them share, in xapi's order, and who carries out which call.
+//! Validates and dispatches API calls.
 //!
-//! The order is: number of parameters, session, whether the method exists, types of parameters; what follows
-//! is the call's own. A call reads and writes the database in short steps, and has agents work between them.
+//! The checks run in xapi's order: number of parameters, session, existence of the method, parameter types. A
+//! call accesses the database in short steps and calls agents between them.
 
 mod asynchronous;
 mod bond;
@@ -37,7 +37,7 @@ use crate::{
 /// A call that is not answered with a value.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Refusal {
-    /// The usual way.
+    /// An ordinary API error.
     Failure(Failure),
     /// Text with a character that XML forbids: the answer has an odd form.
     BadCharacter(Failure),
@@ -84,7 +84,7 @@ impl Call<'_> {
     }
 }
 
-/// Carries out a call that came to a host.
+/// Executes a call that came to a host.
 pub(crate) fn serve(
     pool: &Arc<Pool>,
     host: &str,
@@ -128,7 +128,7 @@ pub(crate) fn serve(
     }
 }
 
-/// Carries out a call whose parameters have been checked.
+/// Executes a call whose parameters have been checked.
 fn perform(call: &Call<'_>, method: &Method) -> Answer {
     match method.verb {
         Verb::Call(name) => perform_own(call, method.class, name),
@@ -170,7 +170,7 @@ fn perform_own(call: &Call<'_>, class: &'static Class, name: &str) -> Answer {
     })
 }
 
-/// Setters that stand in the table as calls of their own, and do no more here than write their field.
+/// Setters that the table lists as separate calls, but that only write their field here.
 fn named_field(class: &'static Class, name: &str) -> Option<Verb> {
     let field = |prefix: &str| class.field(name.strip_prefix(prefix)?);
     field("set_")
@@ -183,7 +183,7 @@ fn named_field(class: &'static Class, name: &str) -> Option<Verb> {
 
 fn check_count(method: &Method, name: &str, given: usize) -> Result<(), Failure> {
     let session = usize::from(method.needs_session);
-    // Methods with optional parameters ignore what is too much.
+    // Methods with optional parameters ignore extra arguments.
     let is_too_much = given > method.parameters.len() + session && method.parameters.len() == method.required;
     if given >= method.required + session && !is_too_much {
         return Ok(());
@@ -230,7 +230,7 @@ pub(crate) fn constructor(
     Ok(fields)
 }
 
-/// What void calls answer.
+/// The result of a void call.
 pub(crate) fn void() -> Answer {
     Ok(Value::void())
 }

@@ -25,7 +25,7 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     })
 }
 
-/// Makes the bridge of a PIF on its host; what the PIF stands on is plugged first.
+/// Creates a PIF's bridge on its host, after plugging the underlying PIF.
 pub(crate) fn plug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     let host = pool.host(&pool.read(|database| database.text("PIF", pif, "host").to_owned()))?;
     let (transport, tagged, bridge, is_vxlan) = pool.read(|database| {
@@ -61,7 +61,7 @@ pub(crate) fn plug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Destroys the bridge of a PIF, with those that stand on it as tunnels.
+/// Destroys a PIF's bridge and the bridges of tunnels over it.
 pub(crate) fn unplug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     let host = pool.read(|database| database.text("PIF", pif, "host").to_owned());
     let agent_host = pool.host(&host)?;
@@ -116,13 +116,13 @@ pub(crate) fn tunnel_of(database: &Database, pif: &str) -> Option<String> {
     database.texts("PIF", pif, "tunnel_access_PIF_of").into_iter().next()
 }
 
-/// An IPv6 configuration alone is none.
+/// An IPv6 configuration alone does not count.
 fn has_address(database: &Database, pif: &str) -> bool {
     let mode = database.text("PIF", pif, "ip_configuration_mode");
     !mode.is_empty() && mode != "None"
 }
 
-/// What keeps the host's network as it is.
+/// Fails if the pool's settings forbid changes to host networking.
 fn check_protection(database: &Database) -> Result<(), Failure> {
     for (field, code) in [("ha_enabled", "HA_IS_ENABLED"), ("redo_log_enabled", "REDO_LOG_IS_ENABLED")] {
         if database.is_true("pool", &database.pool(), field) {
@@ -172,7 +172,7 @@ fn forget(pool: &Pool, pif: &str) -> Answer {
     void()
 }
 
-/// Only VLANs' PIFs are destroyed this way, and by `VLAN.destroy` better.
+/// Destroys only VLAN PIFs. `VLAN.destroy` is preferred.
 fn destroy(pool: &Pool, pif: &str) -> Answer {
     if pool.read(|database| database.get("PIF", pif, "VLAN").as_int() < 0) {
         return Err(Failure::bare("PIF_IS_PHYSICAL"));

@@ -40,7 +40,7 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     })
 }
 
-/// Deprecated: an address introduces an active controller, nothing forgets it.
+/// Deprecated. An address introduces an active controller; an empty address removes it.
 fn set_vswitch_controller(call: &Call<'_>) -> Answer {
     let address = call.text(0);
     for controller in call.pool.read(|database| database.refs("SDN_controller")) {

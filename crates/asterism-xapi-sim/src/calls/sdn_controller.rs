@@ -1,4 +1,4 @@
-//! The SDN controller that all hosts of the pool are told of. There is one at most.
+//! The pool's SDN controller, which is configured on all hosts. There is at most one.
 
 use std::net::Ipv4Addr;
 

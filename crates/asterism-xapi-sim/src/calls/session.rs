@@ -10,7 +10,7 @@ use crate::{
     value::Value,
 };
 
-/// How many sessions one originator may have; more, and those that were used least lately are destroyed.
+/// Session limit per originator. Beyond it, the least recently used sessions are destroyed.
 const SESSIONS_MAX: usize = 500;
 /// How long a slave tries to ask its master, until its xapi gives up and restarts.
 const SLAVE_TIMEOUT: Duration = Duration::from_secs(14);
@@ -54,7 +54,7 @@ pub(super) fn check(pool: &Arc<Pool>, host: &str, method: &str, session: &Value)
     Ok(session)
 }
 
-/// What a host in emergency mode answers: the same to nearly everything.
+/// Rejects nearly all calls to a host in emergency mode.
 pub(super) fn check_emergency(pool: &Arc<Pool>, host: &str, method: &str) -> Result<(), Failure> {
     const ANSWERED: &[&str] = &[
         "session.slave_local_login_with_password",
@@ -135,7 +135,7 @@ fn local_logout(call: &Call<'_>) -> Answer {
     void()
 }
 
-/// Notes that a session is in use, at most once in ten minutes of the clock's face.
+/// Marks a session as active, at most once per ten-minute slot.
 fn refresh(pool: &Pool, session: &str) {
     let date = pool.clock.date();
     // `20261122T13:1`: the hour, and the first digit of the minute.

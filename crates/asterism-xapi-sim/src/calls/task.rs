@@ -1,4 +1,4 @@
-//! Tasks made by hand. Tasks of calls are made in `asynchronous`.
+//! Tasks that clients create. See `asynchronous` for the tasks of calls.
 
 use super::{Call, void};
 use crate::{failure::Answer, value::Value};

@@ -80,7 +80,7 @@ pub(super) fn check_not_connected(database: &Database, host: &str, network: &str
     }
 }
 
-/// Makes the rows of a tunnel and of its access PIF, unplugged. Answers both references.
+/// Creates the rows of a tunnel and of its access PIF, unplugged. Returns both references.
 pub(crate) fn create_rows(
     database: &mut Database,
     transport: &str,

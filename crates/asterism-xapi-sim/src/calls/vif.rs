@@ -122,7 +122,7 @@ fn move_to(call: &Call<'_>, vif: &str) -> Answer {
     void()
 }
 
-/// Makes the port of a VIF on a host, for a domain there; the network's PIF there is plugged first, or its
+/// Creates the port of a VIF on a host, for a domain there; the network's PIF there is plugged first, or its
 /// internal bridge made.
 pub(crate) fn plug(pool: &Pool, vif: &str, host: &str, domain: i64) -> Result<(), Failure> {
     let agent_host = pool.host(host)?;
@@ -139,7 +139,7 @@ pub(crate) fn plug(pool: &Pool, vif: &str, host: &str, domain: i64) -> Result<()
     pool.agent.vif_up(&agent_host, &port).map_err(|error| Failure::internal(error.0))
 }
 
-/// Takes the port of a VIF away; an internal bridge goes with its last port.
+/// Removes a VIF's port. An internal bridge is removed with its last port.
 pub(crate) fn unplug(pool: &Pool, vif: &str, host: &str, domain: i64) -> Result<(), Failure> {
     let agent_host = pool.host(host)?;
     let (port, internal) = pool.read(|database| {

@@ -1,4 +1,4 @@
-//! VLANs: a PIF of its own on another one's wire.
+//! VLANs: tagged PIFs on top of another PIF.
 
 use super::{
     Call,
@@ -31,7 +31,7 @@ fn create_by_client(call: &Call<'_>) -> Answer {
     Ok(Value::text(vlan))
 }
 
-/// Makes a VLAN, and plugs its PIF where the tagged one is. Answers the VLAN and its PIF.
+/// Creates a VLAN, and plugs its PIF where the tagged one is. Returns the VLAN and its PIF.
 pub(super) fn create(
     pool: &Pool,
     tagged: &str,
@@ -85,7 +85,7 @@ pub(super) fn create(
     Ok((vlan, untagged))
 }
 
-/// Goes through also under tunnels, which stay without a transport.
+/// Succeeds even if tunnels use the VLAN. They remain without a transport.
 pub(super) fn destroy(pool: &Pool, vlan: &str) -> Answer {
     let untagged = pool.read(|database| database.text("VLAN", vlan, "untagged_PIF").to_owned());
     if pool.read(|database| database.has("PIF", &untagged)) {

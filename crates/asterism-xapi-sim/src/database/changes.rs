@@ -1,8 +1,8 @@
 //! What `event.from` answers: for each object at most one event since a generation, with its present record.
 //!
-//! Pure. It is a view of the state, not a log: changes coalesce, an object that was made and deleted since
-//! never was, and deletions that were forgotten are missing without a word. Waiting is done in
-//! `calls::event`.
+//! Pure. Events are derived from the state, not from a log: changes coalesce, an object that was created and
+//! deleted in between does not appear, and expired deletions are silently missing. `calls::event` does the
+//! waiting.
 
 use super::Database;
 use crate::value::Value;
@@ -81,7 +81,7 @@ pub(super) const COUNTED: &[&str] = &[
     "bond",
 ];
 
-/// What a client wants to hear of.
+/// The events that a client subscribes to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Subscription {
     /// Everything.
@@ -126,7 +126,7 @@ impl Subscription {
 }
 
 impl Database {
-    /// What changed after a generation, as far as somebody subscribed to it.
+    /// The subscribed changes after a generation.
     pub(crate) fn changes(&self, subscriptions: &[Subscription], since: u64) -> Changes {
         let (mut adds, mut mods, mut deletions) = (Vec::new(), Vec::new(), Vec::new());
         let mut latest = since;
@@ -146,7 +146,7 @@ impl Database {
                     mods.push(event(&name, "mod", reference, row.modified, record));
                 }
             }
-            // An object that was made after the generation is not known to whoever asks.
+            // The client does not know objects that were created after its generation.
             let gone = table.deletions().filter(|gone| gone.deleted > since && gone.created <= since);
             for gone in gone.filter(|gone| is_wanted(&gone.reference)) {
                 latest = latest.max(gone.deleted);

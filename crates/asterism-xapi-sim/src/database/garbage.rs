@@ -1,10 +1,10 @@
-//! Forgets rows that refer to what is no more, as xapi does every 30 seconds.
+//! Deletes rows with dangling references, as xapi does every 30 seconds.
 //!
 //! Pure. A host that is destroyed leaves its PIFs, metrics and tunnels behind; they dangle until this runs.
 
 use super::Database;
 
-/// Rows that go when what they refer to is gone.
+/// Rows that are deleted after the row that they refer to.
 const DEPENDENTS: &[(&str, &str, &str)] = &[
     ("PIF", "host", "host"),
     ("PIF", "network", "network"),
@@ -16,11 +16,11 @@ const DEPENDENTS: &[(&str, &str, &str)] = &[
     ("VIF", "network", "network"),
 ];
 
-/// Metrics that go when nothing refers to them.
+/// Metrics that are deleted when no row refers to them.
 const METRICS: &[(&str, &str)] = &[("host_metrics", "host"), ("PIF_metrics", "PIF")];
 
 impl Database {
-    /// Deletes all rows that depend on one that is gone, and metrics of nothing.
+    /// Deletes dangling rows and unreferenced metrics.
     pub fn collect_garbage(&mut self) {
         for (class, field, other) in DEPENDENTS {
             let is_gone = |reference: &String| !self.has(other, self.text(class, reference, field));

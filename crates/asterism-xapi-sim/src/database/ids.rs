@@ -1,4 +1,4 @@
-//! References, uuids and MACs that look random and are not.
+//! Pseudorandom references, UUIDs and MACs.
 //!
 //! Pure: the same seed gives the same names in the same order, so that a test that fails can be run again.
 
@@ -27,7 +27,7 @@ impl Ids {
         format!("{}{}", &value::NULL[.."OpaqueRef:".len()], self.uuid())
     }
 
-    /// A fresh MAC, locally administered and of one station.
+    /// A new locally administered unicast MAC.
     pub fn mac(&mut self) -> String {
         let mut bytes = self.next().to_be_bytes();
         bytes[0] = (bytes[0] | 0x02) & 0xfe;

@@ -50,7 +50,7 @@ impl Database {
         self.version
     }
 
-    /// Makes a row, with defaults for the fields that are not given. Answers its reference.
+    /// Creates a row, with defaults for the fields that are not given. Returns its reference.
     ///
     /// # Panics
     /// If there is no such class.
@@ -61,7 +61,7 @@ impl Database {
         reference
     }
 
-    /// Makes a row with a reference that the caller chose.
+    /// Creates a row with a reference that the caller chose.
     ///
     /// # Panics
     /// If there is no such class.
@@ -192,7 +192,7 @@ impl Database {
         self.text("pool", &self.pool(), "master").to_owned()
     }
 
-    /// Whether the pool holds a host for alive.
+    /// Whether the pool considers a host alive.
     pub fn is_live(&self, host: &str) -> bool {
         self.is_true("host_metrics", self.text("host", host, "metrics"), "live")
     }
@@ -213,8 +213,8 @@ impl Database {
         changes::COUNTED.iter().chain(newer).map(|name| ((*name).to_owned(), count(name))).collect()
     }
 
-    /// What a restart of the master's xapi forgets: sessions, which rows were deleted, and when the others
-    /// were made. All rows count as new from then on.
+    /// Clears what a restart of the master's xapi loses: sessions, deletions and creation generations. All
+    /// rows then count as new.
     pub(crate) fn clear_volatile_state(&mut self) {
         for reference in self.refs("session") {
             self.destroy("session", &reference);
@@ -225,12 +225,12 @@ impl Database {
         }
     }
 
-    /// Takes over where another database's names stand, so that a backup gives none out twice.
+    /// Continues another database's id sequence, so that a restored backup reuses no id.
     pub(crate) fn continue_ids(&mut self, other: &Database) {
         self.ids = other.ids.clone();
     }
 
-    /// Makes a row look as if it had been there before the first change: xapi makes its own host's rows so
+    /// Creates a row look as if it had been there before the first change: xapi makes its own host's rows so
     /// early.
     pub(crate) fn backdate(&mut self, class: &str, reference: &str) {
         if let Some(row) = self.table_mut(known(class)).get_mut(reference) {
@@ -243,7 +243,7 @@ impl Database {
     }
 }
 
-/// The class of a name that our own code wrote.
+/// Looks up a class name that is hard-coded in this crate.
 fn known(name: &str) -> &'static Class {
     class(name).unwrap_or_else(|| panic!("there is no class {name} in the data model"))
 }

@@ -9,9 +9,9 @@ use crate::{
     value::Value,
 };
 
-/// Deletions are remembered until there are so many ...
+/// Number of deletions at which the list is trimmed.
 const DELETIONS_MAX: usize = 511;
-/// ... and then cut to the newest of this number, and the one that came: so a real xapi loses 247 of 600
+/// Number of deletions that trimming keeps, besides the new one. A real xapi thus loses 247 of 600
 /// (`tests/wire/05-events.jsonl`).
 const DELETIONS_KEPT: usize = 256;
 
@@ -25,7 +25,7 @@ pub struct Row {
     pub modified: u64,
 }
 
-/// An object that was.
+/// A deleted object.
 #[derive(Clone, Debug)]
 pub(super) struct Deletion {
     pub(super) reference: String,
@@ -104,7 +104,7 @@ impl Table {
         self.deletions.push_front(deletion);
     }
 
-    /// Forgets deletions, and has all rows made now.
+    /// Clears the deletions and marks all rows as created in `generation`.
     pub(super) fn reset(&mut self, generation: u64) {
         self.deletions.clear();
         for row in self.rows.values_mut() {

@@ -110,7 +110,7 @@ impl Methods {
             self.add_plain(class, "get_all_records", Verb::GetAllRecords, vec![]);
             self.add_plain(class, "get_all_records_where", Verb::GetAllRecordsWhere, vec![Type::Text]);
         }
-        // Of the pool there is one: it needs no name to be found.
+        // There is only one pool, so it has no lookup by name.
         if class.field("name_label").is_some() && class.name != "pool" {
             self.add_plain(class, "get_by_name_label", Verb::GetByNameLabel, vec![Type::Text]);
         }

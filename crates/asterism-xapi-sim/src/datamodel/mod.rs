@@ -3,7 +3,7 @@
 //! Pure; read once from `table.txt` beside this file, in the words of the XenAPI data model: `class`, then
 //! `field` (name, type, access, since, default), `enum` (name, values), `call` (name, since, number of
 //! required parameters, parameters; `!` where no session is needed). Getters, setters and record calls follow
-//! from the fields, and are not in the table. What the calls do stands in `calls`.
+//! from the fields, and are not in the table. `calls` implements the calls.
 
 mod methods;
 mod table;
@@ -51,7 +51,7 @@ pub(crate) enum Access {
     Constructor,
     /// XAPI.
     ReadOnly,
-    /// Nobody: it still stands in records, and its getter answers MESSAGE_REMOVED.
+    /// Not writable. Records still contain the field, and its getter returns MESSAGE_REMOVED.
     Removed,
 }
 
@@ -94,7 +94,7 @@ impl Class {
 }
 
 impl Field {
-    /// The name in the database, which `get_all_records_where` takes: namespaces are parted by two
+    /// The name in the database, which `get_all_records_where` takes: namespaces are separated by two
     /// underscores.
     pub(crate) fn database_name(&self) -> String {
         const NAMESPACES: &[&str] =

@@ -14,9 +14,9 @@ pub enum Type {
     Text,
     /// An integer of 64 bits.
     Int,
-    /// A number with a fraction.
+    /// A floating-point number.
     Float,
-    /// A truth value.
+    /// A boolean.
     Bool,
     /// A time.
     Date,
@@ -33,7 +33,7 @@ pub enum Type {
 }
 
 impl Type {
-    /// What a field of this type holds when nothing says otherwise.
+    /// The default value of this type.
     pub(crate) fn zero(&self) -> Value {
         match self {
             Type::Text => Value::void(),

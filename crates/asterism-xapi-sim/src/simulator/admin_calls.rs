@@ -1,4 +1,4 @@
-//! Calls of somebody else: what an administrator or another tool does in the pool.
+//! Calls that an administrator or another tool makes in the pool.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use crate::{
 };
 
 impl Simulator {
-    /// Carries out a call with these arguments on the master, in a session of its own.
+    /// Executes a call with these arguments on the master, in a session of its own.
     ///
     /// # Errors
-    /// What the call answers.
+    /// The error of the call.
     pub fn call(&self, method: &str, arguments: Vec<Value>) -> Answer {
         let pool = Arc::clone(&self.0.pool);
         let (master, user, password) = {
@@ -32,7 +32,7 @@ impl Simulator {
     /// bonds of all hosts are on one network, of this label.
     ///
     /// # Errors
-    /// What `Bond.create` answers.
+    /// The error of `Bond.create`.
     ///
     /// # Panics
     /// If the host has no interface of the first device.
@@ -64,7 +64,7 @@ impl Simulator {
     /// Undoes the bonds of a host.
     ///
     /// # Errors
-    /// What `Bond.destroy` answers.
+    /// The error of `Bond.destroy`.
     pub fn unbond(&self, host: &str) -> Result<(), Failure> {
         let (database, host) = (self.database(), self.host(host));
         let is_its =

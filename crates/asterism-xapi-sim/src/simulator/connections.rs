@@ -1,4 +1,4 @@
-//! Listeners of hosts, and the certificates that they show.
+//! The hosts' listeners and certificates.
 
 use std::{
     collections::BTreeMap,
@@ -154,8 +154,8 @@ impl Simulator {
     }
 }
 
-/// Listens on the same port of all addresses. If any port does, some are tried: another program may have the
-/// first one found at another address.
+/// Listens on the same port of all addresses. For port 0 it tries several, because a port may be free on only
+/// some addresses.
 fn bind_all(addresses: &[IpAddr], port: u16, listen: &Listen) -> Result<(u16, Vec<TcpListener>), StartError> {
     let mut tries = if port == 0 { TRIES } else { 1 };
     loop {

@@ -1,5 +1,4 @@
-//! VMs that leave a pool as an export, and come to this or another pool by an import: as copies, restored
-//! backups and disaster recovery do.
+//! VM export and import, as used for copies, backups and disaster recovery.
 //!
 //! An import goes as `ocaml/xapi/import.ml` has it: the VM first, then its networks, then its VIFs. A network
 //! is found by its label, else by its bridge; else it is made of the exported record, with all of its
@@ -12,10 +11,10 @@ use crate::{database::Database, failure::Failure, value::Value};
 
 /// The fields of a network's record that an import makes it from.
 const NETWORK: &[&str] = &["name_label", "name_description", "MTU", "other_config", "bridge", "tags"];
-/// Those of a VIF's.
+/// The VIF fields that an import copies.
 const VIF: &[&str] =
     &["device", "MAC", "MTU", "other_config", "qos_algorithm_type", "qos_algorithm_params", "locking_mode"];
-/// What a network and a VM have in `other_config` that an import has made: its task.
+/// The `other_config` key that holds the import task on imported networks and VMs.
 const IMPORT_TASK: &str = "import_task";
 
 type Fields = Vec<(&'static str, Value)>;
@@ -55,10 +54,10 @@ impl Simulator {
         ExportedVm { name: name.to_owned(), uuid, networks: networks.collect(), vifs }
     }
 
-    /// Imports a VM, which is halted then. Answers its reference.
+    /// Imports a VM, which is halted then. Returns its reference.
     ///
     /// # Errors
-    /// What ends the task of the import; what it made is gone then, as far as XAPI lets go of it.
+    /// The error of the import task. The created objects are removed where XAPI allows it.
     pub fn import_vm(&self, exported: &ExportedVm, options: ImportOptions) -> Result<String, Failure> {
         let (date, host) = (self.0.pool.clock.date(), self.database().master());
         if let Some(vm) = self.database().find("VM", "uuid", &Value::text(&exported.uuid))
@@ -86,7 +85,7 @@ impl Simulator {
         let mut made = Vec::new();
         let done = self.import_into(&vm, &task, exported, options, &mut made);
         if done.is_err() {
-            // As XAPI does, newest first; what can't go stays.
+            // Remove the newest first, as XAPI does, and ignore failures.
             for (class, reference) in made.iter().rev() {
                 let _ = self.call(&format!("{class}.destroy"), vec![Value::text(reference)]);
             }

@@ -1,4 +1,4 @@
-//! What befalls hosts: they join, are disabled, crash, reboot, leave; their toolstack restarts.
+//! Host lifecycle: join, disable, crash, reboot, eject and toolstack restart.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,7 @@ impl Simulator {
     /// A host joins and is enabled.
     ///
     /// # Errors
-    /// If its ports or its certificate cannot be had.
+    /// If its ports or its certificate cannot be set up.
     pub fn add_host(&self, spec: &HostSpec) -> Result<(), StartError> {
         self.join_host(spec)?;
         self.set_enabled(&spec.name, true);
@@ -32,7 +32,7 @@ impl Simulator {
     /// tunnels are copied to it, unplugged.
     ///
     /// # Errors
-    /// If its ports or its certificate cannot be had.
+    /// If its ports or its certificate cannot be set up.
     pub fn join_host(&self, spec: &HostSpec) -> Result<(), StartError> {
         let pool = &self.0.pool;
         let date = pool.clock.date();
@@ -75,13 +75,13 @@ impl Simulator {
         self.edit(|database| database.set("host", &host, "enabled", Value::Bool(is_enabled)));
     }
 
-    /// Says whether the pool holds a host for alive, whatever the host does.
+    /// Marks a host as alive or dead in the database, regardless of its real state.
     pub fn set_live(&self, name: &str, is_live: bool) {
         let host = self.host(name);
         self.edit(|database| rows::set_live(database, &host, is_live));
     }
 
-    /// A host crashes or loses power: it is silent at once, and held for alive until 600 s have passed.
+    /// A host crashes or loses power: it is silent at once, and considered alive until 600 s have passed.
     pub fn crash_host(&self, name: &str) {
         let host = self.host(name);
         self.machine(&host, |machine| {
@@ -100,14 +100,14 @@ impl Simulator {
         });
     }
 
-    /// A frozen host goes on.
+    /// Resumes a frozen host.
     pub fn thaw_host(&self, name: &str) {
         let host = self.host(name);
         self.machine(&host, |machine| machine.condition = Condition::Up);
         self.edit(|database| rows::set_live(database, &host, true));
     }
 
-    /// A host shuts down in good order: its VMs stop, and it is disabled and held for dead at once.
+    /// A host shuts down gracefully: its VMs stop, and it is disabled and considered dead at once.
     pub fn shut_down_host(&self, name: &str) {
         let host = self.host(name);
         self.edit(|database| {
@@ -119,9 +119,9 @@ impl Simulator {
         self.notify_stopped(&host);
     }
 
-    /// A host starts after it crashed or was shut down: its OVSDB is empty, so it lives, its access PIFs are
-    /// found unplugged, its interfaces' bridges come up, its switch is told of the controller, and at last it
-    /// is enabled. If it is master, all hosts are disabled for some seconds.
+    /// Boots a crashed or stopped host with an empty OVSDB. In order: the host is marked alive, its access
+    /// PIFs are marked unplugged, its bridges come up, its switch gets the controller, and it is enabled.
+    /// Booting the master disables all hosts for a few seconds.
     pub fn boot_host(&self, name: &str) {
         let pool = &self.0.pool;
         let host = self.host(name);
@@ -152,7 +152,7 @@ impl Simulator {
         }
     }
 
-    /// A host reboots in good order.
+    /// A host reboots gracefully.
     pub fn reboot_host(&self, name: &str) {
         self.shut_down_host(name);
         self.boot_host(name);
@@ -164,7 +164,7 @@ impl Simulator {
         self.stop_xapi(&host, name);
     }
 
-    /// The toolstack of a host starts: bridges and the switch's settings are seen to again. If the host is
+    /// The toolstack of a host starts: bridges and the switch's settings are reapplied. If the host is
     /// master, all sessions and all memory of deletions are gone, and all hosts are disabled for some
     /// seconds.
     pub fn start_toolstack(&self, name: &str) {
@@ -204,7 +204,7 @@ impl Simulator {
         if let Err(failure) = destroy_host(pool, &host) {
             tracing::warn!(%failure, "an ejected host's row stays");
         }
-        let endpoint = self.endpoints().get(name).cloned().expect("each host has a door");
+        let endpoint = self.endpoints().get(name).cloned().expect("each host has an endpoint");
         let (alone, own) = self.standalone(&HostSpec::new(name, endpoint.address), &uuid);
         endpoint.cut();
         endpoint.move_to(Arc::clone(&alone), own.clone());
@@ -259,7 +259,7 @@ impl Simulator {
         }
     }
 
-    /// What a master does when it has started.
+    /// Enables the hosts one by one, as a master does after starting.
     fn enable_one_by_one(&self, hosts: Vec<String>) {
         const STARTING: Duration = Duration::from_secs(5);
         const BETWEEN: Duration = Duration::from_millis(300);
@@ -321,7 +321,7 @@ impl Simulator {
     }
 }
 
-/// Disables all hosts that are enabled, and answers which, the master last: so they come back.
+/// Disables all enabled hosts. Returns them in the order for enabling, with the master last.
 fn disable_all(database: &mut Database) -> Vec<String> {
     let (mut hosts, master) = (database.refs("host"), database.master());
     hosts.sort_by_key(|host| *host == master);

@@ -1,4 +1,4 @@
-//! Who is master, and who believes so: planned changes, emergency transitions, slaves that are told.
+//! Changes of the pool master: planned handovers, emergency transitions and recovery of slaves.
 
 use super::Simulator;
 use crate::{
@@ -15,7 +15,7 @@ const LIVE: &[(&str, &[&str])] = &[
 ];
 
 impl Simulator {
-    /// Another host becomes master in good order: both restart, sessions die.
+    /// Another host becomes master gracefully: both restart, sessions die.
     pub fn hand_over_mastership(&self, name: &str) {
         let host = self.host(name);
         let old = self.0.pool.read(Database::master);
@@ -42,14 +42,14 @@ impl Simulator {
         self.start_toolstack(&name);
     }
 
-    /// The same with the last backup, if there is one.
+    /// Restarts the master with the last backup, if there is one.
     pub fn restart_master_with_backup(&self) {
         let backup = self.0.pool.lock().backup.clone();
         self.restart_master_with(backup.unwrap_or_else(|| self.database()));
     }
 
-    /// The database is as it was when it was written to disk last. For a master that is off: it finds this
-    /// when it starts. Which VMs run where, and what is plugged, hosts know themselves.
+    /// Reverts the database of a stopped master to its last saved state. VM placement and plug states are
+    /// kept, because hosts know them.
     pub fn put_back(&self, mut written: Database) {
         self.edit(|database| {
             written.continue_ids(database);
@@ -74,7 +74,7 @@ impl Simulator {
         point_to(&self.0.pool, &self.host(name), address);
     }
 
-    /// Parts a slave from its master: a session's call to it waits 14 s, then the connection closes.
+    /// Partitions a slave from its master: a session's call to it waits 14 s, then the connection closes.
     pub fn part_from_master(&self, name: &str, is_parted: bool) {
         let host = self.host(name);
         self.machine(&host, |machine| machine.reaches_master = !is_parted);
@@ -96,13 +96,12 @@ pub(crate) fn hand_over(pool: &Pool, host: &str) {
     });
 }
 
-/// Makes a slave master by decree, with the database of the last backup. Only it knows so, until the slaves
-/// are told.
+/// Forces a slave to become master with the last backup. The other slaves are not notified.
 pub(crate) fn seize(pool: &Pool, host: &str) {
     pool.change(|state| {
         let present = state.database.clone();
         let mut database = state.backup.clone().unwrap_or_else(|| present.clone());
-        // References must not be given out twice, though what they were given to is forgotten.
+        // References of lost objects must not be reused.
         database.continue_ids(&present);
         set_master(&mut database, host);
         database.clear_volatile_state();
@@ -115,7 +114,7 @@ pub(crate) fn seize(pool: &Pool, host: &str) {
     });
 }
 
-/// Has a host take the one at this address for its master.
+/// Points a host to the master at this address.
 pub(crate) fn point_to(pool: &Pool, host: &str, address: &str) {
     pool.change(|state| {
         if let Some(machine) = state.machines.get_mut(host) {
@@ -125,7 +124,7 @@ pub(crate) fn point_to(pool: &Pool, host: &str, address: &str) {
     });
 }
 
-/// Tells all hosts that run who is master. Answers their references.
+/// Tells all hosts that run who is master. Returns their references.
 pub(crate) fn recover_slaves(pool: &Pool) -> Vec<String> {
     pool.change(|state| {
         let master = state.database.master();

@@ -1,8 +1,8 @@
-//! The handle on a simulated pool: starts it, tells what was asked of it, and gives it trouble.
+//! The handle of a simulated pool: starts it, lists its calls and injects faults.
 //!
 //! A [`Simulator`] is cheap to clone; the pool ends, with all its threads, when the last clone is dropped.
-//! Hosts, VMs and networks are named by their name labels. What is named wrongly is a mistake of the test,
-//! and panics.
+//! Hosts, VMs and networks are named by their name labels. An unknown name is a bug in the test and causes a
+//! panic.
 
 mod admin_calls;
 mod connections;
@@ -55,7 +55,7 @@ impl Simulator {
     /// Starts a pool whose hosts run, with their interfaces' bridges up, and listen each on its own address.
     ///
     /// # Errors
-    /// If there is no host, or a port or a certificate cannot be had.
+    /// If there is no host, or a port or a certificate cannot be set up.
     pub fn start(spec: PoolSpec, agent: Arc<dyn HostAgent>, listen: Listen) -> Result<Simulator, StartError> {
         if spec.hosts.is_empty() {
             return Err(StartError::NoHosts);
@@ -94,7 +94,7 @@ impl Simulator {
         self.0.pool.journal.all()
     }
 
-    /// How many calls of a method are under way: waiting for events, for a host, or for the end of a fault.
+    /// How many calls of a method are in progress: waiting for events, for a host, or for the end of a fault.
     pub fn calls_under_way(&self, method: &str) -> usize {
         self.0.pool.journal.under_way(method)
     }
@@ -104,17 +104,17 @@ impl Simulator {
         self.0.pool.journal.clear();
     }
 
-    /// Orders trouble for calls. Of several faults that hit a call, the one ordered first does.
+    /// Injects a fault into calls. If several faults match a call, the oldest applies.
     pub fn inject(&self, fault: Fault) {
         self.0.pool.change(|state| state.faults.push(fault));
     }
 
-    /// Ends all ordered trouble of calls.
+    /// Removes all injected call faults.
     pub fn heal(&self) {
         self.0.pool.change(|state| state.faults.clear());
     }
 
-    /// How long a wrong password is thought about.
+    /// Sets the delay before a wrong password is rejected.
     pub fn set_wrong_password_delay(&self, delay: Duration) {
         self.0.pool.change(|state| state.wrong_password_delay = delay);
     }
@@ -139,8 +139,8 @@ impl Simulator {
         });
     }
 
-    /// Keeps the database as it is, as the master does with a slave every 300 s: an emergency transition goes
-    /// back to it.
+    /// Backs up the database, as the master does to a slave every 300 s: an emergency transition goes back to
+    /// it.
     pub fn back_up(&self) {
         self.0.pool.change(|state| state.backup = Some(state.database.clone()));
     }

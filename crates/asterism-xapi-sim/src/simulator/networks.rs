@@ -1,4 +1,4 @@
-//! What befalls networks and PIFs: addresses change, bridges go, somebody deletes a network.
+//! External changes to networks and PIFs: addresses, plugging and deletion.
 
 use std::net::IpAddr;
 
@@ -41,23 +41,23 @@ impl Simulator {
         self.edit(|database| rows::set_address(database, &pif, address));
     }
 
-    /// Somebody plugs a PIF.
+    /// Plugs a PIF.
     ///
     /// # Errors
-    /// What `PIF.plug` answers.
+    /// The error of `PIF.plug`.
     pub fn plug_pif(&self, host: &str, network: &str) -> Result<(), Failure> {
         pif::plug(&self.0.pool, &self.pif(host, network))
     }
 
-    /// Somebody unplugs a PIF: its bridge goes, with all ports.
+    /// Unplugs a PIF, which removes its bridge and all ports.
     ///
     /// # Errors
-    /// What `PIF.unplug` answers.
+    /// The error of `PIF.unplug`.
     pub fn unplug_pif(&self, host: &str, network: &str) -> Result<(), Failure> {
         pif::unplug(&self.0.pool, &self.pif(host, network))
     }
 
-    /// Somebody deletes a network behind the controller's back, with its tunnels and unattached VIFs.
+    /// Deletes a network with its tunnels and unattached VIFs, bypassing the controller.
     ///
     /// # Errors
     /// What `tunnel.destroy` answers for one of them.

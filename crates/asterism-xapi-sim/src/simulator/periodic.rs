@@ -1,4 +1,4 @@
-//! What xapi does every 30 seconds: hold silent hosts for dead, and forget dangling rows.
+//! xapi's periodic work, every 30 seconds: marks silent hosts as dead and deletes dangling rows.
 
 use std::{
     sync::Arc,
@@ -27,7 +27,7 @@ pub(super) fn start(pool: &Arc<Pool>) {
         }
     };
     if let Err(error) = thread::Builder::new().name("xapi-janitor".to_owned()).spawn(work) {
-        tracing::warn!(%error, "no thread for periodic work: hosts are never held for dead");
+        tracing::warn!(%error, "no thread for periodic work: hosts are never marked dead");
     }
 }
 

@@ -1,13 +1,13 @@
 //! The rows that a pool and a host begin with.
 //!
-//! Pure: writes a database, tells nobody.
+//! Pure: only writes the database.
 
 use std::net::IpAddr;
 
 use super::spec::{HostSpec, InterfaceSpec, PoolSpec};
 use crate::{database::Database, value::Value};
 
-/// A pool's rows, with those of all its hosts. Answers the references of the hosts.
+/// A pool's rows, with those of all its hosts. Returns the references of the hosts.
 pub(super) fn pool(spec: &PoolSpec, date: &str) -> (Database, Vec<String>) {
     let mut database = Database::new(spec.version, spec.seed);
     let hosts: Vec<String> = spec.hosts.iter().map(|host| host_row(&mut database, host, date)).collect();
@@ -39,8 +39,8 @@ pub(super) fn pool(spec: &PoolSpec, date: &str) -> (Database, Vec<String>) {
     (database, hosts)
 }
 
-/// A host's row as it is when it joins: disabled, not live, without PIFs, and not telling of Open vSwitch
-/// yet.
+/// A host's row as it is when it joins: disabled, not live, without PIFs, and without Open vSwitch
+/// information.
 pub(super) fn host_row(database: &mut Database, spec: &HostSpec, date: &str) -> String {
     let fields = [("live", Value::Bool(false)), ("last_updated", Value::Date(date.to_owned()))];
     let metrics = database.create("host_metrics", fields);
@@ -64,7 +64,7 @@ pub(super) fn host_row(database: &mut Database, spec: &HostSpec, date: &str) -> 
     )
 }
 
-/// What a host tells of itself once its xapi runs.
+/// Records the software versions that a host reports once its xapi runs.
 pub(super) fn report_software(database: &mut Database, host: &str) {
     let software = Value::map(database.version().software());
     database.set("host", host, "software_version", software);
@@ -144,7 +144,7 @@ pub(super) fn set_address(database: &mut Database, pif: &str, address: Option<(I
     database.set("PIF", pif, "IPv6", Value::texts(ips_6));
 }
 
-/// The VM that a host's own system is.
+/// Creates the host's control domain (dom0).
 pub(super) fn control_domain(database: &mut Database, host: &str, name: &str) {
     let label = format!("Control domain on host: {name}");
     let vm = vm_row(database, &label);
@@ -179,7 +179,7 @@ pub(crate) fn vm_row(database: &mut Database, name: &str) -> String {
     )
 }
 
-/// Whether the pool holds a host for alive.
+/// Marks a host as alive or dead in the database, regardless of its real state.
 pub(super) fn set_live(database: &mut Database, host: &str, is_live: bool) {
     let metrics = database.text("host", host, "metrics").to_owned();
     database.set("host_metrics", &metrics, "live", Value::Bool(is_live));

@@ -1,4 +1,4 @@
-//! What a simulated pool is to look like, and where it listens.
+//! Configuration of a simulated pool and its listeners.
 
 use std::{
     fmt, io,
@@ -17,11 +17,11 @@ pub struct PoolSpec {
     pub hosts: Vec<HostSpec>,
     /// The version of xapi.
     pub version: Version,
-    /// Who may log in.
+    /// The user name.
     pub user: String,
-    /// With which password.
+    /// The user's password.
     pub password: String,
-    /// What references, uuids and MACs are made from. Pools that shall differ need different seeds.
+    /// The seed for references, UUIDs and MACs. Different pools need different seeds.
     pub seed: u64,
     /// How much faster than in a real pool xapi's long waits pass: 100 makes 600 s last 6 s.
     pub time_factor: f64,
@@ -36,7 +36,7 @@ pub struct HostSpec {
     pub address: IpAddr,
     /// Its network interfaces.
     pub interfaces: Vec<InterfaceSpec>,
-    /// What it shows over HTTPS; without it, a certificate that it signed itself.
+    /// The HTTPS certificate; `None` for a self-signed one.
     pub identity: Option<Identity>,
 }
 
@@ -61,7 +61,7 @@ pub struct Listen {
     pub(crate) binder: Arc<Binder>,
 }
 
-/// Makes a listener; the laboratory's makes it in a host's network namespace.
+/// Creates a listener; the laboratory's makes it in a host's network namespace.
 pub type Binder = dyn Fn(SocketAddr) -> io::Result<TcpListener> + Send + Sync;
 
 /// A host's certificate and key, in PEM.
@@ -76,12 +76,12 @@ pub struct Identity {
 /// Why a simulator did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A port could not be had.
+    /// A port could not be bound.
     #[error("listening on {address} for XAPI")]
     Bind {
         /// The address and port.
         address: SocketAddr,
-        /// Why.
+        /// The cause.
         #[source]
         source: io::Error,
     },
@@ -90,17 +90,17 @@ pub enum StartError {
     Certificate {
         /// The host's name.
         host: String,
-        /// Why.
+        /// The cause.
         #[source]
         source: openssl::error::ErrorStack,
     },
     /// There is no host to be master.
-    #[error("a pool has one host at least")]
+    #[error("a pool needs at least one host")]
     NoHosts,
 }
 
 impl fmt::Debug for Identity {
-    /// Never the key.
+    /// Omits the key.
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Identity").field("certificate", &self.certificate).finish_non_exhaustive()
     }

@@ -1,4 +1,4 @@
-//! What befalls VMs: they appear, start, stop and move.
+//! VM lifecycle: create, start, stop and migrate.
 
 use super::{Simulator, rows};
 use crate::{calls::vm, database::Database, failure::Failure, value::Value};
@@ -12,7 +12,7 @@ impl Simulator {
         self.database().find_by_name("VM", name).unwrap_or_else(|| panic!("the pool has no VM {name}"))
     }
 
-    /// A halted VM with a VIF on each of the networks (by label). Answers its reference.
+    /// A halted VM with a VIF on each of the networks (by label). Returns its reference.
     pub fn create_vm(&self, name: &str, networks: &[&str]) -> String {
         let networks: Vec<String> = networks.iter().map(|label| self.network(label)).collect();
         let vm = self.edit(|database| rows::vm_row(database, name));
@@ -22,7 +22,7 @@ impl Simulator {
         vm
     }
 
-    /// Gives a VM a VIF in a network, both by reference; without a MAC it gets one. Answers its reference.
+    /// Gives a VM a VIF in a network, both by reference; without a MAC it gets one. Returns its reference.
     pub fn create_vif(&self, vm: &str, network: &str, mac: Option<&str>) -> String {
         self.edit(|database| {
             let device = database.texts("VM", vm, "VIFs").len();
@@ -41,7 +41,7 @@ impl Simulator {
         })
     }
 
-    /// Deletes a VM with its VIFs, whatever it does.
+    /// Deletes a VM and its VIFs in any power state.
     pub fn destroy_vm(&self, name: &str) {
         let vm = self.vm(name);
         self.edit(|database| remove(database, &vm));
@@ -50,7 +50,7 @@ impl Simulator {
     /// Starts a VM on a host.
     ///
     /// # Errors
-    /// What `VM.start_on` answers.
+    /// The error of `VM.start_on`.
     pub fn start_vm(&self, name: &str, host: &str) -> Result<(), Failure> {
         vm::start(&self.0.pool, &self.vm(name), &self.host(host))
     }
@@ -58,7 +58,7 @@ impl Simulator {
     /// Stops a VM.
     ///
     /// # Errors
-    /// What `VM.hard_shutdown` answers.
+    /// The error of `VM.hard_shutdown`.
     pub fn stop_vm(&self, name: &str) -> Result<(), Failure> {
         vm::stop(&self.0.pool, &self.vm(name))
     }
@@ -66,13 +66,13 @@ impl Simulator {
     /// Moves a running VM to another host of the pool.
     ///
     /// # Errors
-    /// What `VM.pool_migrate` answers.
+    /// The error of `VM.pool_migrate`.
     pub fn migrate_vm(&self, name: &str, host: &str) -> Result<(), Failure> {
         vm::migrate(&self.0.pool, &self.vm(name), &self.host(host))
     }
 }
 
-/// The records of a VM and of its VIFs.
+/// Removes the records of a VM and its VIFs.
 pub(super) fn remove(database: &mut Database, vm: &str) {
     for vif in database.texts("VM", vm, "VIFs") {
         database.destroy("VIF", &vif);

@@ -1,6 +1,7 @@
 //! One connection: requests are read and answered one after the other, until either side ends it.
 //!
-//! Here is where a host's condition and ordered faults show: a crashed host is silent, a stopped one closes.
+//! Applies host conditions and injected faults: a crashed host is silent, and a stopped one closes the
+//! connection.
 
 use std::{
     io::{self, Read, Write},
@@ -158,7 +159,7 @@ fn respond(backend: &Backend, head: &Head, body: &[u8]) -> Next {
     next
 }
 
-/// Carries a call out, as far as no fault prevents it, and words its answer.
+/// Executes a call unless a fault prevents it, and encodes the answer.
 fn answer(backend: &Backend, head: &Head, request: &Request, effect: Option<Effect>) -> (Next, Outcome) {
     let nothing = || (Next::Finish(Vec::new()), Outcome::NoAnswer);
     let pool = &backend.pool;

@@ -10,7 +10,7 @@ const HEAD_BYTES_MAX: usize = 8 * 1024;
 /// The most headers; 200 are refused.
 const HEADERS_MAX: usize = 100;
 
-/// A request whose head has come whole.
+/// A complete request head.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Head {
     pub path: String,
@@ -31,7 +31,7 @@ pub(crate) enum Rejection {
     NotImplemented,
 }
 
-/// Reads the head of a request, if it has come whole.
+/// Parses a request head; `None` while it is incomplete.
 pub(crate) fn head(bytes: &[u8]) -> Result<Option<Head>, Rejection> {
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut request = httparse::Request::new(&mut headers);
@@ -54,7 +54,7 @@ pub(crate) fn head(bytes: &[u8]) -> Result<Option<Head>, Rejection> {
         let found = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
         found.and_then(|header| std::str::from_utf8(header.value).ok())
     };
-    // Bodies in chunks are not taken.
+    // Chunked bodies are rejected.
     if header("transfer-encoding").is_some() {
         return Err(Rejection::InternalError);
     }

@@ -1,7 +1,7 @@
 //! A host's ports: one thread waits for connections on each, one thread serves each connection.
 //!
-//! A [`Endpoint`] is a host's address for as long as the simulator runs. Which pool stands behind it can change:
-//! an ejected host is a pool of its own.
+//! An [`Endpoint`] keeps a host's address while the simulator runs. Its pool can change, because an ejected
+//! host forms its own pool.
 
 use std::{
     collections::BTreeMap,
@@ -31,7 +31,7 @@ pub(crate) struct Endpoint {
     listeners: Mutex<Vec<TcpListener>>,
 }
 
-/// Who answers at a door.
+/// The pool and host that serve an endpoint.
 #[derive(Clone)]
 pub(crate) struct Backend {
     pub pool: Arc<Pool>,
@@ -55,7 +55,7 @@ impl Endpoint {
         self.backend.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Puts another pool behind the door, for the connections to come.
+    /// Serves future connections from another pool.
     pub(crate) fn move_to(&self, pool: Arc<Pool>, host: String) {
         *self.backend.lock().unwrap_or_else(PoisonError::into_inner) = Backend { pool, host };
     }
@@ -92,12 +92,12 @@ impl Endpoint {
     /// Ends all connections, as when xapi restarts.
     pub(crate) fn cut(&self) {
         for stream in self.open.lock().unwrap_or_else(PoisonError::into_inner).streams.values() {
-            // Whoever closed it first has ended it just as well.
+            // The peer may have closed the connection already.
             let _ = stream.shutdown(Shutdown::Both);
         }
     }
 
-    /// Listens no more, and ends all connections.
+    /// Stops listening and closes all connections.
     pub(crate) fn close(&self) {
         for listener in self.listeners.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
             // Wakes the thread that accepts.

@@ -24,7 +24,7 @@ use openssl::{
 /// What XCP-ng's stunnel is told to offer.
 const CIPHERS: &str = "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-RSA-AES128-GCM-SHA256";
 
-/// A fresh key. Hosts of a pool share one: making hundreds takes a minute, and nobody looks at the key alone.
+/// Generates a key. Hosts of a pool share one, because hundreds take a minute and no client compares keys.
 pub(crate) fn key() -> Result<PKey<Private>, ErrorStack> {
     PKey::from_rsa(Rsa::generate(2048)?)
 }
@@ -75,7 +75,7 @@ impl Certificate {
         Ok(octets.join(":"))
     }
 
-    /// What the port's listener accepts with.
+    /// Builds the TLS acceptor for a listener.
     pub(crate) fn acceptor(&self) -> Result<SslAcceptor, ErrorStack> {
         let mut builder = SslAcceptor::mozilla_intermediate(SslMethod::tls_server())?;
         restrict(&mut builder)?;

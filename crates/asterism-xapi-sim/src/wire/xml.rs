@@ -14,7 +14,7 @@ use crate::{failure::Answer, value::Value};
 const HEAD: &str = "<?xml version=\"1.0\"?><methodResponse><params><param><value>";
 const TAIL: &str = "</value></param></params></methodResponse>";
 
-/// An element with what stands in it.
+/// An XML element and its content.
 #[derive(Debug, Default)]
 struct Element {
     name: String,

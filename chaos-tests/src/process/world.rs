@@ -323,5 +323,5 @@ impl World {
 /// Whether the controller's last process exited because of a disk failure.
 fn ended_by_its_disk(log: &str) -> bool {
     let last_life = log.rsplit_once("replica started").map_or(log, |(_, boot_id)| boot_id);
-    last_life.contains("can't promise anything any more") && last_life.contains("IO error")
+    last_life.contains("this replica has failed and stops") && last_life.contains("IO error")
 }

@@ -74,20 +74,20 @@ impl Register {
             zones.into_values().partition(|zone| zone.first_end < zone.last_begin);
         lasting.sort_by_key(|zone| zone.first_end);
         if let Some(pair) = lasting.windows(2).find(|pair| pair[1].first_end < pair[0].last_begin) {
-            return Err(told(pair[0], pair[1]));
+            return Err(describe_overlap(pair[0], pair[1]));
         }
         for inner in brief {
             let before = lasting.partition_point(|outer| outer.first_end < inner.last_begin);
             let outer = before.checked_sub(1).map(|last| lasting[last]);
             if let Some(outer) = outer.filter(|outer| inner.first_end < outer.last_begin) {
-                return Err(told(outer, inner));
+                return Err(describe_overlap(outer, inner));
             }
         }
         Ok(())
     }
 }
 
-fn told(one: Zone, other: Zone) -> String {
+fn describe_overlap(one: Zone, other: Zone) -> String {
     format!(
         "{} was there until {} at least, and {} in between, at {} to {}",
         one.value, one.last_begin, other.value, other.first_end, other.last_begin

@@ -221,11 +221,11 @@ mod tests {
     #[test]
     fn events_come_once_in_order_and_are_the_same_everywhere() {
         let record = Record::new(1);
-        let print = |last, place, text: &str| {
+        let receive = |last, place, text: &str| {
             record.record_event(last, place, text.into());
             record.seen().violations.len()
         };
-        assert_eq!([print(0, 7, "a"), print(7, 8, "b"), print(0, 7, "a")], [0, 0, 0]);
-        assert_eq!([print(8, 10, "d"), print(8, 8, "b"), print(7, 8, "c")], [1, 2, 3]);
+        assert_eq!([receive(0, 7, "a"), receive(7, 8, "b"), receive(0, 7, "a")], [0, 0, 0]);
+        assert_eq!([receive(8, 10, "d"), receive(8, 8, "b"), receive(7, 8, "c")], [1, 2, 3]);
     }
 }

@@ -322,6 +322,6 @@ impl World {
 
 /// Whether the controller's last process exited because of a disk failure.
 fn ended_by_its_disk(log: &str) -> bool {
-    let last_life = log.rsplit_once("replica started").map_or(log, |(_, boot_id)| boot_id);
-    last_life.contains("this replica has failed and stops") && last_life.contains("IO error")
+    let last_run = log.rsplit_once("replica started").map_or(log, |(_, rest)| rest);
+    last_run.contains("this replica has failed and stops") && last_run.contains("IO error")
 }

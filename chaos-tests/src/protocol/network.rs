@@ -338,7 +338,7 @@ impl RaftNetworkV2<Types> for Client {
             async move {
                 peer.require_same_past(&rpc)?;
                 let last = rpc.entries.last().map(|entry| &entry.log_id).or(rpc.prev_log_id.as_ref());
-                peer.hear_leader(from, &rpc.vote, last)?;
+                peer.note_leader(from, &rpc.vote, last)?;
                 peer.raft.append_entries(rpc).await.ok()
             }
         };
@@ -357,7 +357,7 @@ impl RaftNetworkV2<Types> for Client {
         let serve = move |peer: Peer| {
             let rpc = rpc.clone();
             async move {
-                peer.hear_leader(from, &rpc.vote, None)?;
+                peer.note_leader(from, &rpc.vote, None)?;
                 peer.station.require_entries(rpc.last_log_id.as_ref()).ok()?;
                 peer.raft.vote(rpc).await.ok()
             }
@@ -399,7 +399,7 @@ impl RaftNetworkV2<Types> for Client {
                 if past::is_beyond(&vote, last.as_ref()) {
                     return None;
                 }
-                peer.hear_leader(from, &vote, last.as_ref())?;
+                peer.note_leader(from, &vote, last.as_ref())?;
                 peer.raft.install_full_snapshot(vote, snapshot).await.ok()
             }
         };

@@ -89,7 +89,7 @@ impl Peer {
     }
 
     /// Notes what the log of a leader or candidate holds, before it is answered.
-    pub fn hear_leader(&self, from: u64, vote: &Vote, last: Option<&LogId>) -> Option<()> {
+    pub fn note_leader(&self, from: u64, vote: &Vote, last: Option<&LogId>) -> Option<()> {
         self.station.known_peers.led(NodeId(from), vote.leader_id().term, last.into()).ok()
     }
 

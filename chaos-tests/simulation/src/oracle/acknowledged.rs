@@ -43,9 +43,9 @@ impl Acknowledged {
         }
         let state = log.state();
         for operator in operators {
-            for (name, belief) in &operator.networks {
+            for (name, expectation) in &operator.networks {
                 let is_there = state.networks().values().any(|network| network.name == *name);
-                match (belief, is_there) {
+                match (expectation, is_there) {
                     (Expectation::There, false) => {
                         return Err(format!("network {name} was acknowledged, and is not there"));
                     }

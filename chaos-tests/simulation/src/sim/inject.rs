@@ -224,7 +224,7 @@ impl World {
             self.end_fault(number);
         }
         for operator in &mut self.operators {
-            operator.is_resting = true;
+            operator.is_stopped = true;
         }
     }
 }

@@ -33,7 +33,7 @@ pub struct Operator {
     /// The expected state of the operator's networks.
     pub networks: BTreeMap<Name, Expectation>,
     /// Whether the operator has stopped issuing requests.
-    pub is_resting: bool,
+    pub is_stopped: bool,
 }
 
 /// Whether an operator expects an object to exist.
@@ -83,7 +83,7 @@ impl Operator {
             last_attempt: 0,
             last_name: 0,
             networks: BTreeMap::new(),
-            is_resting: false,
+            is_stopped: false,
         }
     }
 
@@ -92,7 +92,7 @@ impl Operator {
     }
 
     fn known(&self) -> Vec<Name> {
-        let there = self.networks.iter().filter(|(_, belief)| **belief == Expectation::There);
+        let there = self.networks.iter().filter(|(_, expectation)| **expectation == Expectation::There);
         there.map(|(name, _)| name.clone()).collect()
     }
 }
@@ -117,7 +117,7 @@ impl World {
 
     fn operator_acts(&mut self, number: usize) {
         let operator = &mut self.operators[number];
-        if operator.is_resting || operator.request.is_some() {
+        if operator.is_stopped || operator.request.is_some() {
             return;
         }
         let operation =
@@ -386,19 +386,19 @@ fn expect_state(networks: &mut BTreeMap<Name, Expectation>, operation: &Operatio
     if let Operation::CreateNetwork(NetworkSpec { name, .. }) = operation {
         // The name is unique, so a refusal means that the network does not exist, unless the session was
         // refused.
-        let belief = match (is_applied, is_about_session(reply)) {
+        let expectation = match (is_applied, is_about_session(reply)) {
             (true, _) => Expectation::There,
             (false, false) => Expectation::Gone,
             (false, true) => Expectation::Either,
         };
-        networks.insert(name.clone(), belief);
+        networks.insert(name.clone(), expectation);
     } else if let Operation::DeleteNetwork { network } = operation {
-        let belief = match (is_applied, is_about_session(reply)) {
+        let expectation = match (is_applied, is_about_session(reply)) {
             (true, _) => Expectation::Gone,
             (false, false) => Expectation::There,
             (false, true) => Expectation::Either,
         };
-        networks.insert(network.clone(), belief);
+        networks.insert(network.clone(), expectation);
     }
 }
 

@@ -52,12 +52,12 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 }
 
 /// Waits until a restarted controller votes and has caught up. This is not required while others have faults.
-pub(super) fn judge_return(world: &mut World, node: u8, fault_records: &str) {
+pub(super) fn judge_return(world: &mut World, node: u8, cause: &str) {
     if world.free_controllers().len() + 1 < world.members().len() {
         return;
     }
     let followed = wait::until_every("it follows again", FOLLOWS, POLL_INTERVAL, || follows(world, node));
-    let verdict = followed.map_err(|error| format!("c{node} {fault_records}: {}", error.chain()));
+    let verdict = followed.map_err(|error| format!("c{node} {cause}: {}", error.chain()));
     world.record.judge("follows again", verdict);
 }
 

@@ -56,14 +56,14 @@ fn longest(delays: &[Delay], outages: &[HostOutage], from_ms: u64, until_ms: u64
     let around = |delay: &&Delay| {
         delay.until_ms + STARVED_MS >= from_ms && delay.until_ms.saturating_sub(delay.length_ms) <= until_ms
     };
-    let is_befallen = |delay: &Delay| {
+    let is_faulted = |delay: &Delay| {
         let began = delay.until_ms.saturating_sub(delay.length_ms);
         outages
             .iter()
             .filter(|outage| outage.host == delay.host)
             .any(|outage| outage.from_ms <= delay.until_ms && outage.until_ms.is_none_or(|end| end >= began))
     };
-    let of_machine = delays.iter().filter(around).filter(|delay| !is_befallen(delay));
+    let of_machine = delays.iter().filter(around).filter(|delay| !is_faulted(delay));
     of_machine.map(|delay| delay.length_ms).max().unwrap_or(0)
 }
 

@@ -81,8 +81,8 @@ impl Caller {
         rng: &mut Rng,
     ) -> (Written, Moment) {
         let begun = self.record.now();
-        let (written, told) = self.try_to_write(&operation, rng).await;
-        self.note(what, begun, told);
+        let (written, outcome) = self.try_to_write(&operation, rng).await;
+        self.note(what, begun, outcome);
         (written, begun)
     }
 

@@ -53,7 +53,7 @@ pub(super) fn revive(testbed: &mut Testbed) -> Result<StepResult> {
 
 fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepResult> {
     let is_root = host == root;
-    let heads_before = testbed.lab.role_holders(BLUE)?;
+    let holders_before = testbed.lab.role_holders(BLUE)?;
     let before = testbed.before()?;
     testbed.lab.kill_host(host)?;
     testbed.dead = Some(host);
@@ -63,7 +63,7 @@ fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepRes
     wait_for_another(testbed, host)?;
     // A star-center's failure affects its pool, the root and the root's standby. The root's failure affects
     // all hosts with uplinks to these two.
-    let role_holders = &heads_before | &testbed.lab.role_holders(BLUE)?;
+    let role_holders = &holders_before | &testbed.lab.role_holders(BLUE)?;
     let concerned = |name: HostName| {
         let is_head = role_holders.contains(&name);
         name.pool == host.pool || is_head && (is_root || name.pool == root.pool)

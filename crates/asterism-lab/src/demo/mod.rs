@@ -54,13 +54,13 @@ pub(crate) fn run(builder: LabBuilder, keep: Option<PathBuf>) -> Result<bool> {
 /// Runs the steps in order and prints the result table.
 fn run_steps(
     mut testbed: Testbed,
-    story: &[(&str, Step)],
+    steps: &[(&str, Step)],
     start: Instant,
     keep: Option<PathBuf>,
 ) -> Result<bool> {
     testbed::announce(&format!("started hosts and controllers in {:.1} s", start.elapsed().as_secs_f64()));
     let mut report = Report::default();
-    for (title, step) in story {
+    for (title, step) in steps {
         testbed::announce(&format!("\n== {title}"));
         match step(&mut testbed) {
             Ok(step) => {
@@ -75,12 +75,12 @@ fn run_steps(
             }
         }
     }
-    let untold = story.len() - report.len();
-    report.print(untold, start.elapsed());
+    let skipped = steps.len() - report.len();
+    report.print(skipped, start.elapsed());
     if let Some(dir) = keep {
         testbed
             .keep_files(&dir)
             .with_context(|| format!("keeping the files of this run in {}", dir.display()))?;
     }
-    Ok(report.all_held() && untold == 0)
+    Ok(report.all_held() && skipped == 0)
 }

@@ -154,7 +154,7 @@ impl Report {
     }
 
     #[expect(clippy::print_stdout, reason = "this is the command's output")]
-    pub(super) fn print(&self, untold: usize, took: Duration) {
+    pub(super) fn print(&self, skipped: usize, took: Duration) {
         println!("\n{}", self.table());
         println!(
             "LOST/SENT: probes between VMs, one per pair every 10 ms.\nROWS: expected + unexpected OVSDB \
@@ -163,10 +163,10 @@ impl Report {
         for broken in &self.broken {
             println!("FAILED  {broken}");
         }
-        let verdict = match (self.all_held(), untold) {
+        let verdict = match (self.all_held(), skipped) {
             (true, 0) => "all checks passed".to_owned(),
             (_, 0) => format!("failed checks: {}", self.broken.len()),
-            (_, untold) => format!("failed checks: {}, skipped steps: {untold}", self.broken.len()),
+            (_, skipped) => format!("failed checks: {}, skipped steps: {skipped}", self.broken.len()),
         };
         println!("{verdict} (total time {:.0} s)", took.as_secs_f64());
     }
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_promise_is_told_and_fails_the_story() {
+    fn a_failed_check_is_reported_and_fails_the_demo() {
         let mut report = Report::default();
         report.add("calm", StepResult::of_totals(probes(0)).nothing_lost().no_row_changed(&[]));
         assert!(report.all_held());

@@ -32,7 +32,7 @@ pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
     let forward = |testbed: &mut Testbed| roll(testbed, &newer, has_lower_level);
     let back = |testbed: &mut Testbed| roll(testbed, older, has_lower_level);
     let left_behind = |testbed: &mut Testbed| start_left_behind(testbed, older, &newer);
-    let mut story: Vec<(&str, Step)> = vec![
+    let mut steps: Vec<(&str, Step)> = vec![
         ("create a network with the old version", &open),
         ("upgrade each controller", &forward),
         ("roll back each controller", &back),
@@ -40,23 +40,23 @@ pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
         ("finalize the upgrade", &finalize),
     ];
     if has_lower_level {
-        story.push(("start the old version on upgraded data", &left_behind));
+        steps.push(("start the old version on upgraded data", &left_behind));
     } else {
         announce(
             "both versions have the same feature level: there is nothing to finalize, and rollback \
              remains possible",
         );
     }
-    run_steps(testbed, &story, start, keep)
+    run_steps(testbed, &steps, start, keep)
 }
 
 /// Whether the running, older version has a lower feature level. Only then must the upgrade be finalized.
 fn has_lower_level(lab: &Lab) -> Result<bool> {
-    let told = lab.asterctl_ok(&["upgrade", "status", "-o", "json"])?;
-    let told: serde_json::Value =
-        serde_json::from_str(&told).context("parsing the output of `upgrade status`")?;
-    let level = told.pointer("/replicas/0/feature_level").and_then(serde_json::Value::as_u64);
-    let level = level.with_context(|| format!("no replica reports its feature level: {told}"))?;
+    let output = lab.asterctl_ok(&["upgrade", "status", "-o", "json"])?;
+    let output: serde_json::Value =
+        serde_json::from_str(&output).context("parsing the output of `upgrade status`")?;
+    let level = output.pointer("/replicas/0/feature_level").and_then(serde_json::Value::as_u64);
+    let level = level.with_context(|| format!("no replica reports its feature level: {output}"))?;
     Ok(level < u64::from(FeatureLevel::HIGHEST.number()))
 }
 
@@ -116,7 +116,7 @@ fn write(lab: &Lab, pool: &str) -> Result<()> {
 
 fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
-    let told = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
+    let output = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
     testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
@@ -125,7 +125,7 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| change.contains("bfd_remote_dst_mac"));
     let step = StepResult::new(&testbed.probes_since(&before)?).nothing_lost().no_row_changed(&others);
-    Ok(step.rows_needed(needed.len()).note(told.trim_end()))
+    Ok(step.rows_needed(needed.len()).note(output.trim_end()))
 }
 
 /// Starts the older version after finalization. It must exit, and the newer version must still run on its

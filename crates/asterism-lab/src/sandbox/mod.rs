@@ -214,12 +214,12 @@ fn reap_until(main: Pid) -> Result<ExitStatus, SandboxError> {
 }
 
 /// A command that runs this program with the same arguments as the given stage.
-fn again(testbed: &str) -> Command {
+fn again(stage: &str) -> Command {
     let mut args = std::env::args_os();
     // Using the path keeps the name in process lists. An executable that was rebuilt meanwhile has no path.
     let own = std::env::current_exe().ok().filter(|path| path.exists());
     let mut command = Command::new(own.unwrap_or_else(|| "/proc/self/exe".into()));
-    command.arg0(args.next().unwrap_or_default()).args(args).env(STAGE, testbed);
+    command.arg0(args.next().unwrap_or_default()).args(args).env(STAGE, stage);
     command.env("PATH", preflight::search_path());
     command
 }

@@ -74,7 +74,7 @@ impl Broadcasters {
         let (held, end) = (Arc::clone(&shared), Arc::clone(&ending));
         let thread = thread::Builder::new()
             .name("callers".into())
-            .spawn(move || call(&sockets, &held, &end))
+            .spawn(move || run(&sockets, &held, &end))
             .map_err(|source| LabError::io("starting the broadcasters", source))?;
         Ok(Self { shared, ending, thread: Some(thread) })
     }
@@ -97,7 +97,7 @@ impl Drop for Broadcasters {
     }
 }
 
-fn call(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
+fn run(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
     let start = Instant::now();
     let period = period(sockets.len());
     let mut number = 0;
@@ -120,7 +120,7 @@ fn call(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
         if is_due {
             shared.tally.called();
         }
-        hear(sockets, &mut shared.tally);
+        receive(sockets, &mut shared.tally);
         shared.stall = shared.stall.max(last.elapsed().saturating_sub(TURN));
         last = Instant::now();
     }
@@ -132,7 +132,7 @@ fn period(vms: usize) -> Duration {
     PERIOD.max(Duration::from_secs(1) * copies / COPIES_PER_SECOND)
 }
 
-fn hear(sockets: &[Broadcaster], tally: &mut Tally) {
+fn receive(sockets: &[Broadcaster], tally: &mut Tally) {
     let mut buffer = [0; 64];
     for (listener, broadcaster) in sockets.iter().enumerate() {
         while let Ok((length, _)) = broadcaster.socket.recv_from(&mut buffer) {

@@ -123,9 +123,9 @@ impl Roles {
             HostRef::Standby(pool) => self.standbys.get(&self.pool(*pool)?).copied(),
             HostRef::Leaf(pool) => {
                 let pool = self.pool(*pool)?;
-                let office = [self.centers.get(&pool), self.standbys.get(&pool)];
+                let holders = [self.centers.get(&pool), self.standbys.get(&pool)];
                 let mut members = self.members.get(&pool).into_iter().flatten();
-                members.find(|host| living.contains(host) && !office.contains(&Some(host))).copied()
+                members.find(|host| living.contains(host) && !holders.contains(&Some(host))).copied()
             }
         };
         found.ok_or_else(|| format!("there is no `{who}` in {self:?}"))
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn rest_wants_offices_filled_and_the_tunnels_of_the_living_up() {
+    fn settling_needs_filled_roles_and_live_tunnels() {
         let living = hosts(&ALL);
         assert_eq!(topology().unsettled(&living, &living), Some("blue: p1/h2 - p2/h1 is down".into()));
         let without_root = hosts(&["p1/h1", "p1/h2", "p1/h3", "p2/h2", "p2/h3"]);

@@ -42,14 +42,18 @@ pub struct RunOptions {
     pub keep: Option<PathBuf>,
 }
 
-/// Runs the scenario inside the sandbox and reports progress to `tell`.
+/// Runs the scenario inside the sandbox and reports progress to `progress`.
 ///
 /// # Errors
 /// When a step fails or times out. A violated promise is not an error.
-pub fn run(scenario: &Scenario, options: &RunOptions, tell: &mut dyn FnMut(&str)) -> Result<Vec<Measured>> {
+pub fn run(
+    scenario: &Scenario,
+    options: &RunOptions,
+    progress: &mut dyn FnMut(&str),
+) -> Result<Vec<Measured>> {
     let testbed = Testbed::build(scenario, options.is_long)?;
     let mut run = Run { testbed, monitors: None, measured: Vec::new() };
-    let taken = run.take_all(scenario, tell);
+    let taken = run.take_all(scenario, progress);
     if let Some(to) = &options.keep {
         run.testbed.lab.keep_files(to)?;
     }
@@ -79,16 +83,16 @@ struct Baseline {
 }
 
 impl Run {
-    fn take_all(&mut self, scenario: &Scenario, tell: &mut dyn FnMut(&str)) -> Result<()> {
+    fn take_all(&mut self, scenario: &Scenario, progress: &mut dyn FnMut(&str)) -> Result<()> {
         for step in &scenario.steps {
             let taken = if let Verb::Measure(measure) = &step.verb {
-                self.measure(measure, tell)
+                self.measure(measure, progress)
             } else {
                 self.testbed.look().and_then(|()| self.take(&step.verb))
             };
             if let Err(error) = taken {
                 for controller in self.testbed.lab.controllers() {
-                    tell(&format!("--- c{}:\n{}", controller.node(), controller.log_tail(15)));
+                    progress(&format!("--- c{}:\n{}", controller.node(), controller.log_tail(15)));
                 }
                 let what = format!("{}:{}: {}", scenario.name, step.line, error.chain());
                 return Err(LabError::Invalid { what });
@@ -104,14 +108,14 @@ impl Run {
         self.testbed.take(verb)
     }
 
-    fn measure(&mut self, measure: &Measure, tell: &mut dyn FnMut(&str)) -> Result<()> {
+    fn measure(&mut self, measure: &Measure, progress: &mut dyn FnMut(&str)) -> Result<()> {
         let mut monitors = match self.monitors.take() {
             Some(monitors) => monitors,
             None => Monitors::start(&self.testbed.lab)?,
         };
         let seen = self.observe(measure, &mut monitors)?;
         self.monitors = Some(monitors);
-        tell(&super::table::sentence(&seen));
+        progress(&super::table::sentence(&seen));
         self.measured.push(seen);
         Ok(())
     }

@@ -23,7 +23,7 @@ pub(crate) mod vm;
 use std::sync::Arc;
 
 pub(crate) use host::destroy as destroy_host;
-pub(crate) use sdn_controller::notify_host as tell_host_of_controller;
+pub(crate) use sdn_controller::notify_host as configure_controller;
 pub(crate) use tunnel::{create_rows as create_tunnel_rows, destroy as destroy_tunnel};
 pub(crate) use vm::halt as halt_vm;
 

@@ -9,7 +9,7 @@ use std::{
 
 use super::{HostSpec, PoolSpec, Simulator, StartError, machine, rows};
 use crate::{
-    calls::{create_tunnel_rows, destroy_host, pif, tell_host_of_controller},
+    calls::{configure_controller, create_tunnel_rows, destroy_host, pif},
     clock::Clock,
     database::Database,
     pool::{Condition, Pool},
@@ -56,7 +56,7 @@ impl Simulator {
         self.edit(|database| rows::set_live(database, &host, true));
         self.bring_up_bridges(&host);
         self.edit(|database| copy_tunnels(database, &host));
-        tell_host_of_controller(pool, &host);
+        configure_controller(pool, &host);
         Ok(())
     }
 
@@ -142,7 +142,7 @@ impl Simulator {
             }
         });
         self.bring_up_bridges(&host);
-        tell_host_of_controller(pool, &host);
+        configure_controller(pool, &host);
         if is_master {
             disabled.retain(|other| *other != host);
             disabled.push(host);
@@ -174,7 +174,7 @@ impl Simulator {
         self.start_xapi(&host);
         self.enable_one_by_one(disabled);
         self.bring_up_bridges(&host);
-        tell_host_of_controller(&self.0.pool, &host);
+        configure_controller(&self.0.pool, &host);
     }
 
     /// The toolstack of a host restarts.

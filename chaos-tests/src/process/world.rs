@@ -255,12 +255,12 @@ impl World {
         self.ask_within(request, Duration::from_secs(3))
     }
 
-    fn ask_within<R>(&self, request: R, patience: Duration) -> std::result::Result<R::Answer, (bool, String)>
+    fn ask_within<R>(&self, request: R, timeout: Duration) -> std::result::Result<R::Answer, (bool, String)>
     where
         R: Unary + Send,
         R::Answer: Send,
     {
-        let answer = self.client_pool.ask(self.record.leader(), request, patience);
+        let answer = self.client_pool.ask(self.record.leader(), request, timeout);
         answer.map_err(|failure| (failure.class == Class::OutcomeUnknown, failure.to_string()))
     }
 

@@ -123,7 +123,7 @@ impl Node {
         let mut config =
             ReplicaConfig::new(NodeId(self.id), "simulated".parse().expect("a name"), "/nowhere".into(), at);
         config.snapshot_every = SNAPSHOT_EVERY;
-        let patience = config.timing.election_max;
+        let timeout = config.timing.election_max;
         let config = openraft_config(&config).map_err(|error| error.to_string())?;
         let is_silent = self.broken == Some(Breakage::LossesHidden);
         let own = Own { node: self.id, boot_id: self.boot_id, station: station.clone(), is_silent };
@@ -147,7 +147,7 @@ impl Node {
         } else {
             links.plug(peer.clone());
         }
-        let _detached = SimRuntime::spawn(ask_for_clearance(peer.clone(), network.clone(), patience));
+        let _detached = SimRuntime::spawn(ask_for_clearance(peer.clone(), network.clone(), timeout));
         let _detached = SimRuntime::spawn(Renewer { peer, network }.work());
         self.alive =
             Some(Alive { raft, machine, log, station, boot_id: self.boot_id, disk, failure, renewal });

@@ -272,8 +272,8 @@ impl World {
             self.consensus.leaderless = None;
             return;
         }
-        let patience = self.rng.consensus.millis(250, 900);
-        let until = self.consensus.leaderless.get_or_insert(Leaderless { until: self.now + patience }).until;
+        let timeout = self.rng.consensus.millis(250, 900);
+        let until = self.consensus.leaderless.get_or_insert(Leaderless { until: self.now + timeout }).until;
         if self.now >= until {
             self.elect(None);
         }

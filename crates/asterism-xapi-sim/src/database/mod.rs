@@ -230,7 +230,7 @@ impl Database {
         self.ids = other.ids.clone();
     }
 
-    /// Creates a row look as if it had been there before the first change: xapi makes its own host's rows so
+    /// Makes a row look as if it had been there before the first change: xapi makes its own host's rows so
     /// early.
     pub(crate) fn backdate(&mut self, class: &str, reference: &str) {
         if let Some(row) = self.table_mut(known(class)).get_mut(reference) {

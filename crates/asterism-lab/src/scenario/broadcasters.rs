@@ -118,7 +118,7 @@ fn run(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
         let _ = poll(&mut ready, PollTimeout::try_from(TURN).unwrap_or(PollTimeout::ZERO)); // all is read anyway
         let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
         if is_due {
-            shared.tally.called();
+            shared.tally.record_sent();
         }
         receive(sockets, &mut shared.tally);
         shared.stall = shared.stall.max(last.elapsed().saturating_sub(TURN));

@@ -1,4 +1,4 @@
-//! One value that clients set and read: whether what they saw can have been one value after another.
+//! Linearizability check of a single read/write register.
 //!
 //! Every write has a value of its own. A write and the reads that saw it span a *zone*: from the first end
 //! among them to the last beginning, or the other way round. If the first end comes before the last
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use super::Moment;
 
-/// What clients did with one value.
+/// The reads and writes of one register.
 #[derive(Debug, Clone)]
 pub struct Register {
     writes: BTreeMap<u64, Access>,
@@ -22,7 +22,7 @@ pub struct Register {
 #[derive(Debug, Clone, Copy)]
 struct Access {
     begun: Moment,
-    /// [`Moment::MAX`] where nobody knows whether it ended.
+    /// [`Moment::MAX`] if the outcome is unknown.
     ended: Moment,
 }
 
@@ -34,7 +34,7 @@ struct Zone {
 }
 
 impl Register {
-    /// A register that held `value` before all.
+    /// A register with the initial value `value`.
     pub fn new(value: u64) -> Self {
         Self { writes: [(value, Access { begun: 0, ended: 0 })].into(), reads: Vec::new() }
     }
@@ -62,7 +62,7 @@ impl Register {
         }
         for (value, read) in &self.reads {
             let Some((zone, write)) = zones.get_mut(value).zip(self.writes.get(value)) else {
-                return Err(format!("{value} was read, and nobody wrote it"));
+                return Err(format!("{value} was read but never written"));
             };
             if read.ended < write.begun {
                 return Err(format!("{value} was read before its write began"));
@@ -74,20 +74,20 @@ impl Register {
             zones.into_values().partition(|zone| zone.first_end < zone.last_begin);
         lasting.sort_by_key(|zone| zone.first_end);
         if let Some(pair) = lasting.windows(2).find(|pair| pair[1].first_end < pair[0].last_begin) {
-            return Err(told(pair[0], pair[1]));
+            return Err(describe_overlap(pair[0], pair[1]));
         }
         for inner in brief {
             let before = lasting.partition_point(|outer| outer.first_end < inner.last_begin);
             let outer = before.checked_sub(1).map(|last| lasting[last]);
             if let Some(outer) = outer.filter(|outer| inner.first_end < outer.last_begin) {
-                return Err(told(outer, inner));
+                return Err(describe_overlap(outer, inner));
             }
         }
         Ok(())
     }
 }
 
-fn told(one: Zone, other: Zone) -> String {
+fn describe_overlap(one: Zone, other: Zone) -> String {
     format!(
         "{} was there until {} at least, and {} in between, at {} to {}",
         one.value, one.last_begin, other.value, other.first_end, other.last_begin
@@ -97,7 +97,7 @@ fn told(one: Zone, other: Zone) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::Dice;
+    use crate::sim::Rng;
 
     #[derive(Clone, Copy, Debug)]
     struct Step {
@@ -106,7 +106,7 @@ mod tests {
         is_write: bool,
     }
 
-    /// Tries every order in which nothing comes after what began when it had ended.
+    /// Tries every order that is consistent with real time.
     fn has_order(left: &[Step], holds: u64) -> bool {
         if left.iter().all(|step| step.access.ended == Moment::MAX) {
             return true; // what is unknown may never have happened
@@ -125,17 +125,17 @@ mod tests {
     fn zones_say_the_same_as_trying_all_orders() {
         let mut verdicts = [0, 0];
         for seed in 0..4000 {
-            let mut dice = Dice::of(seed, "register");
-            let writes = dice.between(1, 3);
+            let mut rng = Rng::of(seed, "register");
+            let writes = rng.between(1, 3);
             let mut register = Register::new(0);
             let mut steps = Vec::new();
-            for number in 0..dice.between(2, 6) {
+            for number in 0..rng.between(2, 6) {
                 // No two moments are the same, as with a clock of nanoseconds.
-                let begun = dice.between(1, 30) * 100 + number * 2;
-                let ended = begun + dice.between(1, 12) * 100 + 1;
+                let begun = rng.between(1, 30) * 100 + number * 2;
+                let ended = begun + rng.between(1, 12) * 100 + 1;
                 let is_write = number < writes;
-                let value = if is_write { number + 1 } else { dice.below(writes + 1) };
-                let is_unknown = is_write && dice.chance(20);
+                let value = if is_write { number + 1 } else { rng.below(writes + 1) };
+                let is_unknown = is_write && rng.chance(20);
                 let access = Access { begun, ended: if is_unknown { Moment::MAX } else { ended } };
                 if is_write {
                     register.wrote(value, begun, (!is_unknown).then_some(ended));

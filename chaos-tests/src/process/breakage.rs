@@ -1,30 +1,29 @@
-//! What the harness breaks on purpose around real processes, to see whether its oracles notice. None of it is
-//! in the product.
+//! Deliberate bugs that test the oracles of process runs. None of them changes the product.
 
 use std::{fmt, str::FromStr};
 
 use asterism_lab::{Host, LabError, Result, Tool};
 use serde::{Deserialize, Serialize};
 
-use super::{disk::Mood, stage, world::World};
+use super::{disk::Behavior, setup, world::World};
 
-/// One thing that is broken.
+/// A deliberate bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Breakage {
-    /// The controllers' disks say that they synced, and did not.
+    /// Disks acknowledge syncs without persisting the data.
     LyingDisks,
-    /// Clients read whatever some replica has, and take it for the latest.
+    /// Clients treat a stale read from any replica as current.
     StaleReads,
-    /// Somebody puts a host's fence back.
+    /// A host's fence is reset to an older value.
     FenceFalls,
     /// A host delivers frames to a VM twice.
     FramesTwice,
     /// Two private networks are joined on a host.
     NetworksJoined,
-    /// Somebody changes a VM's port.
+    /// A VM's port is modified.
     ForeignTouched,
-    /// A VM of a pool behind a XAPI loses its interface there.
+    /// A VM of a XAPI pool loses its interface there.
     InterfaceLost,
 }
 
@@ -51,7 +50,7 @@ impl Breakage {
         }
     }
 
-    /// The faults without which it shows nothing.
+    /// The faults that are needed to expose the bug.
     pub fn faults(self) -> &'static [&'static str] {
         match self {
             Self::LyingDisks => &["blackout"],
@@ -64,22 +63,25 @@ impl Breakage {
         }
     }
 
-    /// How many controllers it takes: reads are stale where others write while one or two are apart.
+    /// Number of controllers needed. Stale reads need a majority that writes while others are partitioned.
     pub fn nodes(self) -> u8 {
         if self == Self::StaleReads { 5 } else { 3 }
     }
 
-    /// Breaks it, before the first fault.
-    pub(super) fn inflict(self, world: &World) -> Result<()> {
-        // Of a static pool, where it has any: there a VM's port has the name of the VM.
+    /// Injects the bug before the first fault.
+    pub(super) fn inject(self, world: &World) -> Result<()> {
+        // Prefer a static pool, where a VM's port is named after the VM.
         let host = world.lab.hosts().last().ok_or_else(|| nothing("host"))?;
-        let port = format!("vm-{}-{}", stage::MAIN, host.name().flat());
+        let port = format!("vm-{}-{}", setup::MAIN, host.name().flat());
         match self {
             Self::LyingDisks => {
-                world.disks.values().for_each(|disk| disk.set(Mood { lies: true, ..Mood::default() }));
+                world
+                    .disks
+                    .values()
+                    .for_each(|disk| disk.set(Behavior { lies: true, ..Behavior::default() }));
                 Ok(())
             }
-            // The operators see to it.
+            // The operators implement this bug.
             Self::StaleReads => Ok(()),
             Self::FenceFalls => {
                 let fence = host.vsctl().fence()?.ok_or_else(|| nothing("fence"))?;
@@ -91,14 +93,14 @@ impl Breakage {
                 let number = host.vsctl().run(&format!("get Interface {port} ofport"))?;
                 let copies = format!(",output:{}", number.trim()).repeat(6);
                 let flow = format!("priority=9,dl_dst=ff:ff:ff:ff:ff:ff,actions=NORMAL{copies}");
-                let bridge = bridge(world, host, stage::MAIN)?;
+                let bridge = bridge(world, host, setup::MAIN)?;
                 let tool = Tool::new("ovs-ofctl").args(["add-flow", &bridge, &flow]);
                 let tool =
                     host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value));
                 tool.run("having frames delivered twice").map(drop)
             }
             Self::NetworksJoined => {
-                let (one, other) = (bridge(world, host, stage::MAIN)?, bridge(world, host, stage::OTHER)?);
+                let (one, other) = (bridge(world, host, setup::MAIN)?, bridge(world, host, setup::OTHER)?);
                 let end = |bridge: &str, port: &str, peer: &str| {
                     format!("add-port {bridge} {port} -- set Interface {port} type=patch options:peer={peer}")
                 };
@@ -131,7 +133,7 @@ fn bridge(world: &World, host: &Host, network: &str) -> Result<String> {
 }
 
 fn nothing(what: &str) -> LabError {
-    LabError::Invalid { what: format!("there is no {what} to break anything at") }
+    LabError::Invalid { what: format!("this breakage needs a {what}") }
 }
 
 impl fmt::Display for Breakage {
@@ -146,6 +148,6 @@ impl FromStr for Breakage {
     fn from_str(text: &str) -> Result<Self, String> {
         let names = Self::ALL.iter().map(|one| one.name()).collect::<Vec<_>>().join(", ");
         let found = Self::ALL.iter().copied().find(|one| one.name() == text);
-        found.ok_or_else(|| format!("`{text}` is nothing that can be broken: expected one of {names}"))
+        found.ok_or_else(|| format!("unknown breakage `{text}`: expected one of {names}"))
     }
 }

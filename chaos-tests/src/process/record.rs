@@ -1,5 +1,5 @@
-//! What everybody saw, on one clock: operators, watchers of replicas, the conductor. Many threads write to
-//! it.
+//! The shared, thread-safe record of what operators, replica watchers and the scheduler observe, on one
+//! clock.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Moment, Names, Register};
 
-/// A promise that was not kept.
+/// A failed check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// Which one.
+    /// Name of the check.
     pub oracle: String,
     pub at_ms: u64,
     pub what: String,
@@ -27,28 +27,28 @@ pub struct Call {
     pub what: String,
     pub begun_ms: u64,
     pub ended_ms: u64,
-    pub outcome: Told,
+    pub outcome: CallOutcome,
 }
 
-/// What an operator was told.
+/// The result of an operator's call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Told {
+pub enum CallOutcome {
     Done,
     /// The state refused it.
     Refused,
-    /// Nobody could do it, and nothing was changed.
+    /// No replica could serve the call; nothing changed.
     Unavailable,
     Unknown,
 }
 
-/// What a replica said of itself for a while.
+/// A period in which a replica reported the same role and term.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Sighting {
+pub struct RoleSpan {
     pub node: u8,
     pub from_ms: u64,
     pub until_ms: u64,
-    /// As `leader`.
+    /// For example `leader`.
     pub role: String,
     pub term: u64,
 }
@@ -56,7 +56,7 @@ pub struct Sighting {
 #[derive(Debug)]
 pub(super) struct Record {
     began: Instant,
-    /// The same moment as others write it, in milliseconds since the Unix epoch.
+    /// The start time in milliseconds since the Unix epoch.
     pub began_unix_ms: u64,
     seen: Mutex<Seen>,
 }
@@ -68,9 +68,9 @@ pub(super) struct Seen {
     pub budget: Register,
     pub networks: Names,
     pub calls: Vec<Call>,
-    pub sightings: Vec<Sighting>,
+    pub sightings: Vec<RoleSpan>,
     pub violations: Vec<Violation>,
-    /// What was told of each event, by its place.
+    /// The text of each event, by position.
     pub events: BTreeMap<u64, String>,
     /// By node, the greatest term that it was ever in.
     terms: BTreeMap<u8, u64>,
@@ -78,8 +78,8 @@ pub(super) struct Seen {
     pub lost_data: BTreeSet<u8>,
 }
 
-/// A replica is seen five times a second; after so long without an answer a sighting has ended.
-const SIGHT_MS: u64 = 900;
+/// Replicas are polled five times a second. A span ends after this long without an answer.
+const ROLE_SPAN_GAP_MS: u64 = 900;
 
 impl Record {
     pub fn new(budget: u64) -> Self {
@@ -110,17 +110,17 @@ impl Record {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Remembers what is wrong, if anything is.
+    /// Records a violation if the check failed.
     pub fn judge(&self, oracle: &str, verdict: Result<(), String>) {
         let at_ms = self.now_ms();
         self.seen().judge(oracle, at_ms, verdict);
     }
 
-    /// Somebody who follows events, and was told the one at `last` before, is told another.
-    pub fn told_of(&self, last: u64, place: u64, text: String) {
+    /// Records an event that a listener received after the one at `last`.
+    pub fn record_event(&self, last: u64, place: u64, text: String) {
         let at_ms = self.now_ms();
         let mut seen = self.seen();
-        // Who begins may find that older ones are kept no longer.
+        // A new listener may start after older events were discarded.
         if last > 0 && place != last + 1 {
             seen.judge("events", at_ms, Err(format!("event {place} came after event {last}")));
         }
@@ -134,11 +134,12 @@ impl Record {
         !self.seen().violations.is_empty()
     }
 
-    /// Whoever said last that it leads, if that was a moment ago.
+    /// The replica that last reported itself as leader, if that report is recent.
     pub fn leader(&self) -> Option<u8> {
         let now = self.now_ms();
         let seen = self.seen();
-        let leading = seen.sightings.iter().filter(|it| it.role == "leader" && it.until_ms + SIGHT_MS > now);
+        let leading =
+            seen.sightings.iter().filter(|it| it.role == "leader" && it.until_ms + ROLE_SPAN_GAP_MS > now);
         leading.max_by_key(|sighting| sighting.term).map(|sighting| sighting.node)
     }
 }
@@ -150,8 +151,8 @@ impl Seen {
         }
     }
 
-    /// A replica says what it is, and in which term.
-    pub fn sight(&mut self, node: u8, at_ms: u64, role: &str, term: u64) {
+    /// Records a replica's role and term.
+    pub fn record_role(&mut self, node: u8, at_ms: u64, role: &str, term: u64) {
         let known = self.terms.entry(node).or_default();
         let greatest = *known;
         *known = greatest.max(term);
@@ -167,11 +168,11 @@ impl Seen {
             self.judge("one leader a term", at_ms, verdict);
         }
         let last = self.sightings.iter_mut().rev().find(|sighting| sighting.node == node);
-        match last.filter(|it| it.role == role && it.term == term && it.until_ms + SIGHT_MS > at_ms) {
+        match last.filter(|it| it.role == role && it.term == term && it.until_ms + ROLE_SPAN_GAP_MS > at_ms) {
             Some(same) => same.until_ms = at_ms,
             None => {
                 let role = role.to_owned();
-                self.sightings.push(Sighting { node, from_ms: at_ms, until_ms: at_ms, role, term });
+                self.sightings.push(RoleSpan { node, from_ms: at_ms, until_ms: at_ms, role, term });
             }
         }
     }
@@ -186,7 +187,7 @@ fn time_of_day() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Moments are finer than eyes.
+/// Converts to milliseconds for display.
 pub(super) fn to_ms(moment: Moment) -> u64 {
     moment / 1_000_000
 }
@@ -206,13 +207,13 @@ mod tests {
             (3_000, "leader", 2),
             (3_200, "leader", 2),
         ] {
-            seen.sight(1, at, role, term);
+            seen.record_role(1, at, role, term);
         }
         let spans: Vec<(u64, u64)> = seen.sightings.iter().map(|it| (it.from_ms, it.until_ms)).collect();
         assert_eq!(spans, [(0, 200), (400, 400), (3_000, 3_200)]);
         assert_eq!(seen.violations, []);
-        seen.sight(1, 3_400, "follower", 1);
-        seen.sight(2, 3_400, "leader", 2);
+        seen.record_role(1, 3_400, "follower", 1);
+        seen.record_role(2, 3_400, "leader", 2);
         let broken: Vec<&str> = seen.violations.iter().map(|it| it.oracle.as_str()).collect();
         assert_eq!(broken, ["terms", "one leader a term"]);
     }
@@ -220,11 +221,11 @@ mod tests {
     #[test]
     fn events_come_once_in_order_and_are_the_same_everywhere() {
         let record = Record::new(1);
-        let tell = |last, place, text: &str| {
-            record.told_of(last, place, text.into());
+        let receive = |last, place, text: &str| {
+            record.record_event(last, place, text.into());
             record.seen().violations.len()
         };
-        assert_eq!([tell(0, 7, "a"), tell(7, 8, "b"), tell(0, 7, "a")], [0, 0, 0]);
-        assert_eq!([tell(8, 10, "d"), tell(8, 8, "b"), tell(7, 8, "c")], [1, 2, 3]);
+        assert_eq!([receive(0, 7, "a"), receive(7, 8, "b"), receive(0, 7, "a")], [0, 0, 0]);
+        assert_eq!([receive(8, 10, "d"), receive(8, 8, "b"), receive(7, 8, "c")], [1, 2, 3]);
     }
 }

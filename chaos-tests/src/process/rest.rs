@@ -1,5 +1,5 @@
-//! After everything is healed: one leader, equal replicas, every host at its target, all VMs reach one
-//! another, and then nobody writes any more.
+//! Checks convergence after all faults are healed: one leader, equal replicas, hosts at their targets, all
+//! VMs reachable, and no further writes.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -8,27 +8,27 @@ use asterism_lab::{HostName, Result, probe::Probe, wait};
 use asterism_model::{NetworkState, backup::Backup};
 use asterism_planner::Targets;
 
-use super::{nemesis, story::Waited, world::World};
+use super::{nemesis, run_report::Waited, world::World};
 
-/// How soon all must be well. A host whose database hung is given up and found again; a new controller is fed
-/// and voted in; a debug build on a machine full of switches takes its time.
-const PATIENCE: Duration = Duration::from_secs(90);
-const LOOK_AGAIN: Duration = Duration::from_millis(300);
-/// For one question.
+/// Time limit for convergence. Covers reconnecting to a hung host and adding a new voter, with a debug build
+/// on a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+/// Timeout of one request.
 const ANSWER: Duration = Duration::from_secs(5);
 /// How long nothing may be lost, and nothing be written, to count as rest.
 const CALM: Duration = Duration::from_secs(1);
 const QUIET: Duration = Duration::from_secs(3);
 
-/// Waits until all is well, and gives what it waited for.
+/// Waits for convergence and returns the conditions that it had to wait for.
 ///
 /// # Errors
 /// When the laboratory itself fails.
 pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
     let mut waited: Vec<Waited> = Vec::new();
-    let whole = wait::until_every("all is well", PATIENCE, LOOK_AGAIN, || {
+    let whole = wait::until_every("the cluster is healthy", TIMEOUT, POLL_INTERVAL, || {
         let from_ms = world.record.now_ms();
-        let looked = is_well(world);
+        let looked = is_healthy(world);
         if let Err(what) = &looked
             && waited.last().is_none_or(|last| last.what != *what)
         {
@@ -37,19 +37,19 @@ pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
         looked
     });
     world.record.judge("heals", whole.map_err(|error| error.chain()));
-    let calm = probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true);
+    let calm = probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true);
     world.record.judge("all pairs", calm.map(drop).map_err(|error| error.chain()));
-    let quiet = wait::until_every("nobody writes", PATIENCE, LOOK_AGAIN, || is_quiet(world));
+    let quiet = wait::until_every("nobody writes", TIMEOUT, POLL_INTERVAL, || is_quiet(world));
     world.record.judge("rests", quiet.map_err(|error| error.chain()));
     let targets = has_targets(world);
     world.record.judge("targets", targets);
     Ok(waited)
 }
 
-fn is_well(world: &mut World) -> Result<(), String> {
+fn is_healthy(world: &mut World) -> Result<(), String> {
     world.plug_vms().map_err(|error| error.chain())?;
-    // One whose disk failed at the last moment may have ended since all was healed.
-    world.look_after_controllers().map_err(|error| error.chain())?;
+    // A controller whose disk failed late may have exited after the repair.
+    world.supervise_controllers().map_err(|error| error.chain())?;
     replace_lost(world)?;
     if !world.unplugged.is_empty() {
         return Err(format!("the networks have not come back to {:?}", world.unplugged));
@@ -58,8 +58,8 @@ fn is_well(world: &mut World) -> Result<(), String> {
     is_verified(world)
 }
 
-/// A controller that refuses its damaged data is replaced by a new one, as its last words advise. Where the
-/// damage was in nothing that is read, it is a member like others.
+/// Replaces controllers that reject their damaged data, as their error message advises. A controller that
+/// never reads the damaged part stays a member.
 fn replace_lost(world: &mut World) -> Result<(), String> {
     for node in world.lost.clone() {
         if !world.has_ended(node) {
@@ -84,16 +84,18 @@ fn replace_lost(world: &mut World) -> Result<(), String> {
 
 fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     let request = GetClusterStatusRequest { local: false };
-    let status =
-        world.desk.ask(world.record.leader(), request, ANSWER).map_err(|failure| failure.to_string())?;
+    let status = world
+        .client_pool
+        .ask(world.record.leader(), request, ANSWER)
+        .map_err(|failure| failure.to_string())?;
     if let Some(invited) = status.invited.first() {
         return Err(format!("c{} is to become a member: {}", invited.node, invited.waiting_for));
     }
-    // Whether a replacement whose outcome nobody knew has come about can be seen here.
+    // The voter list resolves replacements whose outcome was unknown.
     let voters = status.replicas.iter().filter(|it| it.is_voter).filter_map(|it| u8::try_from(it.node).ok());
     world.set_members(voters.collect());
     if world.members().len() != usize::from(world.options.nodes) {
-        return Err(format!("{:?} vote, and {} shall", world.members(), world.options.nodes));
+        return Err(format!("{:?} vote, and {} should", world.members(), world.options.nodes));
     }
     let mut states = BTreeSet::new();
     let mut leaders = 0;
@@ -105,7 +107,7 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
                 states.insert((status.applied_index, status.digest));
             }
             Some(replica::Status::Unreachable(why)) => return Err(format!("c{node} does not answer: {why}")),
-            None => return Err(format!("c{node} says nothing")),
+            None => return Err(format!("c{node} reports no status")),
         }
     }
     match (leaders, states.len()) {
@@ -114,7 +116,7 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     }
 }
 
-/// As an operator would look.
+/// Runs `asterctl verify`, as an operator would.
 fn is_verified(world: &World) -> Result<(), String> {
     let verified = world.lab.asterctl(&["verify"]).map_err(|error| error.chain())?;
     if verified.status.success() {
@@ -133,14 +135,15 @@ fn is_quiet(world: &World) -> Result<(), String> {
     }
 }
 
-/// The tunnels on every host are those that follow from the state, derived here and not asked of the
-/// controllers.
+/// Compares each host's tunnels with targets derived here from the state, independently of the controllers.
 fn has_targets(world: &World) -> Result<(), String> {
     let request = SaveSnapshotRequest { consistency: Consistency::Linearizable.into() };
-    let file =
-        world.desk.ask(world.record.leader(), request, ANSWER).map_err(|failure| failure.to_string())?;
+    let file = world
+        .client_pool
+        .ask(world.record.leader(), request, ANSWER)
+        .map_err(|failure| failure.to_string())?;
     let state = Backup::decode(&file.content).map_err(|error| error.to_string())?.state;
-    has_told_networks(world, &state)?;
+    has_acknowledged_networks(world, &state)?;
     let targets = Targets::of(&state);
     let rows = world.lab.rows().map_err(|error| error.chain())?;
     for host in state.hosts().values() {
@@ -153,7 +156,7 @@ fn has_targets(world: &World) -> Result<(), String> {
             let found: BTreeSet<String> = rows.tunnels(network.0).iter().map(ToString::to_string).collect();
             if wanted != found {
                 return Err(format!(
-                    "{name} has tunnels to {found:?} in {network}, and shall have {wanted:?}"
+                    "{name} has tunnels to {found:?} in {network}, and should have {wanted:?}"
                 ));
             }
         }
@@ -161,8 +164,8 @@ fn has_targets(world: &World) -> Result<(), String> {
     Ok(())
 }
 
-/// Networks that somebody was told of are in the state, and pools too.
-fn has_told_networks(world: &World, state: &NetworkState) -> Result<(), String> {
+/// Checks that the state has all acknowledged networks and pools.
+fn has_acknowledged_networks(world: &World, state: &NetworkState) -> Result<(), String> {
     let networks = state.networks().values().map(|network| network.name.to_string()).collect();
     let pools = state.pools().values().map(|pool| pool.name.to_string()).collect();
     let seen = world.record.seen();

@@ -1,7 +1,6 @@
-//! What processes use, as /proc tells.
+//! Reads the memory and CPU use of processes from /proc.
 
-use std::fs;
-use std::time::Duration;
+use std::{fs, time::Duration};
 
 /// Clock ticks of `/proc/PID/stat` (`USER_HZ`) are the same on every Linux: a hundredth of a second.
 const TICK: Duration = Duration::from_millis(10);
@@ -14,7 +13,7 @@ pub(crate) fn resident_kib(pid: u32) -> u64 {
 }
 
 /// User and system time that a process has used; zero when it is gone.
-pub(crate) fn processor_time(pid: u32) -> Duration {
+pub(crate) fn cpu_time(pid: u32) -> Duration {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok();
     stat.and_then(|stat| time_of(&stat)).unwrap_or_default()
 }

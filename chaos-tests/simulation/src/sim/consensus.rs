@@ -1,9 +1,8 @@
-//! Raft as what it promises: one log, delivered late and in pieces; one leader in each term, and old ones
-//! that don't know it yet; proposals whose outcome nobody can tell.
+//! A model of Raft's guarantees: one log, delivered late and in pieces; one leader per term, with deposed
+//! leaders that do not know it yet; proposals with unknown outcomes.
 //!
-//! How Raft comes to that is not modelled. What is: a leader without a majority commits nothing; one that is
-//! followed by another may have some of its last proposals committed all the same, in their order; an answer
-//! may be lost.
+//! The protocol itself is not modelled. A leader without a majority commits nothing. Its successor may commit
+//! a prefix of its pending proposals. Answers may be lost.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,9 +14,9 @@ use asterism_model::{Command, NetworkState, Operation, Reply};
 
 use super::{
     Breakage, Time,
-    operator::OperatorNews,
-    replica::Letter,
-    world::{Happening, World},
+    operator::OperatorEvent,
+    replica::Message,
+    world::{SimEvent, World},
 };
 
 /// How long a proposer waits for its answer, as in the product.
@@ -26,21 +25,21 @@ const PROPOSAL_DEADLINE: Duration = Duration::from_secs(5);
 /// The log and who leads.
 pub struct Consensus {
     pub entries: Vec<Entry>,
-    /// After each entry, the empty one first.
+    /// The state after each entry, starting with the empty state.
     pub states: Vec<Arc<NetworkState>>,
     pub term: u64,
-    /// Who was elected for that term, whether it lives or not.
+    /// The leader of the current term, dead or alive.
     pub leader: Option<usize>,
     pending: BTreeMap<u64, Pending>,
     unanswered: BTreeMap<u64, Proposer>,
     last_proposal: u64,
-    headless: Option<Headless>,
+    leaderless: Option<Leaderless>,
 }
 
 /// An entry of the log.
 pub struct Entry {
     pub command: Command,
-    /// What applying it answers.
+    /// The result of applying the entry.
     pub reply: Reply,
 }
 
@@ -51,12 +50,12 @@ struct Pending {
     command: Command,
 }
 
-/// Since when there is no leader that can commit, and when the others have had enough.
-struct Headless {
+/// A period without a leader that can commit. It ends with the election timeout.
+struct Leaderless {
     until: Time,
 }
 
-/// Who waits for an answer.
+/// The sender of a proposal.
 #[derive(Debug, Clone)]
 pub enum Proposer {
     /// The claim of an epoch.
@@ -78,11 +77,11 @@ pub enum Proposer {
     Timekeeping,
 }
 
-/// What a proposer is told.
+/// The answer to a proposal.
 #[derive(Debug, Clone)]
 pub enum Answer {
     Committed(Reply),
-    /// Nothing was proposed; that one leads, as far as this replica knows.
+    /// Nothing was proposed. Holds the leader that this replica knows.
     NotLeader(Option<usize>),
     Unknown(&'static str),
 }
@@ -97,7 +96,7 @@ impl Default for Consensus {
             pending: BTreeMap::new(),
             unanswered: BTreeMap::new(),
             last_proposal: 0,
-            headless: None,
+            leaderless: None,
         }
     }
 }
@@ -123,9 +122,9 @@ impl World {
         let id = self.consensus.last_proposal;
         self.consensus.unanswered.insert(id, proposer);
         self.consensus.pending.insert(id, Pending { replica, term, command });
-        let delay = self.dice.consensus.micros(500, 8_000);
-        self.later(delay, Happening::Replicated(id));
-        self.later(PROPOSAL_DEADLINE, Happening::Overdue(id));
+        let delay = self.rng.consensus.micros(500, 8_000);
+        self.later(delay, SimEvent::Replicated(id));
+        self.later(PROPOSAL_DEADLINE, SimEvent::Overdue(id));
     }
 
     /// A majority may have a proposal by now.
@@ -134,13 +133,13 @@ impl World {
         let (replica, term) = (pending.replica, pending.term);
         if !self.can_commit(replica, term) {
             if self.consensus.term > term && self.replicas[replica].leads != Some(term) {
-                // A later leader's log takes the place of its own.
+                // A later leader's log replaces this entry.
                 self.consensus.pending.remove(&id);
                 return;
             }
-            return self.later(Duration::from_millis(100), Happening::Replicated(id));
+            return self.later(Duration::from_millis(100), SimEvent::Replicated(id));
         }
-        // What was proposed before stands before it in the log.
+        // Earlier proposals commit first.
         let upto: Vec<u64> = self
             .consensus
             .pending
@@ -155,7 +154,7 @@ impl World {
         }
     }
 
-    /// A proposer has waited long enough. What it proposed may be committed yet.
+    /// Times out a proposal, which may still commit.
     pub fn overdue(&mut self, id: u64) {
         if let Some(proposer) = self.consensus.unanswered.remove(&id) {
             self.answer(proposer, Answer::Unknown("no answer within 5 s"));
@@ -206,24 +205,24 @@ impl World {
     }
 
     fn answer(&mut self, proposer: Proposer, answer: Answer) {
-        let delay = self.dice.consensus.micros(50, 1_500);
+        let delay = self.rng.consensus.micros(50, 1_500);
         match proposer {
             Proposer::Claim { replica, incarnation } => {
-                self.send(delay, replica, incarnation, Letter::ClaimAnswered(answer));
+                self.send(delay, replica, incarnation, Message::ClaimAnswered(answer));
             }
             Proposer::Reconciler { replica, incarnation, generation, operation } => {
-                let letter = Letter::ProposalAnswered { generation, operation, answer };
-                self.send(delay, replica, incarnation, letter);
+                let message = Message::ProposalAnswered { generation, operation, answer };
+                self.send(delay, replica, incarnation, message);
             }
             Proposer::Operator { operator, attempt } => {
-                let news = OperatorNews::Answered { attempt, answer };
-                self.later(delay, Happening::Operator(operator, news));
+                let news = OperatorEvent::Answered { attempt, answer };
+                self.later(delay, SimEvent::Operator(operator, news));
             }
             Proposer::Timekeeping => {}
         }
     }
 
-    /// A replica has ended, or leads no longer: whoever waits for it is told, or finds out.
+    /// Ends the waits for a replica that has stopped or lost leadership.
     pub fn drop_unanswered(&mut self, replica: usize) {
         let its: Vec<u64> = self
             .consensus
@@ -256,10 +255,10 @@ impl World {
             && cut.is_none_or(BTreeSet::is_empty)
     }
 
-    /// Heartbeats: who lags is served, who leads no longer hears of it, and without a leader one is elected.
+    /// A heartbeat: updates lagging replicas, notifies deposed leaders and elects a leader if needed.
     pub fn raft_tick(&mut self) {
-        let delay = self.dice.consensus.millis(50, 100);
-        self.later(delay, Happening::RaftTick);
+        let delay = self.rng.consensus.millis(50, 100);
+        self.later(delay, SimEvent::RaftTick);
         for replica in 0..self.replicas.len() {
             self.apply_soon(replica);
             self.depose_if_known(replica);
@@ -270,11 +269,11 @@ impl World {
         }
         let leads = |leader: usize| self.replicas[leader].leads == Some(self.consensus.term);
         if self.consensus.leader.is_some_and(|leader| leads(leader) && self.has_majority(leader)) {
-            self.consensus.headless = None;
+            self.consensus.leaderless = None;
             return;
         }
-        let patience = self.dice.consensus.millis(250, 900);
-        let until = self.consensus.headless.get_or_insert(Headless { until: self.now + patience }).until;
+        let timeout = self.rng.consensus.millis(250, 900);
+        let until = self.consensus.leaderless.get_or_insert(Leaderless { until: self.now + timeout }).until;
         if self.now >= until {
             self.elect(None);
         }
@@ -287,31 +286,31 @@ impl World {
         let knows = |other: usize| self.replicas[other].knows_term > term && self.is_linked(replica, other);
         if (0..self.replicas.len()).any(knows) {
             let incarnation = self.replicas[replica].incarnation;
-            let delay = self.dice.consensus.micros(200, 30_000);
-            self.send(delay, replica, incarnation, Letter::Deposed { term });
+            let delay = self.rng.consensus.micros(200, 30_000);
+            self.send(delay, replica, incarnation, Message::Deposed { term });
         }
     }
 
-    /// Elects somebody who has a majority; not `except`, if there is a choice.
+    /// Elects a replica that reaches a majority, avoiding `except` if possible.
     pub fn elect(&mut self, except: Option<usize>) {
         let all = 0..self.replicas.len();
         let mut candidates: Vec<usize> = all.filter(|replica| self.has_majority(*replica)).collect();
         if candidates.len() > 1 {
             candidates.retain(|candidate| Some(*candidate) != except);
         }
-        let Some(elected) = self.dice.consensus.pick(&candidates) else { return };
-        self.consensus.headless = None;
+        let Some(elected) = self.rng.consensus.pick(&candidates) else { return };
+        self.consensus.leaderless = None;
         self.consensus.term += 1;
         self.consensus.leader = Some(elected);
         let term = self.consensus.term;
         self.trace.note(self.now, format_args!("elect c{} in term {term}", elected + 1));
         self.tally.count("elections");
         self.carry_over();
-        self.enthrone(elected, term);
+        self.install_leader(elected, term);
         if self.broken == Some(Breakage::TwoLeaders) {
             let second = candidates.into_iter().find(|candidate| *candidate != elected);
             if let Some(second) = second {
-                self.enthrone(second, term);
+                self.install_leader(second, term);
             }
         }
         for other in 0..self.replicas.len() {
@@ -321,24 +320,24 @@ impl World {
         }
     }
 
-    fn enthrone(&mut self, elected: usize, term: u64) {
+    fn install_leader(&mut self, elected: usize, term: u64) {
         let verdict = self.oracles.epochs.elected(elected, term);
         self.judge("epochs", verdict);
         let replica = &mut self.replicas[elected];
         replica.leads = Some(term);
         replica.knows_term = term;
         let incarnation = replica.incarnation;
-        let delay = self.dice.consensus.micros(500, 20_000);
-        self.send(delay, elected, incarnation, Letter::TakeOffice);
+        let delay = self.rng.consensus.micros(500, 20_000);
+        self.send(delay, elected, incarnation, Message::StartLeading);
     }
 
-    /// Of what the leader before left pending the new one may have a first part; the rest is gone. Its
-    /// proposers hear nothing of either.
+    /// Commits a prefix of the previous leader's pending proposals and drops the rest. Proposers are not
+    /// notified.
     fn carry_over(&mut self) {
         let before = self.consensus.term - 1;
         let mut has_lost = false;
         for pending in std::mem::take(&mut self.consensus.pending).into_values() {
-            has_lost |= pending.term != before || !self.dice.consensus.chance(45);
+            has_lost |= pending.term != before || !self.rng.consensus.chance(45);
             if has_lost {
                 self.tally.count("proposals lost");
             } else {
@@ -353,10 +352,10 @@ impl World {
         self.broken == Some(Breakage::LostWrite)
             && command.request.is_some()
             && matches!(command.operation, Operation::CreateNetwork(_))
-            && self.dice.consensus.chance(30)
+            && self.rng.consensus.chance(30)
     }
 
-    /// Breakages: requests lose their place in their session, all or those that come again.
+    /// Breakages: strips the request id from all requests, or from retries.
     fn bare(&self, command: Command) -> Command {
         let comes_again = command.request.is_some_and(|id| self.oracles.exactly_once.knows(id));
         let is_bare = self.broken == Some(Breakage::BareRetry) || self.breaks_retries() && comes_again;

@@ -1,10 +1,10 @@
-//! Carries the plan of faults out, and mends what it did.
+//! Injects and repairs the planned faults.
 
 use std::{collections::BTreeSet, time::Duration};
 
 use super::{
     FaultKind,
-    world::{FIRST_PHASE, Happening, World},
+    world::{FIRST_PHASE, SimEvent, World},
 };
 
 impl World {
@@ -19,10 +19,10 @@ impl World {
         }
         *self.tally.faults.entry(fault.kind).or_default() += 1;
         self.on.insert(number);
-        self.later(fault.lasts, Happening::FaultEnds(number));
+        self.later(fault.lasts, SimEvent::FaultEnds(number));
     }
 
-    /// Whom a fault of replicas hits.
+    /// The replica that a fault targets.
     fn replica_of(&self, number: usize) -> usize {
         let fault = self.plan[number];
         match self.consensus.leader.filter(|_| fault.other.is_multiple_of(2)) {
@@ -31,7 +31,7 @@ impl World {
         }
     }
 
-    /// Whether there was anything to hit.
+    /// Injects a fault. Returns whether it had a target.
     fn hit(&mut self, number: usize) -> bool {
         let fault = self.plan[number];
         let machine = fault.place % self.machines.len();
@@ -152,7 +152,7 @@ impl World {
         self.cuts.entry((one.min(other), one.max(other))).or_default().insert(number);
     }
 
-    /// Mends one fault, if it is not mended yet.
+    /// Repairs a fault if it is still active.
     pub fn end_fault(&mut self, number: usize) {
         if !self.on.remove(&number) {
             return;
@@ -164,10 +164,10 @@ impl World {
             cuts.remove(&number);
         }
         for replica in 0..self.replicas.len() {
-            self.mend_replica(number, replica);
+            self.repair_replica(number, replica);
         }
         for machine in 0..self.machines.len() {
-            self.mend_machine(number, machine);
+            self.repair_machine(number, machine);
         }
         for side in 0..self.sides.len() {
             let it = &mut self.sides[side];
@@ -175,11 +175,11 @@ impl World {
             it.refusing.remove(&number);
             it.away.remove(&number);
         }
-        self.end_upkeep(number);
+        self.end_maintenance(number);
         self.rewire();
     }
 
-    fn mend_replica(&mut self, number: usize, replica: usize) {
+    fn repair_replica(&mut self, number: usize, replica: usize) {
         let it = &mut self.replicas[replica];
         it.skews.remove(&number);
         it.slowed.remove(&number);
@@ -193,7 +193,7 @@ impl World {
         }
     }
 
-    fn mend_machine(&mut self, number: usize, machine: usize) {
+    fn repair_machine(&mut self, number: usize, machine: usize) {
         let it = &mut self.machines[machine];
         it.cut.remove(&number);
         it.slowed.remove(&number);
@@ -216,18 +216,18 @@ impl World {
         }
     }
 
-    /// Everything is mended. Operators finish what they have begun.
-    pub fn mend_all(&mut self) {
+    /// Repairs all faults. Operators finish their current requests.
+    pub fn repair_all(&mut self) {
         let on: BTreeSet<usize> = std::mem::take(&mut self.on);
         for number in on {
             self.on.insert(number);
             self.end_fault(number);
         }
         for operator in &mut self.operators {
-            operator.is_resting = true;
+            operator.is_stopped = true;
         }
     }
 }
 
-/// How often what shall be is compared with what is.
+/// Interval between convergence checks.
 pub const EXAMINED_EACH: Duration = Duration::from_millis(500);

@@ -1,4 +1,4 @@
-//! Calls of a pool's XAPI: on their way there, carried out, and answered.
+//! Sends, executes and answers XAPI calls.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use asterism_planner::Event;
 
 use super::{
     Breakage,
-    pools::PoolNews,
-    world::{Happening, World},
+    pools::PoolEvent,
+    world::{SimEvent, World},
 };
 
-/// A call under way.
+/// A call in progress.
 #[derive(Debug, Clone)]
 pub struct Call {
     link: u64,
@@ -22,9 +22,11 @@ pub struct Call {
 }
 
 impl World {
-    /// Makes a call; without a session nothing is sent, and the caller is told so.
+    /// Sends a call. Without a session, the call fails at once.
     pub fn call_pool(&mut self, replica: usize, pool: PoolId, ticket: u64, call: PoolCall) {
-        let super::office::Office::Leading(leading) = &self.replicas[replica].office else { return };
+        let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
+            return;
+        };
         let Some(id) = leading.pools.get(&pool).copied() else { return };
         let Some(link) = self.pool_sessions.get(&id) else { return };
         if !link.is_up {
@@ -35,8 +37,8 @@ impl World {
         }
         self.trace.note(self.now, format_args!("call {pool} by c{}: {call}", replica + 1));
         let call = Call { link: id, connection: link.connection, side: link.side, ticket, call };
-        let delay = self.dice.network.millis(1, 120);
-        self.later(delay, Happening::Pool(PoolNews::Arrives(Box::new(call))));
+        let delay = self.rng.network.millis(1, 120);
+        self.later(delay, SimEvent::Pool(PoolEvent::Arrives(Box::new(call))));
     }
 
     pub fn call_arrives(&mut self, call: Call) {
@@ -45,11 +47,11 @@ impl World {
             return self.answer_call(5, call, CallOutcome::Unknown("the connection was closed".into()));
         }
         if !side.hung.is_empty() {
-            // Carried out when it goes on, whoever waits for it.
+            // The call executes when XAPI resumes, even if the caller has given up.
             return self
-                .later(Duration::from_millis(250), Happening::Pool(PoolNews::Arrives(Box::new(call))));
+                .later(Duration::from_millis(250), SimEvent::Pool(PoolEvent::Arrives(Box::new(call))));
         }
-        if !side.refusing.is_empty() && self.dice.network.chance(60) {
+        if !side.refusing.is_empty() && self.rng.network.chance(60) {
             return self.answer_call(3, call, CallOutcome::Refused("OTHER_OPERATION_IN_PROGRESS".into()));
         }
         // `asterism-xapi` looks at the network again right before it destroys it.
@@ -77,17 +79,17 @@ impl World {
             self.match_bridges(call.side);
             self.pool_changed(call.side);
         }
-        // A host that has something to do for it needs its time.
+        // Calls that involve a host take longer.
         let delay = match call.call.host() {
-            Some(_) => self.dice.network.millis(20, 900),
-            None => self.dice.network.millis(2, 60),
+            Some(_) => self.rng.network.millis(20, 900),
+            None => self.rng.network.millis(2, 60),
         };
-        self.later(delay, Happening::Pool(PoolNews::Answers(Box::new(call), outcome)));
+        self.later(delay, SimEvent::Pool(PoolEvent::Answers(Box::new(call), outcome)));
     }
 
     fn answer_call(&mut self, after_ms: u64, call: Call, outcome: CallOutcome) {
-        let answer = PoolNews::Answers(Box::new(call), outcome);
-        self.later(Duration::from_millis(after_ms), Happening::Pool(answer));
+        let answer = PoolEvent::Answers(Box::new(call), outcome);
+        self.later(Duration::from_millis(after_ms), SimEvent::Pool(answer));
     }
 
     pub fn call_answers(&mut self, call: &Call, outcome: CallOutcome) {

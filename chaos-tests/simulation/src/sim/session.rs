@@ -1,8 +1,7 @@
-//! A leader's session with one host's OVSDB: requests in order, pictures in order, and what a network does to
-//! them.
+//! A leader's session with a host's OVSDB: ordered requests and pictures over an unreliable network.
 //!
-//! What was sent may be carried out though its sender waits no longer, leads no longer, or is dead. It never
-//! is after the server that it was sent to has ended: a connection does not survive that.
+//! A request may execute after its sender has timed out, been deposed or died. It never executes after a
+//! server restart, which closes the connection.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -11,8 +10,8 @@ use asterism_planner::{Event, reconciler::ClaimOutcome};
 
 use super::{
     Breakage, Time,
-    replica::Letter,
-    world::{Happening, World},
+    replica::Message,
+    world::{SimEvent, World},
 };
 
 /// How long an order may be unanswered, as in the product's session.
@@ -25,10 +24,10 @@ pub struct Session {
     pub replica: usize,
     pub generation: u64,
     pub host: HostId,
-    /// Whoever has the address; nobody may.
+    /// The machine with the host's address, if any.
     pub machine: Option<usize>,
     pub is_up: bool,
-    /// Counts connections: nothing of an earlier one concerns a later one.
+    /// Counts connections. Events of an earlier connection are ignored.
     pub connection: u64,
     /// An answer is overdue, and nothing is shown until it comes.
     late: BTreeSet<u64>,
@@ -39,14 +38,14 @@ pub struct Session {
     failures: u32,
 }
 
-/// What a host is told to do.
+/// The operation that an order requests.
 #[derive(Debug, Clone)]
 pub enum Work {
     Claim { root: RowUuid, stamp: Stamp },
     Transact { stored: Fence, stamp: Stamp, diff: Arc<HostDiff> },
 }
 
-/// Something that was sent to a host.
+/// A request sent to a host.
 #[derive(Debug, Clone)]
 pub struct Order {
     pub session: u64,
@@ -55,7 +54,7 @@ pub struct Order {
     pub generation: u64,
     pub host: HostId,
     pub machine: usize,
-    /// The server's life that it was sent in.
+    /// The server's start count when the order was sent.
     pub boot: u64,
     pub work: Work,
     /// Whether its sender still waits for the answer.
@@ -86,8 +85,8 @@ impl World {
         if let Some(leading) = self.leading(replica, generation) {
             leading.sessions.insert(host, id);
         }
-        let delay = self.dice.network.micros(300, 20_000);
-        self.later(delay, Happening::Dial(id));
+        let delay = self.rng.network.micros(300, 20_000);
+        self.later(delay, SimEvent::Dial(id));
     }
 
     pub fn disconnect(&mut self, replica: usize, generation: u64, host: HostId) {
@@ -97,7 +96,7 @@ impl World {
         }
     }
 
-    /// Nobody waits for anything that was sent over it.
+    /// Closes a session and stops waiting for its orders.
     pub fn close_session(&mut self, session: u64) {
         self.sessions.remove(&session);
         for order in self.orders.values_mut().filter(|order| order.session == session) {
@@ -115,12 +114,12 @@ impl World {
     pub fn dial(&mut self, id: u64) {
         let Some(session) = self.sessions.get(&id) else { return };
         if !self.replicas[session.replica].is_running() {
-            return self.later(Duration::from_millis(20), Happening::Dial(id));
+            return self.later(Duration::from_millis(20), SimEvent::Dial(id));
         }
         let answers = session.machine.is_some_and(|machine| {
             self.reaches(session.replica, machine) && self.machines[machine].serves() && self.listens(machine)
         });
-        let delay = self.dice.network.micros(200, 4_000);
+        let delay = self.rng.network.micros(200, 4_000);
         let Some(session) = self.sessions.get_mut(&id) else { return };
         if answers {
             session.is_up = true;
@@ -129,25 +128,25 @@ impl World {
             session.is_show_due = true;
             session.was_shown = false;
             self.tally.count("sessions made");
-            return self.later(delay, Happening::Show(id));
+            return self.later(delay, SimEvent::Show(id));
         }
         session.failures = (session.failures + 1).min(6);
         let pause = Duration::from_millis(100 << session.failures);
-        let news = self.dice.network.millis(1, 1_500);
-        self.tell_lost(id, "does not answer");
-        self.later(news + pause, Happening::Dial(id));
+        let news = self.rng.network.millis(1, 1_500);
+        self.notify_lost(id, "does not answer");
+        self.later(news + pause, SimEvent::Dial(id));
     }
 
-    fn tell_lost(&mut self, id: u64, why: &str) {
+    fn notify_lost(&mut self, id: u64, why: &str) {
         let Some(session) = self.sessions.get(&id) else { return };
         let (replica, generation, host) = (session.replica, session.generation, session.host);
         let event = Event::SessionLost { host, why: why.into() };
         self.inform(id, replica, generation, event);
     }
 
-    /// Tells a leader what its session has to say, in order.
+    /// Delivers a session's events to the leader in order.
     fn inform(&mut self, id: u64, replica: usize, generation: u64, event: Event) {
-        let delay = self.dice.network.micros(20, 400);
+        let delay = self.rng.network.micros(20, 400);
         let at = self.now + delay;
         let at = match self.sessions.get_mut(&id) {
             Some(session) => {
@@ -158,14 +157,14 @@ impl World {
         };
         let incarnation = self.replicas[replica].incarnation;
         let span = at.since(self.now);
-        if !self.twice.is_empty() && self.dice.network.chance(30) {
+        if !self.twice.is_empty() && self.rng.network.chance(30) {
             self.tally.count("events told twice");
-            self.send(span, replica, incarnation, Letter::Tell { generation, event: event.clone() });
+            self.send(span, replica, incarnation, Message::Notify { generation, event: event.clone() });
         }
-        self.send(span, replica, incarnation, Letter::Tell { generation, event });
+        self.send(span, replica, incarnation, Message::Notify { generation, event });
     }
 
-    /// Ends a connection: what was sent is unknown, and another one is tried.
+    /// Drops a connection and reconnects. Outstanding orders have unknown outcomes.
     pub fn lose_session(&mut self, id: u64, why: &'static str) {
         let Some(session) = self.sessions.get_mut(&id) else { return };
         if !session.is_up {
@@ -189,9 +188,9 @@ impl World {
                 self.inform(id, replica, generation, event);
             }
         }
-        self.tell_lost(id, why);
-        let delay = self.dice.network.millis(50, 300);
-        self.later(delay, Happening::Dial(id));
+        self.notify_lost(id, why);
+        let delay = self.rng.network.millis(50, 300);
+        self.later(delay, SimEvent::Dial(id));
     }
 
     /// The sessions to a machine.
@@ -208,13 +207,13 @@ impl World {
         self.orders.retain(|_, order| order.machine != machine);
     }
 
-    /// A machine has fallen silent: those who wait for it notice after a while, unless it comes back before.
+    /// Schedules timeouts for the sessions to a silent machine. They have no effect if it recovers first.
     pub fn watch_silence(&mut self, machine: usize) {
         for id in self.sessions_to(machine) {
             let Some(session) = self.sessions.get(&id).filter(|session| session.is_up) else { continue };
             let connection = session.connection;
-            let delay = SILENCE + self.dice.network.millis(0, 1_000);
-            self.later(delay, Happening::Silence { session: id, connection });
+            let delay = SILENCE + self.rng.network.millis(0, 1_000);
+            self.later(delay, SimEvent::Silence { session: id, connection });
         }
     }
 
@@ -229,9 +228,11 @@ impl World {
         }
     }
 
-    /// Sends something to a host over the session that is there; without one nothing is sent.
+    /// Sends an order if the host has a session.
     pub fn order(&mut self, replica: usize, host: HostId, work: Work) {
-        let super::office::Office::Leading(leading) = &self.replicas[replica].office else { return };
+        let super::leader_state::LeaderState::Leading(leading) = &self.replicas[replica].leader_state else {
+            return;
+        };
         let generation = leading.generation;
         let Some(id) = leading.sessions.get(&host).copied() else { return };
         let Some(session) = self.sessions.get_mut(&id) else { return };
@@ -267,15 +268,15 @@ impl World {
         self.last_order += 1;
         let number = self.last_order;
         self.orders.insert(number, order);
-        self.later(at.since(self.now), Happening::Executes(number));
-        self.later(ORDER_DEADLINE, Happening::OrderOverdue(number));
+        self.later(at.since(self.now), SimEvent::Executes(number));
+        self.later(ORDER_DEADLINE, SimEvent::OrderOverdue(number));
     }
 
     fn slowness(&mut self, machine: usize) -> Duration {
         if self.machines[machine].slowed.is_empty() {
-            self.dice.network.micros(150, 6_000)
+            self.rng.network.micros(150, 6_000)
         } else {
-            self.dice.network.millis(20, 6_500)
+            self.rng.network.millis(20, 6_500)
         }
     }
 
@@ -289,27 +290,27 @@ impl World {
             return;
         }
         if !it.serves() {
-            // It lies in the server's socket.
+            // The order waits in the server's socket.
             it.backlog.push(number);
             return;
         }
         if !self.reaches(order.replica, machine) {
-            // Sent again and again while its connection lives; some of it got through before the cut.
+            // The order is retransmitted while the connection lives. Some orders got through before the cut.
             let is_alive = self
                 .sessions
                 .get(&order.session)
                 .is_some_and(|session| session.is_up && session.connection == order.connection);
             if is_alive {
-                return self.later(Duration::from_millis(200), Happening::Executes(number));
+                return self.later(Duration::from_millis(200), SimEvent::Executes(number));
             }
-            if self.dice.network.chance(70) {
+            if self.rng.network.chance(70) {
                 self.orders.remove(&number);
                 return;
             }
         }
         self.tally.count(if order.is_awaited { "orders carried out" } else { "orders carried out late" });
         let outcome = self.execute(&order);
-        let breaks = !self.machines[machine].resets.is_empty() && self.dice.network.chance(40);
+        let breaks = !self.machines[machine].resets.is_empty() && self.rng.network.chance(40);
         if breaks {
             self.tally.count("answers lost");
             self.lose_session(order.session, "the connection broke");
@@ -317,7 +318,7 @@ impl World {
             return;
         }
         let delay = self.slowness(machine) / 2;
-        self.later(delay, Happening::Answers(number, outcome));
+        self.later(delay, SimEvent::Answers(number, outcome));
     }
 
     /// The host's answer has arrived.
@@ -328,7 +329,7 @@ impl World {
             return;
         }
         if session.late.remove(&number) {
-            // Its fate is settled; what it is the next picture tells.
+            // The next picture shows the outcome.
             self.show_soon(order.session);
         } else if order.is_awaited {
             self.inform(order.session, order.replica, order.generation, event);
@@ -345,11 +346,11 @@ impl World {
         self.inform(id, replica, generation, event);
         if let Some(session) = self.sessions.get_mut(&id).filter(|session| session.is_up) {
             session.late.insert(number);
-            self.tell_lost(id, "an answer is overdue");
+            self.notify_lost(id, "an answer is overdue");
         }
     }
 
-    /// Whether a leader is about to be shown something, or it is on its way.
+    /// Whether a picture is due or in flight.
     pub fn is_anything_to_show(&self) -> bool {
         self.sessions
             .values()
@@ -372,14 +373,14 @@ impl World {
         session.is_show_due = true;
         let Some(machine) = session.machine else { return };
         let delay = if self.machines[machine].slowed.is_empty() {
-            self.dice.network.micros(100, 3_000)
+            self.rng.network.micros(100, 3_000)
         } else {
-            self.dice.network.millis(5, 2_000)
+            self.rng.network.millis(5, 2_000)
         };
-        self.later(delay, Happening::Show(id));
+        self.later(delay, SimEvent::Show(id));
     }
 
-    /// Shows a picture, unless nothing gets through: then as soon as something does.
+    /// Sends a picture as soon as the host is reachable.
     pub fn show(&mut self, id: u64) {
         let Some(session) = self.sessions.get(&id).filter(|session| session.is_up && session.is_show_due)
         else {
@@ -387,10 +388,10 @@ impl World {
         };
         let Some(machine) = session.machine else { return };
         if !self.reaches(session.replica, machine) || !self.machines[machine].serves() {
-            return self.later(Duration::from_millis(150), Happening::Show(id));
+            return self.later(Duration::from_millis(150), SimEvent::Show(id));
         }
         if !session.late.is_empty() {
-            return self.later(Duration::from_millis(150), Happening::Show(id));
+            return self.later(Duration::from_millis(150), SimEvent::Show(id));
         }
         let (replica, generation, host) = (session.replica, session.generation, session.host);
         let Some(session) = self.sessions.get_mut(&id) else { return };

@@ -1,11 +1,9 @@
-//! A disk of a replica's own, in memory and mounted through FUSE: it can lose its power, be full, be slow,
-//! fail, and lie.
+//! An in-memory FUSE disk for one replica. It can lose power, fill up, slow down, fail and skip syncs.
 //!
-//! What processes write is theirs to read at once, and gone with the power unless they synced it (the
-//! platter's affair).
+//! Writes are visible at once, but a power cut may lose those that were not synced.
 
 mod driver;
-mod platter;
+mod storage;
 
 use std::{
     io,
@@ -16,31 +14,31 @@ use std::{
 
 use fuser::{BackgroundSession, Config, MountOption};
 
-use crate::sim::Dice;
+use crate::sim::Rng;
 use driver::Driver;
-use platter::Platter;
+use storage::Storage;
 
-/// Where the kernel takes file systems from programs.
+/// The FUSE device.
 const FUSE: &str = "/dev/fuse";
 
 /// How a disk behaves at the moment.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Mood {
-    /// Nothing grows, and nothing new fits.
+pub struct Behavior {
+    /// Files cannot be created or extended.
     pub is_full: bool,
-    /// How long it takes to sync; all else waits meanwhile, as with a device that hangs.
+    /// Duration of a sync. All other operations wait, as on a hung device.
     pub sync_takes: Duration,
     /// Syncing fails with an I/O error.
     pub fails_to_sync: bool,
-    /// It says that it synced, and did not.
+    /// Syncs succeed without persisting the data.
     pub lies: bool,
 }
 
 /// What the driver and the harness share.
 #[derive(Debug, Default)]
 struct Shared {
-    platter: Mutex<Platter>,
-    mood: Mutex<Mood>,
+    storage: Mutex<Storage>,
+    behavior: Mutex<Behavior>,
 }
 
 /// A mounted disk, until it is dropped.
@@ -54,7 +52,7 @@ impl Disk {
     /// Mounts an empty disk on a directory.
     ///
     /// # Errors
-    /// When the kernel takes none.
+    /// When the mount fails.
     pub fn mount(on: &Path) -> io::Result<Self> {
         let shared = Arc::new(Shared::default());
         let mut options = Config::default();
@@ -64,38 +62,38 @@ impl Disk {
     }
 
     /// # Errors
-    /// Says what is missing.
+    /// When the FUSE device cannot be opened.
     pub fn available() -> Result<(), String> {
         match std::fs::File::options().read(true).write(true).open(FUSE) {
             Ok(_) => Ok(()),
-            Err(error) => Err(format!("{FUSE} can't be opened ({error}): `modprobe fuse` may bring it")),
+            Err(error) => Err(format!("cannot open {FUSE} ({error}); try `modprobe fuse`")),
         }
     }
 
-    /// The power goes. Whoever used the disk must be dead.
-    pub fn lose_power(&self, dice: &mut Dice) {
-        self.shared.platter().lose_power(dice);
+    /// Cuts the power. The process that uses the disk must have exited.
+    pub fn lose_power(&self, rng: &mut Rng) {
+        self.shared.storage().lose_power(rng);
     }
 
-    /// Flips a bit of some file whose path `which` chooses, and tells which.
-    pub fn damage(&self, dice: &mut Dice, which: impl Fn(&str) -> bool) -> Option<String> {
-        let mut platter = self.shared.platter();
-        let paths: Vec<(String, u64)> = platter.paths().into_iter().filter(|(path, _)| which(path)).collect();
-        let (path, number) = paths.get(dice.index(paths.len()))?.clone();
-        platter.damage(number, dice.index(usize::MAX)).then_some(path)
+    /// Flips a bit in a random file that `which` selects, and returns the file's path.
+    pub fn damage(&self, rng: &mut Rng, which: impl Fn(&str) -> bool) -> Option<String> {
+        let mut storage = self.shared.storage();
+        let paths: Vec<(String, u64)> = storage.paths().into_iter().filter(|(path, _)| which(path)).collect();
+        let (path, number) = paths.get(rng.index(paths.len()))?.clone();
+        storage.damage(number, rng.index(usize::MAX)).then_some(path)
     }
 
-    pub fn set(&self, mood: Mood) {
-        *self.shared.mood.lock().unwrap_or_else(PoisonError::into_inner) = mood;
+    pub fn set(&self, behavior: Behavior) {
+        *self.shared.behavior.lock().unwrap_or_else(PoisonError::into_inner) = behavior;
     }
 }
 
 impl Shared {
-    fn platter(&self) -> MutexGuard<'_, Platter> {
-        self.platter.lock().unwrap_or_else(PoisonError::into_inner)
+    fn storage(&self) -> MutexGuard<'_, Storage> {
+        self.storage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn mood(&self) -> Mood {
-        *self.mood.lock().unwrap_or_else(PoisonError::into_inner)
+    fn behavior(&self) -> Behavior {
+        *self.behavior.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

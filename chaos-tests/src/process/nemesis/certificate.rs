@@ -1,25 +1,25 @@
-//! A controller's certificate is replaced while it works; or half of one is there, which it must not take up.
+//! Renews a running controller's certificate, or truncates it. The controller must not load a truncated one.
 
 use std::fs;
 
 use asterism_lab::{Lab, LabError, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const CERTIFICATE: Nemesis = Nemesis {
     name: "certificate",
-    about: "a controller's certificate is renewed, or cut short for a while",
+    about: "a controller's certificate is renewed, or truncated for a while",
     weight: 2,
     lasts_ms: (1_000, 12_000),
     available: always,
     inject,
 };
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
     let title = world.title(node);
-    if dice.chance(50) {
+    if rng.chance(50) {
         renew(&world.lab, node)?;
         return Ok(Injected::Installed(Installed::passed(format!("{title} is given another certificate"))));
     }
@@ -28,7 +28,7 @@ fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
     let whole = fs::read(&file).map_err(failed)?;
     fs::write(&file, &whole[..whole.len() / 2]).map_err(failed)?;
     let heal = move |world: &mut World| renew(&world.lab, node);
-    Ok(Installed::of_controller(node, format!("{title}'s certificate is cut short"), heal))
+    Ok(Installed::of_controller(node, format!("{title}'s certificate is truncated"), heal))
 }
 
 fn renew(lab: &Lab, node: u8) -> Result<()> {

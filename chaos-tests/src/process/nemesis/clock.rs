@@ -1,14 +1,13 @@
-//! A controller's clock jumps: what it reads as the time of day, not what it measures time by.
+//! Shifts a controller's wall clock. Its monotonic clock is unchanged.
 //!
-//! By libfaketime, which the controllers are started with where it is installed; each reads how far off it is
-//! from a file.
+//! Controllers run with libfaketime if it is installed, and read their offset from a file.
 
 use std::{fs, path::Path};
 
 use asterism_lab::{Lab, LabError, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const JUMP: Nemesis = Nemesis {
     name: "clock",
@@ -22,7 +21,7 @@ pub(super) const JUMP: Nemesis = Nemesis {
 /// Where Debian and Fedora install it.
 const LIBRARIES: [&str; 2] =
     ["/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1", "/usr/lib64/faketime/libfaketimeMT.so.1"];
-/// In a controller's own directory, in which its process works.
+/// The offset file in a controller's working directory.
 const OFFSET: &str = "clock";
 
 fn library() -> Result<&'static str, String> {
@@ -30,7 +29,7 @@ fn library() -> Result<&'static str, String> {
     found.ok_or_else(|| "libfaketime is not installed".to_owned())
 }
 
-/// Lets a controller have a clock that can jump, if that is possible.
+/// Enables libfaketime for a controller, if available.
 pub(in super::super) fn prepare(lab: &mut Lab, node: u8) -> Result<()> {
     let Ok(library) = library() else { return Ok(()) };
     set(lab, node, 0)?;
@@ -46,10 +45,10 @@ pub(in super::super) fn prepare(lab: &mut Lab, node: u8) -> Result<()> {
     Ok(())
 }
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
-    let node = target!(world.pick_controller(dice));
-    let seconds = i64::try_from(dice.between(1, 600)).unwrap_or(600);
-    let seconds = if dice.chance(50) { seconds } else { -seconds };
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
+    let node = target!(world.pick_controller(rng));
+    let seconds = i64::try_from(rng.between(1, 600)).unwrap_or(600);
+    let seconds = if rng.chance(50) { seconds } else { -seconds };
     let what = format!("{}'s clock is {seconds:+} s off", world.title(node));
     set(&mut world.lab, node, seconds)?;
     Ok(Installed::of_controller(node, what, move |world| set(&mut world.lab, node, 0)))

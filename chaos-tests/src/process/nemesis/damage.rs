@@ -1,10 +1,10 @@
-//! A bit flips in what a controller has stored. It may be where nobody reads; else the controller must refuse
-//! to start, and is replaced when all else is healed.
+//! Flips a bit in a controller's data. If the controller reads that data, it must refuse to start, and is
+//! replaced after all other faults are healed.
 
 use asterism_lab::Result;
 
 use super::{super::world::World, Injected, Installed, Nemesis, blackout::has_disks, target};
-use crate::sim::Dice;
+use crate::sim::Rng;
 
 pub(super) const DAMAGE: Nemesis = Nemesis {
     name: "damage",
@@ -15,7 +15,7 @@ pub(super) const DAMAGE: Nemesis = Nemesis {
     inject,
 };
 
-/// Each one that is lost for good needs another in its place.
+/// Each lost controller needs a spare.
 pub(super) fn can_replace(world: &World) -> Result<(), String> {
     if world.options.nodes < 3 {
         return Err("with fewer than three controllers none can be replaced".into());
@@ -23,20 +23,20 @@ pub(super) fn can_replace(world: &World) -> Result<(), String> {
     has_disks(world)
 }
 
-fn inject(world: &mut World, dice: &mut Dice) -> Result<Injected> {
+fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if world.spares.len() <= world.lost.len() || !world.lost.is_empty() {
-        return Ok(Injected::Skipped("one more could not be replaced".into()));
+        return Ok(Injected::Skipped("no spare controller is left".into()));
     }
-    let node = target!(world.pick_follower(dice));
+    let node = target!(world.pick_follower(rng));
     world.lab.controller_mut(node)?.kill()?;
     let is_data =
         |path: &str| path.ends_with(".log") || path.ends_with(".sst") || path.starts_with("/snapshots/");
     let disk = world.disk(node)?;
-    let what = match disk.damage(dice, is_data) {
+    let what = match disk.damage(rng, is_data) {
         Some(path) => format!("a bit of c{node}'s {path} flipped"),
         None => format!("c{node} killed, with nothing to damage"),
     };
-    world.hurt.insert(node);
+    world.damaged.insert(node);
     world.lost.insert(node);
     Ok(Installed::of_controller(node, what, move |world| world.start(node)))
 }

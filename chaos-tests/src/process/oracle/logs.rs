@@ -1,5 +1,5 @@
-//! No controller panicked, and none told of a broken promise but those whose disks failed. The consensus
-//! library calls it an error, too, when somebody asks a replica that does not lead: its lines are left out.
+//! Checks that no controller panicked, or logged an error without a disk fault. Ignores the consensus
+//! library, which also logs requests to a non-leader as errors.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use asterism_lab::{LabError, Result};
 use super::super::world::World;
 
 const PANIC: &str = " panicked at ";
-/// In a line that tells of a broken promise.
+/// Marks an error line.
 const ERROR: &str = " ERROR ";
 const OF_LIBRARY: &str = " ERROR openraft::";
 
@@ -20,7 +20,7 @@ pub(super) fn judge(world: &World) -> Result<Result<(), String>> {
         }
         let text = fs::read(&file);
         let text = text.map_err(|source| LabError::io(format!("reading {}", file.display()), source))?;
-        let may_err = world.hurt.contains(&node);
+        let may_err = world.damaged.contains(&node);
         let is_bad = |line: &str| {
             let is_error = line.contains(ERROR) && !line.contains(OF_LIBRARY);
             line.contains(PANIC) || (is_error && !may_err)

@@ -1,5 +1,5 @@
-//! Operators at work, a watcher for each replica, and two who follow events: all on one thread at the
-//! operators' desk, with the real client.
+//! The client workload: operators, a watcher per replica and two event listeners. All use the real client in
+//! the operator's namespace.
 
 mod caller;
 mod listener;
@@ -18,18 +18,18 @@ use std::{
 use asterism_lab::{LabError, Result};
 use tokio::task::{JoinSet, LocalSet};
 
-use super::{desk::Desk, record::Record};
-use crate::sim::Dice;
+use super::{client_pool::ClientPool, record::Record};
+use crate::sim::Rng;
 use caller::Caller;
 use listener::Listener;
 use networks::NetworkOperator;
 use operator::Operator;
 use watcher::Watcher;
 
-/// Operators who change what no host sees; one more changes networks.
+/// Number of operators whose changes affect no host. One more operator changes networks.
 const OPERATORS: u8 = 3;
 
-/// Whom the operators work with.
+/// The pools, hosts and network that operators work on.
 #[derive(Clone, Debug)]
 pub(super) struct Site {
     /// By pool, the transport that networks use.
@@ -43,36 +43,41 @@ pub(super) struct Site {
 /// Operators and watchers, until told to stop.
 #[derive(Debug)]
 pub(super) struct Traffic {
-    work: Crew,
-    watch: Crew,
+    work: Workers,
+    watch: Workers,
 }
 
 /// Some tasks on a thread.
 #[derive(Debug)]
-struct Crew {
+struct Workers {
     ending: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Traffic {
-    /// `stale` are replicas whom operators believe without asking the leader: none, unless that is to be
-    /// noticed.
+    /// `stale` lists replicas that operators read without the leader. It is empty except in the self-test.
     ///
     /// # Errors
     /// When no thread can be started.
-    pub fn start(desk: &Desk, record: &Arc<Record>, site: Site, seed: u64, stale: Vec<u8>) -> Result<Self> {
-        let (at, seen) = (desk.clone(), Arc::clone(record));
-        let work = Crew::start("operators", desk, move |ending, tasks| {
+    pub fn start(
+        client_pool: &ClientPool,
+        record: &Arc<Record>,
+        site: Site,
+        seed: u64,
+        stale: Vec<u8>,
+    ) -> Result<Self> {
+        let (at, seen) = (client_pool.clone(), Arc::clone(record));
+        let work = Workers::start("operators", client_pool, move |ending, tasks| {
             for number in 1..=OPERATORS {
                 let caller = Caller::new(&at, &seen, format!("op{number}"), Arc::clone(ending));
-                let dice = Dice::of(seed, &format!("operator {number}"));
-                tasks.spawn_local(Operator::new(caller, number, dice, stale.clone()).work());
+                let rng = Rng::of(seed, &format!("operator {number}"));
+                tasks.spawn_local(Operator::new(caller, number, rng, stale.clone()).work());
             }
             let caller = Caller::new(&at, &seen, "networks".into(), Arc::clone(ending));
-            tasks.spawn_local(NetworkOperator::new(caller, site, Dice::of(seed, "networks")).work());
+            tasks.spawn_local(NetworkOperator::new(caller, site, Rng::of(seed, "networks")).work());
         })?;
-        let (at, seen) = (desk.clone(), Arc::clone(record));
-        let watch = Crew::start("watchers", desk, move |ending, tasks| {
+        let (at, seen) = (client_pool.clone(), Arc::clone(record));
+        let watch = Workers::start("watchers", client_pool, move |ending, tasks| {
             for node in at.nodes() {
                 tasks.spawn_local(Watcher::new(&at, &seen, *node, Arc::clone(ending)).work());
             }
@@ -84,7 +89,7 @@ impl Traffic {
         Ok(Self { work, watch })
     }
 
-    /// Waits until every operator has got his last answer, or given up on it.
+    /// Waits until every operator has finished its last call.
     pub fn rest(&mut self) {
         self.work.end();
     }
@@ -96,16 +101,16 @@ impl Traffic {
     }
 }
 
-impl Crew {
+impl Workers {
     fn start(
         name: &str,
-        desk: &Desk,
+        client_pool: &ClientPool,
         hire: impl FnOnce(&Arc<AtomicBool>, &mut JoinSet<()>) + Send + 'static,
     ) -> Result<Self> {
         let ending = Arc::new(AtomicBool::new(false));
-        let (desk, end) = (desk.clone(), Arc::clone(&ending));
+        let (client_pool, end) = (client_pool.clone(), Arc::clone(&ending));
         let work = move || {
-            let done = desk.work(async || {
+            let done = client_pool.work(async || {
                 let crew = async {
                     let mut tasks = JoinSet::new();
                     hire(&end, &mut tasks);
@@ -128,7 +133,7 @@ impl Crew {
     }
 }
 
-impl Drop for Crew {
+impl Drop for Workers {
     fn drop(&mut self) {
         self.ending.store(true, Ordering::SeqCst);
     }

@@ -1,156 +1,160 @@
-//! Another story: from an older version of the controllers to this one, back, and forward for good, under the
-//! same probing.
+//! The upgrade test: upgrades from an older version, rolls back and upgrades again, under constant probing.
 //!
-//! Two real programs, and not one that plays two parts. Replicas of both must come to the same state after
-//! each entry, each version must be able to lead the other, and hosts must not notice.
+//! Both versions are real builds. Their replicas must have the same state after each entry, each version must
+//! be able to lead the other, and hosts must be unaffected.
 
-use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::{
+    path::{Path, PathBuf},
+    time::Instant,
+};
 
 use anyhow::{Context, Result, ensure};
 use asterism_lab::{ControllerState, Host, HostName, Lab, find_program, wait};
 use asterism_model::FeatureLevel;
 
-use super::report::Chapter;
-use super::stage::{BLUE, PATIENCE, Stage, say};
-use super::{Tell, play};
+use super::{
+    Step,
+    report::StepResult,
+    run_steps,
+    testbed::{BLUE, TIMEOUT, Testbed, announce},
+};
 
-/// Whose data an older program is started on when there is no way back any more.
+/// The replica on whose data the older version is started after finalization.
 const LEFT_BEHIND: u8 = 3;
 
-/// Tells it on a fresh laboratory (inside the sandbox). Gives whether every promise held.
-pub(crate) fn tell(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
+/// Runs the test in a new laboratory, inside the sandbox. Returns whether all checks passed.
+pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
     let start = Instant::now();
     let newer = find_program("asterismd")?;
     let builder = Lab::builder().pools(2).hosts(2).controllers(3).asterismd(older.to_owned());
-    let stage = Stage::build(builder)?;
-    let knows_less = knows_less(&stage.lab)?;
-    let forward = |stage: &mut Stage| roll(stage, &newer, knows_less);
-    let back = |stage: &mut Stage| roll(stage, older, knows_less);
-    let left_behind = |stage: &mut Stage| start_left_behind(stage, older, &newer);
-    let mut story: Vec<(&str, Tell)> = vec![
-        ("a network, made by the older version", &open),
-        ("each controller gets the newer version", &forward),
-        ("each goes back to the older one", &back),
-        ("and forward again", &forward),
-        ("the upgrade is finalized", &finalize),
+    let testbed = Testbed::build(builder)?;
+    let has_lower_level = has_lower_level(&testbed.lab)?;
+    let forward = |testbed: &mut Testbed| roll(testbed, &newer, has_lower_level);
+    let back = |testbed: &mut Testbed| roll(testbed, older, has_lower_level);
+    let left_behind = |testbed: &mut Testbed| start_left_behind(testbed, older, &newer);
+    let mut steps: Vec<(&str, Step)> = vec![
+        ("create a network with the old version", &open),
+        ("upgrade each controller", &forward),
+        ("roll back each controller", &back),
+        ("upgrade each controller again", &forward),
+        ("finalize the upgrade", &finalize),
     ];
-    if knows_less {
-        story.push(("the older version on what it can't read", &left_behind));
+    if has_lower_level {
+        steps.push(("start the old version on upgraded data", &left_behind));
     } else {
-        say(
-            "both versions know the same feature level: nothing waits for the end of the upgrade, and there is always a way back",
+        announce(
+            "both versions have the same feature level: there is nothing to finalize, and rollback \
+             remains possible",
         );
     }
-    play(stage, &story, start, keep)
+    run_steps(testbed, &steps, start, keep)
 }
 
-/// Whether the older version, which runs now, can't read all that this one may write. Only then has an
-/// upgrade to be finalized.
-fn knows_less(lab: &Lab) -> Result<bool> {
-    let told = lab.asterctl_ok(&["upgrade", "status", "-o", "json"])?;
-    let told: serde_json::Value =
-        serde_json::from_str(&told).context("reading what `upgrade status` tells")?;
-    let level = told.pointer("/replicas/0/feature_level").and_then(serde_json::Value::as_u64);
-    let level = level.with_context(|| format!("no replica tells its feature level: {told}"))?;
+/// Whether the running, older version has a lower feature level. Only then must the upgrade be finalized.
+fn has_lower_level(lab: &Lab) -> Result<bool> {
+    let output = lab.asterctl_ok(&["upgrade", "status", "-o", "json"])?;
+    let output: serde_json::Value =
+        serde_json::from_str(&output).context("parsing the output of `upgrade status`")?;
+    let level = output.pointer("/replicas/0/feature_level").and_then(serde_json::Value::as_u64);
+    let level = level.with_context(|| format!("no replica reports its feature level: {output}"))?;
     Ok(level < u64::from(FeatureLevel::HIGHEST.number()))
 }
 
-fn open(stage: &mut Stage) -> Result<Chapter> {
+fn open(testbed: &mut Testbed) -> Result<StepResult> {
     let words =
         ["network", "create", BLUE, "--pool", "p1:storage", "--pool", "p2:storage", "--wait", "verified"];
-    stage.lab.asterctl_ok(&words)?;
-    let hosts: Vec<HostName> = stage.lab.hosts().map(Host::name).collect();
+    testbed.lab.asterctl_ok(&words)?;
+    let hosts: Vec<HostName> = testbed.lab.hosts().map(Host::name).collect();
     for (number, host) in (1..).zip(hosts) {
-        stage.add_vm(&format!("blue-{}", host.flat()), BLUE, host, number)?;
+        testbed.add_vm(&format!("blue-{}", host.flat()), BLUE, host, number)?;
     }
-    stage.probe_all()?;
-    stage.wait_until_calm_since(stage.probe()?.mark())?;
-    let before = stage.before()?;
-    let versions = stage.lab.asterctl_ok(&["upgrade", "status"])?;
-    untouched(stage, &before).map(|chapter| chapter.note(versions.trim_end().replace('\n', "\n   ")))
+    testbed.probe_all()?;
+    testbed.wait_until_calm_since(testbed.probe()?.mark())?;
+    let before = testbed.before()?;
+    let versions = testbed.lab.asterctl_ok(&["upgrade", "status"])?;
+    untouched(testbed, &before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
 }
 
-/// One replica after the other is stopped, and started as that program. In each mixture a replica of either
-/// version leads once, takes a write, and all come to the same state.
-fn roll(stage: &mut Stage, program: &Path, is_finalizing_refused: bool) -> Result<Chapter> {
-    let before = stage.before()?;
+/// Restarts the replicas one by one with `program`. In each mix of versions, both versions lead once and
+/// accept a write, and all replicas must reach the same state.
+fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> Result<StepResult> {
+    let before = testbed.before()?;
     let start = Instant::now();
     let mut refused = 0;
     for node in 1..=3 {
-        let controller = stage.lab.controller_mut(node)?;
+        let controller = testbed.lab.controller_mut(node)?;
         controller.stop()?;
         controller.install(program.to_owned());
         controller.start()?;
-        stage.lab.wait_for_all_replicas(PATIENCE)?;
+        testbed.lab.wait_for_all_replicas(TIMEOUT)?;
         for leader in [node, node % 3 + 1] {
-            stage.lab.asterctl_ok(&["leader", "transfer", &leader.to_string()])?;
-            write(&stage.lab, &format!("led-by-{leader}"))?;
-            stage.lab.wait_for_all_replicas(PATIENCE)?;
+            testbed.lab.asterctl_ok(&["leader", "transfer", &leader.to_string()])?;
+            write(&testbed.lab, &format!("led-by-{leader}"))?;
+            testbed.lab.wait_for_all_replicas(TIMEOUT)?;
         }
         if node < 3 && is_finalizing_refused {
-            let answer = stage.lab.asterctl(&["upgrade", "finalize"])?;
+            let answer = testbed.lab.asterctl(&["upgrade", "finalize"])?;
             ensure!(!answer.status.success(), "finalized while replicas of two versions run");
             refused += 1;
         }
     }
     let took = start.elapsed();
-    let chapter = untouched(stage, &before)?.took("all three replaced", took, None);
+    let step = untouched(testbed, &before)?.took("all three replaced", took, None);
     Ok(if is_finalizing_refused {
-        chapter.note(format!("`upgrade finalize` was refused {refused} times"))
+        step.note(format!("`upgrade finalize` was refused {refused} times"))
     } else {
-        chapter
+        step
     })
 }
 
-/// A write that concerns no host; taken back.
+/// Makes and reverts a change that affects no host.
 fn write(lab: &Lab, pool: &str) -> Result<()> {
     lab.asterctl_ok(&["pool", "add", pool, "--wait", "committed"])?;
     lab.asterctl_ok(&["pool", "remove", pool, "--wait", "committed"])?;
     Ok(())
 }
 
-fn finalize(stage: &mut Stage) -> Result<Chapter> {
-    let before = stage.before()?;
-    let told = stage.lab.asterctl_ok(&["upgrade", "finalize"])?;
-    stage.lab.asterctl_ok(&["secrets", "rotate"])?;
-    stage.lab.wait_for_all_replicas(PATIENCE)?;
-    stage.wait_until_calm(&before)?;
-    // From then on the tunnels' own BFD is told from that of guests.
-    let written = stage.written_since(&before)?.into_iter();
+fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
+    let before = testbed.before()?;
+    let output = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
+    testbed.lab.asterctl_ok(&["secrets", "rotate"])?;
+    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    testbed.wait_until_calm(&before)?;
+    // After finalization, the tunnels' own BFD is distinguished from that of guests.
+    let written = testbed.written_since(&before)?.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| change.contains("bfd_remote_dst_mac"));
-    let chapter = Chapter::new(&stage.probes_since(&before)?).nothing_lost().no_row_changed(&others);
-    Ok(chapter.rows_needed(needed.len()).note(told.trim_end()))
+    let step = StepResult::new(&testbed.probes_since(&before)?).nothing_lost().no_row_changed(&others);
+    Ok(step.rows_needed(needed.len()).note(output.trim_end()))
 }
 
-/// Somebody puts the older program back all the same: it has to end by itself, and the newer one to go on
-/// from its data.
-fn start_left_behind(stage: &mut Stage, older: &Path, newer: &Path) -> Result<Chapter> {
-    let before = stage.before()?;
-    let controller = stage.lab.controller_mut(LEFT_BEHIND)?;
+/// Starts the older version after finalization. It must exit, and the newer version must still run on its
+/// data.
+fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Result<StepResult> {
+    let before = testbed.before()?;
+    let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.stop()?;
     controller.install(older.to_owned());
     controller.start()?;
-    wait::until("the older version ends by itself", PATIENCE, || {
-        let controller = stage.lab.controller_mut(LEFT_BEHIND).map_err(|error| error.chain())?;
+    wait::until("the old version exits", TIMEOUT, || {
+        let controller = testbed.lab.controller_mut(LEFT_BEHIND).map_err(|error| error.chain())?;
         match controller.state() {
             ControllerState::Stopped => Ok(()),
-            ControllerState::Running | ControllerState::Paused => Err("it runs".to_owned()),
+            ControllerState::Running | ControllerState::Paused => Err("still running".to_owned()),
         }
     })?;
-    let log = std::fs::read_to_string(stage.lab.controller_mut(LEFT_BEHIND)?.log())?;
-    let last = log.lines().last().context("it said nothing")?.to_owned();
-    let controller = stage.lab.controller_mut(LEFT_BEHIND)?;
+    let log = std::fs::read_to_string(testbed.lab.controller_mut(LEFT_BEHIND)?.log())?;
+    let last = log.lines().last().context("no output")?.to_owned();
+    let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
     controller.install(newer.to_owned());
     controller.start()?;
-    stage.lab.wait_for_all_replicas(PATIENCE)?;
-    untouched(stage, &before).map(|chapter| chapter.note(format!("it said: {last}")))
+    testbed.lab.wait_for_all_replicas(TIMEOUT)?;
+    untouched(testbed, &before).map(|step| step.note(format!("last output: {last}")))
 }
 
-/// Nothing lost, no row written.
-fn untouched(stage: &Stage, before: &super::stage::Before) -> Result<Chapter> {
-    stage.wait_until_calm(before)?;
-    let written = stage.written_since(before)?;
-    Ok(Chapter::new(&stage.probes_since(before)?).nothing_lost().no_row_changed(&written))
+/// Checks that no packet was lost and no row written.
+fn untouched(testbed: &Testbed, before: &super::testbed::Baseline) -> Result<StepResult> {
+    testbed.wait_until_calm(before)?;
+    let written = testbed.written_since(before)?;
+    Ok(StepResult::new(&testbed.probes_since(before)?).nothing_lost().no_row_changed(&written))
 }

@@ -7,27 +7,31 @@
 
 mod daemons;
 mod mute;
-mod overheard;
+mod rpc_log;
 mod unixctl;
 mod vsctl;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::net::{Ipv4Addr, TcpStream};
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    net::{Ipv4Addr, TcpStream},
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use nix::sys::signal::Signal;
 
-use crate::address::{HostName, OVSDB_PORT, PREFIX};
-use crate::daemon::Daemon;
-use crate::error::{LabError, Result};
-use crate::fabric::{Fabric, Underlay};
-use crate::netns::Netns;
-use crate::pki::OvsdbTls;
-use crate::process::resident_kib;
-use crate::rows::{self, Journal, RowSnapshot};
-use crate::sandbox;
+use crate::{
+    address::{HostName, OVSDB_PORT, PREFIX},
+    daemon::Daemon,
+    error::{LabError, Result},
+    fabric::{Fabric, Underlay},
+    netns::Netns,
+    pki::OvsdbTls,
+    process::resident_kib,
+    rows::{self, Journal, RowSnapshot},
+    sandbox,
+};
 
 pub use mute::MuteHost;
 pub use vsctl::{BridgeRef, Vsctl};
@@ -42,21 +46,21 @@ pub enum OvsdbListen {
     Tcp,
     /// TLS with the given files and ciphers, as `pssl:6640`.
     Tls(OvsdbTls),
-    /// Not at all until its pool's XAPI has an SDN controller introduced; then as the pool says, with these
+    /// Listens only after the pool's XAPI introduces an SDN controller, with the pool's settings and these
     /// ciphers.
-    AsToldByPool(OvsdbTls),
+    ConfiguredByPool(OvsdbTls),
 }
 
-/// Which daemons of a host are meant.
+/// Selects the daemons of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Daemons {
-    /// The whole host hangs: neither management nor forwarding goes on.
+    /// Management and forwarding both stop.
     Both,
-    /// Only the database hangs: forwarding goes on.
+    /// Only the database stops; forwarding continues.
     Ovsdb,
 }
 
-/// What state a host is in.
+/// State of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HostState {
     Running,
@@ -74,20 +78,20 @@ pub struct Host {
     state: HostState,
     ovsdb: Option<Daemon>,
     vswitchd: Option<Daemon>,
-    /// Transport addresses of others, whose MAC the switch is told.
+    /// Transport addresses of other hosts, installed in the switch's neighbour cache.
     neighbours: BTreeMap<Ipv4Addr, HostName>,
     /// Its own transport addresses.
     addresses: BTreeSet<Ipv4Addr>,
 }
 
 impl Host {
-    /// Makes the namespace, plugs it into both underlays and starts Open vSwitch. Its files stand in `dir`.
+    /// Creates the namespace, plugs it into both underlays and starts Open vSwitch. Its files are in `dir`.
     ///
     /// # Errors
-    /// When a program fails or a daemon is not there within 30 s.
+    /// When a program fails or a daemon does not start within 30 s.
     pub fn build(name: HostName, fabric: &Fabric, dir: &Path, listen: OvsdbListen) -> Result<Self> {
         fs::create_dir_all(dir)
-            .map_err(|source| LabError::io(format!("making {}", dir.display()), source))?;
+            .map_err(|source| LabError::io(format!("creating {}", dir.display()), source))?;
         let netns = Netns::create(&name.flat())?;
         fabric.plug(&netns, Underlay::Transport, "eth0", name.transport())?;
         daemons::leave_to_the_switch(&netns, "eth0")?;
@@ -136,7 +140,7 @@ impl Host {
     pub fn ovsdb_remote(&self) -> String {
         let scheme = match self.listen {
             OvsdbListen::Tcp => "tcp",
-            OvsdbListen::Tls(_) | OvsdbListen::AsToldByPool(_) => "ssl",
+            OvsdbListen::Tls(_) | OvsdbListen::ConfiguredByPool(_) => "ssl",
         };
         format!("{scheme}:{}:{OVSDB_PORT}", self.name.management())
     }
@@ -150,7 +154,7 @@ impl Host {
         Vsctl::new(self)
     }
 
-    /// All rows of its database, without what the switch itself counts and reports.
+    /// All rows of the database, without the switch's counters and status.
     ///
     /// # Errors
     /// When the database does not answer.
@@ -166,12 +170,11 @@ impl Host {
         Journal::read(&self.database_file())
     }
 
-    /// Tells the switch the transport MAC of other hosts.
+    /// Installs the transport MACs of other hosts in the switch's neighbour cache.
     ///
-    /// The userspace datapath asks for a tunnel neighbour's MAC only when it translates a new flow: a request
-    /// that is lost while the neighbour is dead is not repeated as long as traffic keeps that flow. Kernels
-    /// do repeat it, and no hypervisor runs the userspace datapath, so the laboratory leaves ARP on the
-    /// transport out of the picture.
+    /// The userspace datapath resolves a tunnel neighbour only when it translates a new flow. It does not
+    /// repeat an ARP request that a dead neighbour missed while traffic keeps the flow alive. Hypervisors use
+    /// the kernel datapath, which does retry, so the laboratory avoids ARP on the transport.
     ///
     /// # Errors
     /// When the switch does not answer.
@@ -179,31 +182,31 @@ impl Host {
         self.meet(peers.into_iter().map(|peer| (peer.transport(), peer)))
     }
 
-    /// The same for transport addresses.
+    /// Like [`Host::introduce`], for explicit transport addresses.
     ///
     /// # Errors
     /// When the switch does not answer.
     pub(crate) fn meet(&mut self, neighbours: impl IntoIterator<Item = (Ipv4Addr, HostName)>) -> Result<()> {
         let own = self.name;
         self.neighbours.extend(neighbours.into_iter().filter(|(_, peer)| *peer != own));
-        if self.state == HostState::Running { self.tell_neighbours() } else { Ok(()) }
+        if self.state == HostState::Running { self.install_neighbours() } else { Ok(()) }
     }
 
-    /// Gives it a transport address beside those that it has.
+    /// Adds another transport address to the host.
     ///
     /// # Errors
-    /// When `ip` refuses.
+    /// When `ip` fails.
     pub(crate) fn add_address(&mut self, address: Ipv4Addr) -> Result<()> {
         self.addresses.insert(address);
-        // As systemd has it: the first address of a network may go, and the others stay.
+        // As under systemd, secondary addresses stay when the primary one is removed.
         let file = "/proc/sys/net/ipv4/conf/all/promote_secondaries";
         let written = self.netns.enter(|| fs::write(file, "1")).and_then(|written| written);
-        written.map_err(|source| LabError::io("having second addresses stay", source))?;
+        written.map_err(|source| LabError::io("enabling promote_secondaries", source))?;
         let line = format!("addr replace {address}/{PREFIX} dev {TRANSPORT_BRIDGE}\n");
         self.netns.ip("adding a transport address", line)
     }
 
-    /// Takes a transport address away.
+    /// Removes a transport address.
     ///
     /// # Errors
     /// When it is not there.
@@ -223,7 +226,7 @@ impl Host {
     /// Starts what [`Host::kill`] killed, with the database as it was left.
     ///
     /// # Errors
-    /// When a daemon is not there within 30 s.
+    /// When a daemon does not start within 30 s.
     pub fn start(&mut self) -> Result<()> {
         self.expect(HostState::Dead, "kill it first")?;
         self.start_ovsdb()?;
@@ -244,7 +247,7 @@ impl Host {
         self.start()
     }
 
-    /// Stops the given daemons where they stand (SIGSTOP): connections stay open and nothing answers.
+    /// Pauses the daemons with SIGSTOP. Connections stay open but get no answers.
     ///
     /// # Errors
     /// When the host is not running.
@@ -255,7 +258,7 @@ impl Host {
         Ok(())
     }
 
-    /// Lets a frozen host go on.
+    /// Resumes a frozen host.
     ///
     /// # Errors
     /// When the host is not frozen.
@@ -265,7 +268,7 @@ impl Host {
         };
         self.signal(which, Signal::SIGCONT)?;
         self.state = HostState::Running;
-        self.tell_neighbours() // of hosts that came meanwhile
+        self.install_neighbours() // of hosts that came meanwhile
     }
 
     /// Kills the switch and starts it again on the same database, as an upgrade of the package does.
@@ -278,7 +281,7 @@ impl Host {
         self.start_vswitchd()
     }
 
-    /// Resident memory of both daemons in KiB, for the figures.
+    /// Resident memory of both daemons in KiB.
     pub fn memory_kib(&self) -> u64 {
         let daemons = [&self.ovsdb, &self.vswitchd];
         daemons.into_iter().flatten().map(|daemon| resident_kib(daemon.pid())).sum()

@@ -1,18 +1,23 @@
-//! A host whose OVSDB accepts connections and never says a word: what a hung management stack looks like from
-//! afar.
+//! A host whose OVSDB accepts connections and never answers, like a hung management stack.
 
-use std::net::{SocketAddrV4, TcpListener};
-use std::os::fd::AsFd;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::thread::{self, JoinHandle};
+use std::{
+    net::{SocketAddrV4, TcpListener},
+    os::fd::AsFd,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    thread::{self, JoinHandle},
+};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-use crate::address::{HostName, OVSDB_PORT};
-use crate::error::{LabError, Result};
-use crate::fabric::{Fabric, Underlay};
-use crate::netns::Netns;
+use crate::{
+    address::{HostName, OVSDB_PORT},
+    error::{LabError, Result},
+    fabric::{Fabric, Underlay},
+    netns::Netns,
+};
 
 /// Milliseconds after which the thread notices that it should end.
 const TICK_MS: u8 = 100;
@@ -29,7 +34,7 @@ pub struct MuteHost {
 
 impl MuteHost {
     /// # Errors
-    /// When the namespace or the listener cannot be made.
+    /// When the namespace or the listener cannot be created.
     pub fn build(name: HostName, fabric: &Fabric) -> Result<Self> {
         let netns = Netns::create(&name.flat())?;
         fabric.attach(&netns, Underlay::Transport, "eth0", name.transport())?;

@@ -1,25 +1,29 @@
-//! Measuring: pings, probes, broadcasts, rows and transactions, over the whole laboratory.
+//! Measurements across the laboratory: pings, probes, broadcasts, rows and transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use super::Lab;
-use crate::address::HostName;
-use crate::ears::Ears;
-use crate::error::Result;
-use crate::host::HostState;
-use crate::probe::{Endpoint, Probe, ProbePlan};
-use crate::rows::{Journal, JournalEntry, RowDiff, RowSnapshot};
-use crate::wait::until;
+use crate::{
+    address::HostName,
+    broadcast_probe::BroadcastProbe,
+    error::Result,
+    host::HostState,
+    probe::{Endpoint, Probe, ProbePlan},
+    rows::{Journal, JournalEntry, RowDiff, RowSnapshot},
+    wait::until,
+};
 
-/// Rows of all living hosts, at one moment.
+/// A snapshot of the rows of all running hosts.
 pub type AllRows = BTreeMap<HostName, RowSnapshot>;
 
 impl Lab {
     /// Waits until one VM pings another.
     ///
     /// # Errors
-    /// [`crate::LabError::Deadline`] when it does not come to that.
+    /// [`crate::LabError::Deadline`] when no ping succeeds in time.
     pub fn wait_for_ping(&self, from: &str, to: &str, deadline: Duration) -> Result<()> {
         let (from_vm, to_vm) = (self.vm(from)?, self.vm(to)?);
         until(format!("{from} pings {to}"), deadline, || match from_vm.netns().ping(to_vm.address().into()) {
@@ -43,12 +47,12 @@ impl Lab {
         Probe::start(plan, &endpoints)
     }
 
-    /// Opens ears in the named VMs.
+    /// Starts counting broadcasts in the named VMs.
     ///
     /// # Errors
     /// When there is no such VM.
-    pub fn ears(&self, vms: &[&str]) -> Result<Ears> {
-        Ears::open(vms.iter().map(|name| self.vm(name)).collect::<Result<Vec<_>>>()?)
+    pub fn broadcast_probe(&self, vms: &[&str]) -> Result<BroadcastProbe> {
+        BroadcastProbe::open(vms.iter().map(|name| self.vm(name)).collect::<Result<Vec<_>>>()?)
     }
 
     /// Rows of all running hosts.
@@ -60,8 +64,7 @@ impl Lab {
         running.map(|host| Ok((host.name(), host.rows()?))).collect()
     }
 
-    /// What changed on each host since `before`, fences apart. Hosts that were not there or do not run are
-    /// left out.
+    /// Row changes on each host since `before`, excluding fences. Skips new and stopped hosts.
     ///
     /// # Errors
     /// When a host does not answer.
@@ -80,8 +83,8 @@ impl Lab {
         running.map(|host| Ok((host.name(), host.journal()?))).collect()
     }
 
-    /// Transactions since `before` that somebody other than the switch itself made, claims of a leader apart.
-    /// Hosts whose database was made anew are left out.
+    /// Transactions since `before`, excluding the switch's own and leaders' claims. Skips hosts whose
+    /// database was recreated.
     ///
     /// # Errors
     /// When a database file cannot be read.

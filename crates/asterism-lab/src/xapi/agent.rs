@@ -1,39 +1,42 @@
-//! What a pool has its hosts do, done to the laboratory's: bridges, VIFs' ports, the listener of OVSDB.
+//! Applies a simulated pool's host operations to laboratory hosts: bridges, VIF ports and the OVSDB listener.
 //!
-//! By `ovs-vsctl` on each host's own socket, as networkd and the plugin of XCP-ng do it.
+//! Uses `ovs-vsctl` on each host's local socket, like networkd and the XCP-ng plugin.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::io;
-use std::net::{SocketAddr, TcpListener};
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    net::{SocketAddr, TcpListener},
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
+};
 
 use asterism_xapi_sim::{
     AgentError, AgentHost, Bridge, BridgeKind, HostAgent, SdnController, SdnMode, VifPort,
 };
 
-use crate::error::{LabError, Result};
-use crate::host::{Host, OvsdbListen};
-use crate::netns::Netns;
-use crate::nic::Nic;
-use crate::pki::OvsdbTls;
-use crate::tool::Tool;
+use crate::{
+    error::{LabError, Result},
+    host::{Host, OvsdbListen},
+    netns::Netns,
+    nic::Nic,
+    pki::OvsdbTls,
+    tool::Tool,
+};
 
 /// Seconds after which a database that does not answer is given up.
 const TIMEOUT: &str = "--timeout=30";
 
-/// The hands of a pool on its hosts.
+/// Executes a pool's operations on its hosts.
 #[derive(Debug, Default)]
 pub(super) struct LabAgent {
-    hosts: Mutex<BTreeMap<String, Hands>>,
+    hosts: Mutex<BTreeMap<String, HostHandle>>,
     /// The NICs of the pool's VMs, by MAC.
     nics: Mutex<BTreeMap<String, Arc<Nic>>>,
 }
 
-/// What it takes to do something on a host.
+/// Access to one host.
 #[derive(Clone, Debug)]
-struct Hands {
+struct HostHandle {
     netns: Netns,
     address: SocketAddr,
     dir: PathBuf,
@@ -43,21 +46,21 @@ struct Hands {
 
 impl LabAgent {
     pub fn learn(&self, host: &Host) -> Result<()> {
-        let OvsdbListen::AsToldByPool(tls) = host.listens() else {
-            return Err(LabError::Invalid { what: format!("{} is of a static pool", host.name()) });
+        let OvsdbListen::ConfiguredByPool(tls) = host.listens() else {
+            return Err(LabError::Invalid { what: format!("{} belongs to a static pool", host.name()) });
         };
-        let hands = Hands {
+        let handle = HostHandle {
             netns: host.netns().clone(),
             address: SocketAddr::new(host.name().management().into(), 0),
             dir: host.dir().to_owned(),
             socket: host.database_socket(),
             tls: tls.clone(),
         };
-        self.lock().insert(super::label(host.name()), hands);
+        self.lock().insert(super::label(host.name()), handle);
         Ok(())
     }
 
-    /// A VM with this NIC may be started on the hosts.
+    /// Registers a NIC, so that its VM can start on the hosts.
     pub fn learn_nic(&self, nic: &Arc<Nic>) {
         self.nics().insert(nic.mac().to_owned(), Arc::clone(nic));
     }
@@ -68,18 +71,21 @@ impl LabAgent {
 
     /// Listens in the namespace of the host that has the address.
     pub fn bind(&self, address: SocketAddr) -> io::Result<TcpListener> {
-        let netns =
-            self.lock().values().find(|hands| hands.address.ip() == address.ip()).map(|it| it.netns.clone());
+        let netns = self
+            .lock()
+            .values()
+            .find(|handle| handle.address.ip() == address.ip())
+            .map(|it| it.netns.clone());
         let netns = netns
             .ok_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, "no host has that address"))?;
         super::bind(&netns, address)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, Hands>> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, HostHandle>> {
         self.hosts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn hands(&self, host: &AgentHost) -> std::result::Result<Hands, AgentError> {
+    fn handle(&self, host: &AgentHost) -> std::result::Result<HostHandle, AgentError> {
         self.lock()
             .get(&host.name)
             .cloned()
@@ -87,18 +93,18 @@ impl LabAgent {
     }
 
     fn vsctl(&self, host: &AgentHost, line: &str) -> std::result::Result<String, AgentError> {
-        self.hands(host)?.vsctl(line).map_err(|error| AgentError(error.chain()))
+        self.handle(host)?.vsctl(line).map_err(|error| AgentError(error.chain()))
     }
 }
 
-impl Hands {
+impl HostHandle {
     fn vsctl(&self, line: &str) -> Result<String> {
         let database = format!("--db=unix:{}", self.socket.display());
         let tool = Tool::new("ovs-vsctl").arg(database).arg(TIMEOUT).arg("--no-wait");
         tool.args(line.split_whitespace()).run(format!("ovs-vsctl in {}", self.netns.name()))
     }
 
-    /// As `openvswitch-config-update` does, and nothing if it is so already.
+    /// Configures the listener like `openvswitch-config-update`. Idempotent.
     fn listen(&self, authority: Option<&str>) -> Result<()> {
         const MANAGER: &str = "pssl:6640";
         let file = self.keep(authority)?;
@@ -124,7 +130,7 @@ impl Hands {
         Ok(file)
     }
 
-    fn listen_no_more(&self) -> Result<()> {
+    fn stop_listening(&self) -> Result<()> {
         self.vsctl("del-manager -- del-ssl").map(drop)
     }
 }
@@ -134,7 +140,7 @@ impl HostAgent for LabAgent {
         let Bridge { name, network_uuid, hwaddr, mtu, kind } = bridge;
         let mark = format!("set Bridge {name} external_ids:xs-network-uuids={network_uuid}");
         match kind {
-            // The laboratory has made the transport's with the host, and gives the management's none.
+            // The transport bridge was created with the host. The management interface has no bridge.
             BridgeKind::Uplink { device } if device == "eth0" => self.vsctl(host, &format!("--if-exists {mark}")),
             BridgeKind::Uplink { .. } => Ok(String::new()),
             BridgeKind::Vlan { .. } => Err(AgentError("the laboratory's hosts have no VLANs".into())),
@@ -157,8 +163,8 @@ impl HostAgent for LabAgent {
         let VifPort { name, bridge, vif_uuid, vm_uuid, network_uuid, mac, mtu: _ } = vif;
         let nic = self.nics().get(mac).cloned();
         let nic = nic.ok_or_else(|| AgentError(format!("no VM of the laboratory has the MAC {mac}")))?;
-        // In a live migration this is the moment in which the VM stops there and goes on here.
-        nic.move_to(&self.hands(host)?.netns, name).map_err(|error| AgentError(error.chain()))?;
+        // In a live migration, the VM switches hosts at this point.
+        nic.move_to(&self.handle(host)?.netns, name).map_err(|error| AgentError(error.chain()))?;
         let line = format!(
             "--may-exist add-port {bridge} {name} -- set Interface {name} external_ids:xs-vif-uuid={vif_uuid} \
              external_ids:xs-vm-uuid={vm_uuid} external_ids:xs-network-uuid={network_uuid} \
@@ -172,7 +178,7 @@ impl HostAgent for LabAgent {
     }
 
     fn sdn_authority(&self, host: &AgentHost, pem: Option<&str>) -> std::result::Result<(), AgentError> {
-        self.hands(host)?.keep(pem).map(drop).map_err(|error| AgentError(error.chain()))
+        self.handle(host)?.keep(pem).map(drop).map_err(|error| AgentError(error.chain()))
     }
 
     fn sdn_controller(
@@ -180,11 +186,11 @@ impl HostAgent for LabAgent {
         host: &AgentHost,
         controller: Option<&SdnController>,
     ) -> std::result::Result<(), AgentError> {
-        let hands = self.hands(host)?;
+        let handle = self.handle(host)?;
         let done = match controller {
-            Some(SdnController { mode: SdnMode::Passive, authority }) => hands.listen(authority.as_deref()),
-            // The laboratory has no controllers of others to dial.
-            Some(SdnController { mode: SdnMode::Active { .. }, .. }) | None => hands.listen_no_more(),
+            Some(SdnController { mode: SdnMode::Passive, authority }) => handle.listen(authority.as_deref()),
+            // The laboratory has no external controller to connect to.
+            Some(SdnController { mode: SdnMode::Active { .. }, .. }) | None => handle.stop_listening(),
         };
         done.map_err(|error| AgentError(error.chain()))
     }

@@ -50,7 +50,7 @@ impl Database {
         self.version
     }
 
-    /// Makes a row, with defaults for the fields that are not given. Answers its reference.
+    /// Creates a row, with defaults for the fields that are not given. Returns its reference.
     ///
     /// # Panics
     /// If there is no such class.
@@ -61,7 +61,7 @@ impl Database {
         reference
     }
 
-    /// Makes a row with a reference that the caller chose.
+    /// Creates a row with a reference that the caller chose.
     ///
     /// # Panics
     /// If there is no such class.
@@ -192,7 +192,7 @@ impl Database {
         self.text("pool", &self.pool(), "master").to_owned()
     }
 
-    /// Whether the pool holds a host for alive.
+    /// Whether the pool considers a host alive.
     pub fn is_live(&self, host: &str) -> bool {
         self.is_true("host_metrics", self.text("host", host, "metrics"), "live")
     }
@@ -213,19 +213,19 @@ impl Database {
         changes::COUNTED.iter().chain(newer).map(|name| ((*name).to_owned(), count(name))).collect()
     }
 
-    /// What a restart of the master's xapi forgets: sessions, which rows were deleted, and when the others
-    /// were made. All rows count as new from then on.
-    pub(crate) fn forget_what_a_restart_forgets(&mut self) {
+    /// Clears what a restart of the master's xapi loses: sessions, deletions and creation generations. All
+    /// rows then count as new.
+    pub(crate) fn clear_volatile_state(&mut self) {
         for reference in self.refs("session") {
             self.destroy("session", &reference);
         }
         self.generation += 1;
         for table in self.tables.values_mut() {
-            table.begin_anew(self.generation);
+            table.reset(self.generation);
         }
     }
 
-    /// Takes over where another database's names stand, so that a backup gives none out twice.
+    /// Continues another database's id sequence, so that a restored backup reuses no id.
     pub(crate) fn continue_ids(&mut self, other: &Database) {
         self.ids = other.ids.clone();
     }
@@ -243,7 +243,7 @@ impl Database {
     }
 }
 
-/// The class of a name that our own code wrote.
+/// Looks up a class name that is hard-coded in this crate.
 fn known(name: &str) -> &'static Class {
     class(name).unwrap_or_else(|| panic!("there is no class {name} in the data model"))
 }

@@ -1,4 +1,4 @@
-//! What befalls hosts: they join, are disabled, crash, reboot, leave; their toolstack restarts.
+//! Host lifecycle: join, disable, crash, reboot, eject and toolstack restart.
 
 use std::{
     collections::BTreeMap,
@@ -9,7 +9,7 @@ use std::{
 
 use super::{HostSpec, PoolSpec, Simulator, StartError, machine, rows};
 use crate::{
-    calls::{create_tunnel_rows, destroy_host, pif, tell_host_of_controller},
+    calls::{configure_controller, create_tunnel_rows, destroy_host, pif},
     clock::Clock,
     database::Database,
     pool::{Condition, Pool},
@@ -21,7 +21,7 @@ impl Simulator {
     /// A host joins and is enabled.
     ///
     /// # Errors
-    /// If its ports or its certificate cannot be had.
+    /// If its ports or its certificate cannot be set up.
     pub fn add_host(&self, spec: &HostSpec) -> Result<(), StartError> {
         self.join_host(spec)?;
         self.set_enabled(&spec.name, true);
@@ -32,7 +32,7 @@ impl Simulator {
     /// tunnels are copied to it, unplugged.
     ///
     /// # Errors
-    /// If its ports or its certificate cannot be had.
+    /// If its ports or its certificate cannot be set up.
     pub fn join_host(&self, spec: &HostSpec) -> Result<(), StartError> {
         let pool = &self.0.pool;
         let date = pool.clock.date();
@@ -43,8 +43,8 @@ impl Simulator {
             state.machines.insert(host.clone(), machine(spec, address));
             host
         });
-        let door = self.0.ports.open_one(pool, &host, spec)?;
-        self.doors().insert(spec.name.clone(), door);
+        let endpoint = self.0.ports.open_one(pool, &host, spec)?;
+        self.endpoints().insert(spec.name.clone(), endpoint);
         self.edit(|database| rows::report_software(database, &host));
         self.edit(|database| {
             rows::interfaces(database, &host, spec);
@@ -54,9 +54,9 @@ impl Simulator {
             pool.agent.started(&agent_host);
         }
         self.edit(|database| rows::set_live(database, &host, true));
-        self.raise_bridges(&host);
+        self.bring_up_bridges(&host);
         self.edit(|database| copy_tunnels(database, &host));
-        tell_host_of_controller(pool, &host);
+        configure_controller(pool, &host);
         Ok(())
     }
 
@@ -75,20 +75,20 @@ impl Simulator {
         self.edit(|database| database.set("host", &host, "enabled", Value::Bool(is_enabled)));
     }
 
-    /// Says whether the pool holds a host for alive, whatever the host does.
+    /// Marks a host as alive or dead in the database, regardless of its real state.
     pub fn set_live(&self, name: &str, is_live: bool) {
         let host = self.host(name);
         self.edit(|database| rows::set_live(database, &host, is_live));
     }
 
-    /// A host crashes or loses power: it is silent at once, and held for alive until 600 s have passed.
+    /// A host crashes or loses power: it is silent at once, and considered alive until 600 s have passed.
     pub fn crash_host(&self, name: &str) {
         let host = self.host(name);
         self.machine(&host, |machine| {
             machine.condition = Condition::Crashed;
             machine.heartbeat = Instant::now();
         });
-        self.tell_stopped(&host);
+        self.notify_stopped(&host);
     }
 
     /// Only the XAPI of a host hangs, as when its dom0 is too busy: its switch works on.
@@ -100,14 +100,14 @@ impl Simulator {
         });
     }
 
-    /// A frozen host goes on.
+    /// Resumes a frozen host.
     pub fn thaw_host(&self, name: &str) {
         let host = self.host(name);
         self.machine(&host, |machine| machine.condition = Condition::Up);
         self.edit(|database| rows::set_live(database, &host, true));
     }
 
-    /// A host shuts down in good order: its VMs stop, and it is disabled and held for dead at once.
+    /// A host shuts down gracefully: its VMs stop, and it is disabled and considered dead at once.
     pub fn shut_down_host(&self, name: &str) {
         let host = self.host(name);
         self.edit(|database| {
@@ -116,12 +116,12 @@ impl Simulator {
             rows::set_live(database, &host, false);
         });
         self.stop_xapi(&host, name);
-        self.tell_stopped(&host);
+        self.notify_stopped(&host);
     }
 
-    /// A host starts after it crashed or was shut down: its OVSDB is empty, so it lives, its access PIFs are
-    /// found unplugged, its interfaces' bridges come up, its switch is told of the controller, and at last it
-    /// is enabled. If it is master, all hosts are disabled for some seconds.
+    /// Boots a crashed or stopped host with an empty OVSDB. In order: the host is marked alive, its access
+    /// PIFs are marked unplugged, its bridges come up, its switch gets the controller, and it is enabled.
+    /// Booting the master disables all hosts for a few seconds.
     pub fn boot_host(&self, name: &str) {
         let pool = &self.0.pool;
         let host = self.host(name);
@@ -141,8 +141,8 @@ impl Simulator {
                 database.set("PIF", &pif, "currently_attached", Value::Bool(false));
             }
         });
-        self.raise_bridges(&host);
-        tell_host_of_controller(pool, &host);
+        self.bring_up_bridges(&host);
+        configure_controller(pool, &host);
         if is_master {
             disabled.retain(|other| *other != host);
             disabled.push(host);
@@ -152,7 +152,7 @@ impl Simulator {
         }
     }
 
-    /// A host reboots in good order.
+    /// A host reboots gracefully.
     pub fn reboot_host(&self, name: &str) {
         self.shut_down_host(name);
         self.boot_host(name);
@@ -164,7 +164,7 @@ impl Simulator {
         self.stop_xapi(&host, name);
     }
 
-    /// The toolstack of a host starts: bridges and the switch's settings are seen to again. If the host is
+    /// The toolstack of a host starts: bridges and the switch's settings are reapplied. If the host is
     /// master, all sessions and all memory of deletions are gone, and all hosts are disabled for some
     /// seconds.
     pub fn start_toolstack(&self, name: &str) {
@@ -173,8 +173,8 @@ impl Simulator {
             if self.0.pool.read(Database::master) == host { self.edit(disable_all) } else { Vec::new() };
         self.start_xapi(&host);
         self.enable_one_by_one(disabled);
-        self.raise_bridges(&host);
-        tell_host_of_controller(&self.0.pool, &host);
+        self.bring_up_bridges(&host);
+        configure_controller(&self.0.pool, &host);
     }
 
     /// The toolstack of a host restarts.
@@ -188,7 +188,7 @@ impl Simulator {
     pub fn eject_host(&self, name: &str) {
         let host = self.host(name);
         let pool = &self.0.pool;
-        self.tell_stopped(&host);
+        self.notify_stopped(&host);
         self.set_enabled(name, false);
         let uuid = self.edit(|database| {
             let uuid = database.text("host", &host, "uuid").to_owned();
@@ -204,10 +204,10 @@ impl Simulator {
         if let Err(failure) = destroy_host(pool, &host) {
             tracing::warn!(%failure, "an ejected host's row stays");
         }
-        let door = self.doors().get(name).cloned().expect("each host has a door");
-        let (alone, own) = self.standalone(&HostSpec::new(name, door.address), &uuid);
-        door.cut();
-        door.move_to(Arc::clone(&alone), own.clone());
+        let endpoint = self.endpoints().get(name).cloned().expect("each host has an endpoint");
+        let (alone, own) = self.standalone(&HostSpec::new(name, endpoint.address), &uuid);
+        endpoint.cut();
+        endpoint.move_to(Arc::clone(&alone), own.clone());
         pool.change(|state| state.machines.remove(&host));
         if let Some(agent_host) = alone.agent_host(&own) {
             alone.agent.started(&agent_host);
@@ -234,14 +234,14 @@ impl Simulator {
 
     /// Ends all connections to a host, whatever they do.
     pub fn reset_connections(&self, name: &str) {
-        if let Some(door) = self.doors().get(name) {
-            door.cut();
+        if let Some(endpoint) = self.endpoints().get(name) {
+            endpoint.cut();
         }
     }
 
     /// Plugs a host's interfaces, bonds and VLANs, as xapi does when it starts. Access PIFs of tunnels are
     /// left alone.
-    pub(super) fn raise_bridges(&self, host: &str) {
+    pub(super) fn bring_up_bridges(&self, host: &str) {
         let pool = &self.0.pool;
         let pifs = pool.read(|database| {
             let is_lazy = |pif: &String| {
@@ -259,7 +259,7 @@ impl Simulator {
         }
     }
 
-    /// What a master does when it has started.
+    /// Enables the hosts one by one, as a master does after starting.
     fn enable_one_by_one(&self, hosts: Vec<String>) {
         const STARTING: Duration = Duration::from_secs(5);
         const BETWEEN: Duration = Duration::from_millis(300);
@@ -286,7 +286,7 @@ impl Simulator {
     fn start_xapi(&self, host: &str) {
         self.0.pool.change(|state| {
             if state.database.master() == host {
-                state.database.forget_what_a_restart_forgets();
+                state.database.clear_volatile_state();
                 state.bridges = 0;
             }
             mastership::find_master(state, host);
@@ -302,7 +302,7 @@ impl Simulator {
         self.reset_connections(&name.unwrap_or_default());
     }
 
-    fn tell_stopped(&self, host: &str) {
+    fn notify_stopped(&self, host: &str) {
         if let Some(agent_host) = self.0.pool.agent_host(host) {
             self.0.pool.agent.stopped(&agent_host);
         }
@@ -321,7 +321,7 @@ impl Simulator {
     }
 }
 
-/// Disables all hosts that are enabled, and answers which, the master last: so they come back.
+/// Disables all enabled hosts. Returns them in the order for enabling, with the master last.
 fn disable_all(database: &mut Database) -> Vec<String> {
     let (mut hosts, master) = (database.refs("host"), database.master());
     hosts.sort_by_key(|host| *host == master);

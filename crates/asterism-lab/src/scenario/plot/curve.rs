@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::axis::{Axis, number};
-use super::strip::Subject;
-use super::svg::{Anchor, Svg};
+use super::{
+    axis::{Axis, number},
+    strip::Subject,
+    svg::{Anchor, Svg},
+};
 use crate::scenario::results::{Figure, Series, quantile};
 
 const WIDTH: f64 = 760.0;
@@ -12,9 +14,9 @@ const HEIGHT: f64 = 400.0;
 const LEFT: f64 = 76.0;
 const END: f64 = WIDTH - 24.0;
 const TOP: f64 = 96.0;
-/// Where zero lies.
+/// The y coordinate of zero.
 const BASE: f64 = HEIGHT - 58.0;
-/// Distinct to most eyes, colour-blind ones too (Okabe and Ito).
+/// The Okabe-Ito palette, which suits colour-blind readers.
 const COLOURS: [&str; 6] = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9"];
 
 /// Draws every event that was measured at several sizes; `None` where there is none.
@@ -23,7 +25,7 @@ pub(super) fn draw(subject: &Subject<'_>, sizes: &str, series: &[&Series]) -> Op
     let limit = common_limit(series, subject.figure);
     let figures = lines.values().flatten().flat_map(|(_, figures)| figures.iter().copied());
     let greatest = figures.chain(limit).reduce(f64::max).filter(|_| !lines.is_empty())?;
-    let paper = Paper {
+    let layout = Layout {
         places: lines.values().flatten().map(|(at, _)| *at).collect::<BTreeSet<_>>().into_iter().collect(),
         axis: Axis::new(greatest, BASE, TOP - BASE),
     };
@@ -31,16 +33,16 @@ pub(super) fn draw(subject: &Subject<'_>, sizes: &str, series: &[&Series]) -> Op
     svg.text((16.0, 30.0), "title", Anchor::Start, subject.title);
     svg.text((16.0, TOP - 14.0), "note", Anchor::Start, subject.unit);
     svg.text(((LEFT + END) / 2.0, BASE + 40.0), "note", Anchor::Middle, sizes);
-    paper.grid(&mut svg);
+    layout.grid(&mut svg);
     if let Some(limit) = limit {
-        let y = paper.axis.place(limit);
+        let y = layout.axis.place(limit);
         svg.line((LEFT, y), (END, y), "promised");
         svg.text((END, y - 5.0), "note", Anchor::End, "promised");
     }
     svg.text((16.0, 58.0), "note", Anchor::Start, "line: median, dot: a run");
     let mut legend = LEFT + 120.0;
     for ((title, line), colour) in lines.iter().zip(COLOURS.iter().cycle()) {
-        paper.line(&mut svg, title, line, colour);
+        layout.line(&mut svg, title, line, colour);
         svg.path(&[(legend, 54.0), (legend + 22.0, 54.0)], colour);
         svg.text((legend + 28.0, 58.0), "note", Anchor::Start, title);
         legend += 52.0 + 6.6 * title.chars().count() as f64;
@@ -48,14 +50,14 @@ pub(super) fn draw(subject: &Subject<'_>, sizes: &str, series: &[&Series]) -> Op
     Some(svg.finish())
 }
 
-/// Where sizes and values lie.
-struct Paper {
-    /// Sizes stand side by side, whatever lies between them: they grow tenfold or double.
+/// Maps sizes and values to coordinates.
+struct Layout {
+    /// Sizes are evenly spaced, because they grow by factors of two or ten.
     places: Vec<u32>,
     axis: Axis,
 }
 
-impl Paper {
+impl Layout {
     fn x(&self, at: u32) -> f64 {
         let index = self.places.iter().position(|place| *place == at).unwrap_or(0) as f64;
         LEFT + (END - LEFT) * (index + 0.5) / self.places.len() as f64
@@ -85,7 +87,7 @@ impl Paper {
     }
 }
 
-/// What is promised wherever anything is.
+/// The limit shared by all series that have one.
 fn common_limit(series: &[&Series], figure: Figure) -> Option<f64> {
     let mut limits = series.iter().filter_map(|series| series.limit(figure));
     let first = limits.next()?;

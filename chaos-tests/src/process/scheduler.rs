@@ -1,4 +1,4 @@
-//! Carries a plan out: each fault when it is due, and its healing; looks after whoever comes back.
+//! Executes a plan: injects and heals each fault on time, and supervises controllers and VMs.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -8,50 +8,50 @@ use super::{
     Planned,
     nemesis::{self, Heal, Injected, Installed},
     plan::seconds,
-    story::{Befallen, Outcome},
+    run_report::{FaultRecord, Outcome},
     world::World,
 };
-use crate::sim::Dice;
+use crate::sim::Rng;
 
-/// Between two looks whether something is due.
+/// Interval between checks for due faults.
 const TICK: Duration = Duration::from_millis(20);
-/// Between two looks after controllers and VMs, which cost more.
+/// Interval between the more expensive checks of controllers and VMs.
 const ROUNDS_MS: u64 = 300;
-/// Between two writes of the pools' databases to disk: minutes in real pools.
+/// Interval between saves of the pools' databases. Real pools take minutes.
 const SAVES_MS: u64 = 8_000;
 
 /// A fault that is not healed yet.
 struct Active {
-    /// Its place among what has befallen.
+    /// Index of the fault's record.
     number: usize,
     heal_at_ms: u64,
     installed: Installed,
 }
 
-pub(super) struct Conductor<'a> {
-    pub befallen: Vec<Befallen>,
+pub(super) struct Scheduler<'a> {
+    pub fault_records: Vec<FaultRecord>,
     active: Vec<Active>,
     last_round_ms: u64,
     last_save_ms: u64,
-    tell: &'a mut dyn FnMut(&str),
+    print: &'a mut dyn FnMut(&str),
 }
 
-impl<'a> Conductor<'a> {
-    pub fn new(tell: &'a mut dyn FnMut(&str)) -> Self {
-        Self { befallen: Vec::new(), active: Vec::new(), last_round_ms: 0, last_save_ms: 0, tell }
+impl<'a> Scheduler<'a> {
+    pub fn new(print: &'a mut dyn FnMut(&str)) -> Self {
+        Self { fault_records: Vec::new(), active: Vec::new(), last_round_ms: 0, last_save_ms: 0, print }
     }
 
-    /// Plays the plan, which begins now and ends after `length`, and heals what is left.
+    /// Executes the plan for `length`, then heals the remaining faults.
     ///
     /// # Errors
     /// When the laboratory itself fails.
-    pub fn play(&mut self, world: &mut World, plan: &[Planned], length: Duration) -> Result<()> {
+    pub fn execute(&mut self, world: &mut World, plan: &[Planned], length: Duration) -> Result<()> {
         world.save_pools()?;
         let began = world.record.now_ms();
         self.last_save_ms = began;
         let end = began + u64::try_from(length.as_millis()).unwrap_or(u64::MAX);
         let mut plan: VecDeque<&Planned> = plan.iter().collect();
-        // Where something is broken on purpose, all is seen once an oracle has noticed.
+        // With a deliberate bug, stop at the first violation.
         let is_over = |world: &World| {
             world.record.now_ms() >= end || (world.options.broken.is_some() && world.record.has_found())
         };
@@ -63,7 +63,7 @@ impl<'a> Conductor<'a> {
                 let active = self.active.remove(due);
                 self.heal(world, active)?;
             } else {
-                self.go_round(world)?;
+                self.supervise(world)?;
                 wait::pause(TICK);
             }
         }
@@ -75,10 +75,10 @@ impl<'a> Conductor<'a> {
 
     fn inject(&mut self, world: &mut World, planned: &Planned) -> Result<()> {
         let nemesis = nemesis::find(&planned.fault).expect("plans are drawn from the faults there are");
-        world.look_after_controllers()?;
+        world.supervise_controllers()?;
         let from_ms = world.record.now_ms();
-        let injected = match (nemesis.inject)(world, &mut Dice::of(planned.seed, nemesis.name)) {
-            // It ended by itself a moment ago: that is judged elsewhere.
+        let injected = match (nemesis.inject)(world, &mut Rng::of(planned.seed, nemesis.name)) {
+            // The process has just exited by itself. Another check reports that.
             Err(error @ LabError::WrongState { .. }) => Injected::Skipped(error.chain()),
             injected => injected?,
         };
@@ -89,14 +89,21 @@ impl<'a> Conductor<'a> {
             }
             Injected::Skipped(why) => (Outcome::Skipped, why, None),
         };
-        (self.tell)(&format!("{:>7.1} s  {:<12} {what}", seconds(from_ms), planned.fault));
+        (self.print)(&format!("{:>7.1} s  {:<12} {what}", seconds(from_ms), planned.fault));
         let now = world.record.now_ms();
         let fault = planned.fault.clone();
-        self.befallen.push(Befallen { place: planned.place, fault, outcome, what, from_ms, until_ms: now });
+        self.fault_records.push(FaultRecord {
+            place: planned.place,
+            fault,
+            outcome,
+            what,
+            from_ms,
+            until_ms: now,
+        });
         if let Some(installed) = installed {
-            // It may have taken long: a controller that stops in good order looks for a successor.
+            // Injection can be slow: a controller that stops gracefully first looks for a successor.
             world.occupy(&installed.controllers, &installed.hosts, from_ms);
-            let number = self.befallen.len() - 1;
+            let number = self.fault_records.len() - 1;
             self.active.push(Active { number, heal_at_ms: now + planned.lasts_ms, installed });
         }
         Ok(())
@@ -107,11 +114,11 @@ impl<'a> Conductor<'a> {
         let heal: Heal = heal;
         heal(world)?;
         world.release(&controllers, &hosts);
-        self.befallen[active.number].until_ms = world.record.now_ms();
+        self.fault_records[active.number].until_ms = world.record.now_ms();
         Ok(())
     }
 
-    fn go_round(&mut self, world: &mut World) -> Result<()> {
+    fn supervise(&mut self, world: &mut World) -> Result<()> {
         let now = world.record.now_ms();
         if now < self.last_round_ms + ROUNDS_MS {
             return Ok(());
@@ -121,7 +128,7 @@ impl<'a> Conductor<'a> {
             self.last_save_ms = now;
             world.save_pools()?;
         }
-        world.look_after_controllers()?;
+        world.supervise_controllers()?;
         world.plug_vms()
     }
 }

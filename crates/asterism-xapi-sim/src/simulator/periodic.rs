@@ -1,4 +1,4 @@
-//! What xapi does every 30 seconds: hold silent hosts for dead, and forget dangling rows.
+//! xapi's periodic work, every 30 seconds: marks silent hosts as dead and deletes dangling rows.
 
 use std::{
     sync::Arc,
@@ -22,16 +22,16 @@ pub(super) fn start(pool: &Arc<Pool>) {
         while !pool.lock().is_closing {
             pool.sleep(pool.clock.scaled(PERIOD));
             if !pool.lock().is_closing {
-                pool.change(|state| tidy(state, &pool));
+                pool.change(|state| clean_up(state, &pool));
             }
         }
     };
     if let Err(error) = thread::Builder::new().name("xapi-janitor".to_owned()).spawn(work) {
-        tracing::warn!(%error, "no thread for periodic work: hosts are never held for dead");
+        tracing::warn!(%error, "no thread for periodic work: hosts are never marked dead");
     }
 }
 
-fn tidy(state: &mut State, pool: &Pool) {
+fn clean_up(state: &mut State, pool: &Pool) {
     let database = &state.database;
     let has_ha = database.is_true("pool", &database.pool(), "ha_enabled");
     let limit = pool.clock.scaled(if has_ha { ASSUMED_DEAD_HA } else { ASSUMED_DEAD });

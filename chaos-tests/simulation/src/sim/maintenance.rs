@@ -9,16 +9,16 @@ use asterism_model::{
 };
 
 use super::{
-    pools::{PoolNews, XapiSide, set_enabled},
-    world::{Happening, World, transport},
+    pools::{PoolEvent, XapiSide, set_enabled},
+    world::{SimEvent, World, transport},
 };
 use crate::oracle::interfaces;
 
-/// From everything's mending until the owners of VMs delete those whose network is gone.
+/// Delay from the final repair until VMs of deleted networks are deleted.
 const KEPT_FOR: Duration = Duration::from_secs(10);
 
-/// What was begun in a pool.
-pub enum Upkeep {
+/// A maintenance operation in progress.
+pub enum Maintenance {
     Disabled { machine: usize },
     Protected,
     Bonded { host: XapiUuid },
@@ -26,29 +26,29 @@ pub enum Upkeep {
 }
 
 impl World {
-    // Each says whether there was anything to begin with.
+    // Like the other maintenance operations, returns whether it had a target.
 
     pub fn disable_host(&mut self, number: usize, side: usize) -> bool {
         let Some((host, machine)) = self.host_of(number, side) else { return false };
         set_enabled(&mut self.sides[side], host, false);
-        self.begin_upkeep(number, side, Upkeep::Disabled { machine })
+        self.begin_maintenance(number, side, Maintenance::Disabled { machine })
     }
 
     pub fn protect_pool(&mut self, number: usize, side: usize) -> bool {
         self.sides[side].fake.shows.protection = Some(PoolProtection::HighAvailability);
-        self.begin_upkeep(number, side, Upkeep::Protected)
+        self.begin_maintenance(number, side, Maintenance::Protected)
     }
 
     pub fn bond(&mut self, number: usize, side: usize) -> bool {
         let Some((host, _)) = self.host_of(number, side) else { return false };
         move_address(&mut self.sides[side], host, &transport(), &bond())
-            && self.begin_upkeep(number, side, Upkeep::Bonded { host })
+            && self.begin_maintenance(number, side, Maintenance::Bonded { host })
     }
 
     pub fn export(&mut self, number: usize, side: usize) -> bool {
         let networks = &self.sides[side].fake.shows.networks;
         let network = networks.values().nth(self.plan[number].other % networks.len().max(1)).cloned();
-        network.is_some_and(|network| self.begin_upkeep(number, side, Upkeep::Exported { network }))
+        network.is_some_and(|network| self.begin_maintenance(number, side, Maintenance::Exported { network }))
     }
 
     /// The host that a fault hits, with its machine.
@@ -58,24 +58,25 @@ impl World {
         found.map(|(uuid, machine)| (*uuid, *machine))
     }
 
-    fn begin_upkeep(&mut self, number: usize, side: usize, begun: Upkeep) -> bool {
-        self.sides[side].upkeep.insert(number, begun);
+    fn begin_maintenance(&mut self, number: usize, side: usize, begun: Maintenance) -> bool {
+        self.sides[side].maintenance.insert(number, begun);
         self.pool_changed(side);
         true
     }
 
-    pub fn end_upkeep(&mut self, number: usize) {
+    pub fn end_maintenance(&mut self, number: usize) {
         for side in 0..self.sides.len() {
-            let Some(begun) = self.sides[side].upkeep.remove(&number) else { continue };
+            let Some(begun) = self.sides[side].maintenance.remove(&number) else { continue };
             let it = &mut self.sides[side];
             match begun {
-                Upkeep::Disabled { machine } => self.enable_in_pool(machine),
-                Upkeep::Protected => {
-                    let is_protected = it.upkeep.values().any(|other| matches!(other, Upkeep::Protected));
+                Maintenance::Disabled { machine } => self.enable_in_pool(machine),
+                Maintenance::Protected => {
+                    let is_protected =
+                        it.maintenance.values().any(|other| matches!(other, Maintenance::Protected));
                     it.fake.shows.protection = is_protected.then_some(PoolProtection::HighAvailability);
                 }
-                Upkeep::Bonded { host } => drop(move_address(it, host, &bond(), &transport())),
-                Upkeep::Exported { network } => self.import(number, side, network),
+                Maintenance::Bonded { host } => drop(move_address(it, host, &bond(), &transport())),
+                Maintenance::Exported { network } => self.import(number, side, network),
             }
             self.pool_changed(side);
         }
@@ -88,8 +89,8 @@ impl World {
         hosts.into_iter().for_each(|host| set_enabled(&mut self.sides[side], host, false));
         self.lose_pool(side);
         for machine in machines {
-            let delay = self.dice.network.millis(5_000, 6_500);
-            self.later(delay, Happening::Pool(PoolNews::Enables(machine)));
+            let delay = self.rng.network.millis(5_000, 6_500);
+            self.later(delay, SimEvent::Pool(PoolEvent::Enables(machine)));
         }
     }
 
@@ -106,11 +107,11 @@ impl World {
             reference
         });
         let is_new = networks[&network].is_new;
-        let delay = if is_new { self.dice.network.millis(1, 2_000) } else { Duration::ZERO };
+        let delay = if is_new { self.rng.network.millis(1, 2_000) } else { Duration::ZERO };
         if delay.is_zero() {
             return self.guest_arrives(side, &network, number);
         }
-        self.later(delay, Happening::Pool(PoolNews::GuestArrives { side, network, number }));
+        self.later(delay, SimEvent::Pool(PoolEvent::GuestArrives { side, network, number }));
     }
 
     pub fn guest_arrives(&mut self, side: usize, network: &ObjectRef, number: usize) {
@@ -130,7 +131,7 @@ impl World {
         self.judge("interfaces", verdict);
     }
 
-    /// When all is mended for a while, the owners of VMs delete those whose network is gone: it may go then.
+    /// Deletes the VMs of deleted networks, so that the pool can remove these networks.
     pub fn delete_unserved_guests(&mut self) {
         let is_time = self.healing.as_ref().is_some_and(|healing| self.now.since(healing.since) > KEPT_FOR);
         if !is_time {
@@ -166,8 +167,8 @@ fn bond() -> TransportName {
     "xapi9".parse().expect("that is a name")
 }
 
-/// A host's address is on another network's PIF now, and XAPI moves the tunnels along: they are made anew.
-/// Whether it was there.
+/// Moves a host's address to another network's PIF; XAPI recreates the tunnels there. Returns whether `from`
+/// had the address.
 fn move_address(side: &mut XapiSide, host: XapiUuid, from: &TransportName, to: &TransportName) -> bool {
     let listed = side.inventory.hosts.get_mut(&host);
     let Some((listed, address)) =

@@ -1,17 +1,17 @@
-//! Chance, all of it from one seed.
+//! Deterministic random numbers from one seed.
 //!
-//! Each actor throws dice of its own, seeded by the run's seed and the actor's name: what one actor does more
-//! or less often does not change what falls to the others.
+//! Each actor has its own generator, seeded with the run's seed and the actor's name, so one actor's draws do
+//! not affect another's.
 
 use std::time::Duration;
 
 use rand::{Rng as _, SeedableRng as _, rngs::ChaCha8Rng};
 use sha2::{Digest as _, Sha256};
 
-/// One actor's dice.
-pub struct Dice(ChaCha8Rng);
+/// One actor's random number generator.
+pub struct Rng(ChaCha8Rng);
 
-impl Dice {
+impl Rng {
     pub fn of(seed: u64, actor: &str) -> Self {
         let mut hash = Sha256::new();
         hash.update(seed.to_le_bytes());
@@ -51,7 +51,7 @@ impl Dice {
         items.get(self.index(items.len())).copied()
     }
 
-    /// By weight.
+    /// Makes a weighted random choice.
     pub fn choose<T: Copy>(&mut self, weighted: &[(u64, T)]) -> T {
         let all = weighted.iter().map(|(weight, _)| weight).sum();
         let mut left = self.below(all);
@@ -72,8 +72,8 @@ mod tests {
     #[test]
     fn equal_seeds_throw_equally_and_actors_differently() {
         let throw = |seed, actor| {
-            let mut dice = Dice::of(seed, actor);
-            [dice.below(1000), dice.below(1000), dice.below(1000)]
+            let mut rng = Rng::of(seed, actor);
+            [rng.below(1000), rng.below(1000), rng.below(1000)]
         };
         assert_eq!(throw(1, "a"), throw(1, "a"));
         assert_ne!(throw(1, "a"), throw(1, "b"));
@@ -82,8 +82,8 @@ mod tests {
 
     #[test]
     fn a_range_is_reached_at_both_ends_and_nowhere_else() {
-        let mut dice = Dice::of(7, "range");
-        let thrown: std::collections::BTreeSet<u64> = (0..200).map(|_| dice.between(3, 5)).collect();
+        let mut rng = Rng::of(7, "range");
+        let thrown: std::collections::BTreeSet<u64> = (0..200).map(|_| rng.between(3, 5)).collect();
         assert_eq!(thrown, [3, 4, 5].into());
     }
 }

@@ -1,44 +1,49 @@
-//! The laboratory of one run, and every verb of the language but `measure`.
+//! The laboratory of a scenario run. Executes every statement except `measure`.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use super::roles::{Picture, Roles};
-use super::steer::steer;
-use super::words::{Cable, CableOf, HostVerb, LabSize, NetworkWords, Power, Scenario, Verb, Who};
-use crate::address::HostName;
-use crate::cluster::TRANSPORT;
-use crate::error::{LabError, Result};
-use crate::fabric::{Loss, Underlay};
-use crate::host::{BridgeRef, Daemons, Host, HostState};
-use crate::lab::Lab;
-use crate::vm::{Cidr, MTU_DEFAULT, VmSpec};
-use crate::wait;
+use super::{
+    ast::{Cable, CableOf, HostRef, HostVerb, LabSize, NetworkSpec, Power, Scenario, Verb},
+    roles::{Roles, Topology},
+    steer::steer,
+};
+use crate::{
+    address::HostName,
+    cluster::TRANSPORT,
+    error::{LabError, Result},
+    fabric::{Loss, Underlay},
+    host::{BridgeRef, Daemons, Host, HostState},
+    lab::Lab,
+    vm::{Cidr, MTU_DEFAULT, VmSpec},
+    wait,
+};
 
-/// Longest that anything may take before it counts as not coming at all.
-pub(super) const PATIENCE: Duration = Duration::from_secs(90);
-/// Time between two questions whether all is settled: each is a process, and the machine has better things to
-/// do.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
+/// Timeout of every wait.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
+/// Interval between checks for `wait settled`. Each check starts a process, which loads the machine.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-pub(super) struct Stage {
+pub(super) struct Testbed {
     pub(super) lab: Lab,
     pub(super) roles: Roles,
     pub(super) named: BTreeMap<String, HostName>,
-    /// Networks and their ids, in the order of their making.
+    /// Networks and their ids, in creation order.
     networks: Vec<(String, u32)>,
     drained: BTreeSet<HostName>,
     controllers_run: bool,
     is_long: bool,
 }
 
-impl Stage {
+impl Testbed {
     pub(super) fn build(scenario: &Scenario, is_long: bool) -> Result<Self> {
         let LabSize { pools, hosts, controllers } = scenario.size;
         let lab = Lab::builder().pools(pools).hosts(hosts).controllers(controllers).build()?;
         let controllers_run = controllers > 0;
         if controllers_run {
-            lab.found_cluster()?;
+            lab.bootstrap_cluster()?;
         }
         let (roles, named, networks, drained) = Default::default();
         Ok(Self { lab, roles, named, networks, drained, controllers_run, is_long })
@@ -50,23 +55,23 @@ impl Stage {
         running.map(Host::name).collect()
     }
 
-    /// Looks who is what, if there is anybody to ask; what was seen last holds until then.
+    /// Refreshes the roles if controllers run; otherwise keeps the last known ones.
     pub(super) fn look(&mut self) -> Result<()> {
         if self.controllers_run
             && let Some((network, _)) = self.networks.first()
         {
-            self.roles = Roles::of(&self.lab.ask_json::<Picture>(&["topology", network])?);
+            self.roles = Roles::of(&self.lab.ask_json::<Topology>(&["topology", network])?);
         }
         Ok(())
     }
 
-    /// Whom a word means, as of the last look.
-    pub(super) fn host(&self, who: &Who) -> Result<HostName> {
+    /// Resolves a host reference with the last known roles.
+    pub(super) fn host(&self, who: &HostRef) -> Result<HostName> {
         let found = self.roles.host(who, &self.named, &self.living());
         found.map_err(|what| LabError::Invalid { what })
     }
 
-    /// Who is meant by a verb that befalls a host, as in `center outer is p2/h1`.
+    /// Describes the target of a host statement, as in `center outer is p2/h1`.
     pub(super) fn meant(&self, verb: &Verb) -> Option<String> {
         let (Verb::Host(_, who)
         | Verb::Cable(.., who)
@@ -88,7 +93,7 @@ impl Stage {
                 self.named.insert(name.clone(), host);
                 Ok(())
             }
-            Verb::Host(verb, who) => self.befall(*verb, self.host(who)?),
+            Verb::Host(verb, who) => self.apply_host_verb(*verb, self.host(who)?),
             Verb::Path(cable, from, to) => self.path(*cable, self.host(from)?, self.host(to)?),
             Verb::Cable(cable, which, who) => {
                 let underlay = match which {
@@ -135,12 +140,12 @@ impl Stage {
             }
             Verb::WaitSettled => self.wait_settled(),
             Verb::Measure(measure) => Err(LabError::Invalid {
-                what: format!("measure {:?} stands in the event of another", measure.title),
+                what: format!("measure {:?} is nested in another measure", measure.title),
             }),
         }
     }
 
-    fn create(&mut self, words: &NetworkWords) -> Result<()> {
+    fn create(&mut self, words: &NetworkSpec) -> Result<()> {
         let pools = words.pools.iter().flat_map(|pool| ["--pool".to_owned(), format!("p{pool}:{TRANSPORT}")]);
         let options: Vec<String> = pools.chain(flags(&words.options)).collect();
         for number in 1..=words.count {
@@ -169,7 +174,7 @@ impl Stage {
         Ok(())
     }
 
-    fn befall(&mut self, verb: HostVerb, host: HostName) -> Result<()> {
+    fn apply_host_verb(&mut self, verb: HostVerb, host: HostName) -> Result<()> {
         match verb {
             HostVerb::Kill => self.lab.kill_host(host),
             HostVerb::Revive => self.lab.revive_host(host),
@@ -182,7 +187,7 @@ impl Stage {
         }
     }
 
-    /// Frames between two hosts' transport addresses vanish both ways, or no longer do.
+    /// Cuts or restores the transport path between two hosts, in both directions.
     fn path(&mut self, cable: Cable, one: HostName, other: HostName) -> Result<()> {
         let way = |from: HostName, to: HostName| Loss::Between {
             node: from.flat(),
@@ -209,7 +214,7 @@ impl Stage {
         }
         self.controllers_run = power == Power::Start;
         if self.controllers_run {
-            self.lab.wait_for_leader(PATIENCE)?;
+            self.lab.wait_for_leader(TIMEOUT)?;
         }
         Ok(())
     }
@@ -232,10 +237,10 @@ impl Stage {
     fn wait_settled(&self) -> Result<()> {
         let living = self.living();
         let able = &living - &self.drained;
-        wait::until_every("all is settled", PATIENCE, LOOK_AGAIN, || {
-            let pictures: Vec<Picture> =
+        wait::until_every("all is settled", TIMEOUT, POLL_INTERVAL, || {
+            let pictures: Vec<Topology> =
                 self.lab.ask_json_list(&["topology"]).map_err(|error| error.chain())?;
-            let open = pictures.iter().find_map(|picture| picture.unsettled(&able, &living));
+            let open = pictures.iter().find_map(|topology| topology.unsettled(&able, &living));
             match open {
                 Some(problem) => Err(problem),
                 None if pictures.len() == self.networks.len() => Ok(()),
@@ -250,8 +255,8 @@ impl Stage {
     }
 
     fn ask(&self, words: &[&str]) -> Result<()> {
-        let patience = format!("{}s", PATIENCE.as_secs() - 10); // less than the laboratory's own for a process
-        self.lab.asterctl_ok(&[words, &["--wait-timeout", &patience]].concat()).map(drop)
+        let timeout = format!("{}s", TIMEOUT.as_secs() - 10); // less than the laboratory's own for a process
+        self.lab.asterctl_ok(&[words, &["--wait-timeout", &timeout]].concat()).map(drop)
     }
 }
 

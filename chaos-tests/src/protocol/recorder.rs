@@ -1,4 +1,4 @@
-//! Sees all, says nothing until the end: the trace, the history, and the first promise that was not kept.
+//! Records the trace, the history and the first violation of a run.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -11,7 +11,7 @@ use crate::{
     sim::{Time, Trace},
 };
 
-pub(super) struct Witness(Mutex<Seen>);
+pub(super) struct Recorder(Mutex<Seen>);
 
 struct Seen {
     trace: Trace,
@@ -22,7 +22,7 @@ struct Seen {
     healed_after_ms: Option<u64>,
 }
 
-impl Witness {
+impl Recorder {
     pub fn new(is_traced: bool) -> Self {
         Self(Mutex::new(Seen {
             trace: Trace::new(is_traced),
@@ -34,7 +34,7 @@ impl Witness {
         }))
     }
 
-    /// From here on time counts.
+    /// Starts the clock.
     pub fn begin(&self) {
         self.seen().began = Some(SimInstant::now());
     }
@@ -56,7 +56,7 @@ impl Witness {
         self.seen().violation.get_or_insert(Violation { oracle, what });
     }
 
-    /// Works on the history, and judges what comes of it.
+    /// Updates the history and records any resulting violation.
     pub fn record(&self, oracle: &'static str, work: impl FnOnce(&mut History) -> Result<(), String>) {
         let verdict = work(&mut self.seen().history);
         self.judge(oracle, verdict);

@@ -1,33 +1,36 @@
-//! Ears: sockets in several VMs that count what arrives, to see that a broadcast comes once and a stranger's
-//! never.
+//! Counts broadcasts in VMs, to check that each arrives once and that an intruder's never arrives.
 
-use std::collections::BTreeMap;
-use std::net::UdpSocket;
-use std::os::fd::AsFd;
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    net::UdpSocket,
+    os::fd::AsFd,
+    time::{Duration, Instant},
+};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
-use crate::error::{LabError, Result};
-use crate::probe::{Endpoint, open};
-use crate::vm::Vm;
+use crate::{
+    error::{LabError, Result},
+    probe::{Endpoint, open},
+    vm::Vm,
+};
 
 /// UDP port on which broadcasts are counted.
-pub const EARS_PORT: u16 = 7402;
-/// Copies of one frame that are kept apart before a storm is called a storm and the count stops.
+pub const BROADCAST_PORT: u16 = 7402;
+/// Counting stops at this many frames, which indicates a broadcast storm.
 const STORM: usize = 100_000;
 
-/// What was heard: VM, payload, number of copies.
-pub type Heard = BTreeMap<String, BTreeMap<Vec<u8>, usize>>;
+/// Number of received copies, by VM and payload.
+pub type Received = BTreeMap<String, BTreeMap<Vec<u8>, usize>>;
 
-/// Open ears in a set of VMs; they hear until dropped.
+/// Listening sockets in a set of VMs.
 #[derive(Debug)]
-pub struct Ears {
+pub struct BroadcastProbe {
     sockets: Vec<(String, UdpSocket)>,
-    heard: Heard,
+    heard: Received,
 }
 
-impl Ears {
+impl BroadcastProbe {
     /// # Errors
     /// When a socket cannot be opened in a VM.
     pub fn open<'a>(vms: impl IntoIterator<Item = &'a Vm>) -> Result<Self> {
@@ -37,7 +40,7 @@ impl Ears {
                 let name = vm.name().to_owned();
                 let endpoint =
                     Endpoint { name: name.clone(), netns: vm.netns().clone(), address: vm.address() };
-                Ok((name, open(&endpoint, EARS_PORT)?))
+                Ok((name, open(&endpoint, BROADCAST_PORT)?))
             })
             .collect::<Result<Vec<_>>>()?;
         let heard = sockets.iter().map(|(name, _)| (name.clone(), BTreeMap::new())).collect();
@@ -47,24 +50,24 @@ impl Ears {
     /// Broadcasts `payload` from one of the VMs.
     ///
     /// # Errors
-    /// When that VM has no ears here, or the frame cannot be sent.
+    /// When the VM is not part of this probe, or the frame cannot be sent.
     pub fn broadcast(&self, from: &Vm, payload: &[u8]) -> Result<()> {
         let socket = self.sockets.iter().find(|(name, _)| name == from.name()).map(|(_, socket)| socket);
         let socket = socket.ok_or_else(|| LabError::Unknown {
-            kind: "VM with ears",
+            kind: "probed VM",
             name: from.name().into(),
             known: self.sockets.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", "),
         })?;
-        let sent = socket.send_to(payload, (from.spec().cidr.broadcast(), EARS_PORT));
+        let sent = socket.send_to(payload, (from.spec().cidr.broadcast(), BROADCAST_PORT));
         sent.map(drop).map_err(|source| LabError::io(format!("broadcasting from {}", from.name()), source))
     }
 
-    /// Listens until nothing has come for `quiet`, at most for `deadline`, and gives all that was heard so
+    /// Receives until nothing has arrived for `quiet`, at most for `deadline`. Returns everything received so
     /// far.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] when it never got quiet: a storm.
-    pub fn listen(&mut self, quiet: Duration, deadline: Duration) -> Result<&Heard> {
+    /// [`LabError::Deadline`] when frames keep arriving, as in a broadcast storm.
+    pub fn listen(&mut self, quiet: Duration, deadline: Duration) -> Result<&Received> {
         let start = Instant::now();
         let mut last = start;
         let mut count = 0;

@@ -1,4 +1,4 @@
-//! Brings members back that lost data, as the daemon's leader does (`asterismd/src/renewal.rs` and
+//! Readmits members that lost data, as the daemon's leader does (`asterismd/src/renewal.rs` and
 //! `members.rs`).
 
 use std::{collections::BTreeSet, time::Duration};
@@ -20,27 +20,27 @@ const STEP: Duration = Duration::from_secs(5);
 const ANSWER: Duration = Duration::from_millis(450);
 /// A learner that lacks no more entries than that has caught up.
 const CAUGHT_UP: u64 = 64;
-/// One of two processes under one id that was refused longer ago may have been stopped.
+/// After this time, a refused duplicate of a node may have been stopped.
 const LATELY: Duration = Duration::from_secs(10);
-/// Within that time another process under the same id is heard of, if there is one.
+/// Time within which a second process with the same id is detected.
 const RIVALS: Duration = Duration::from_secs(2);
 
-pub(super) struct Keeper {
+pub(super) struct Renewer {
     pub peer: Peer,
     pub network: Network,
 }
 
-impl Keeper {
-    /// Until this life of the machine ends.
+impl Renewer {
+    /// Runs until the machine stops.
     pub async fn work(self) {
-        while self.network.wires.is_alive(self.peer.node, self.peer.life) {
+        while self.network.links.is_alive(self.peer.node, self.peer.boot_id) {
             SimRuntime::sleep(PACE).await;
             self.peer.stand_if_complete();
             self.ask_silent().await;
             let metrics = self.peer.raft.metrics().borrow_watched().clone();
             if metrics.state == ServerState::Leader {
-                // What is not done is tried again.
-                let _ = SimRuntime::timeout(STEP, self.tend(&metrics)).await;
+                // The next round retries unfinished work.
+                let _ = SimRuntime::timeout(STEP, self.reconcile(&metrics)).await;
             }
         }
     }
@@ -54,7 +54,7 @@ impl Keeper {
         }
     }
 
-    async fn tend(&self, metrics: &RaftMetrics<Types>) -> Option<()> {
+    async fn reconcile(&self, metrics: &RaftMetrics<Types>) -> Option<()> {
         let config = &metrics.membership_config;
         if matches!(self.peer.station.gate.state(), Clearance::Refused(_)) {
             let matched = metrics.replication.as_ref()?.iter().filter(|(node, _)| **node != self.peer.node);

@@ -1,5 +1,4 @@
-//! The laboratory before anything befalls it: controllers on disks of the harness's own, two private
-//! networks, a VM on each host.
+//! Sets up the laboratory: controllers on FUSE disks, two private networks and a VM on each host.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,21 +9,23 @@ use std::{
 use asterism_api::v1::{Consistency, GetSettingsRequest};
 use asterism_lab::{BridgeRef, Cidr, HostName, Lab, LabError, MTU_DEFAULT, Result, VmSpec};
 
-use super::{Options, desk::Desk, disk::Disk, nemesis, record::Record, traffic::Site, world::World};
+use super::{
+    Options, client_pool::ClientPool, disk::Disk, nemesis, record::Record, traffic::Site, world::World,
+};
 
 /// The network that spans all pools, with a VM on each host.
 pub(super) const MAIN: &str = "blue";
-/// Another one with the same addresses in it: nothing of the one may arrive in the other.
+/// A second network with the same addresses, to check isolation.
 pub(super) const OTHER: &str = "red";
-/// VMs of the other network: enough to hear a stranger.
+/// Number of VMs in the second network; enough to detect a leak.
 const OTHER_VMS: usize = 2;
-/// Controllers that may take the place of others, as far as the laboratory has room.
+/// Number of spare controllers, if the laboratory has room.
 const SPARES: u8 = 3;
 const CONTROLLERS_MOST: u8 = 9;
-/// Where a controller keeps its leaderships on record, beside its configuration.
+/// The directory of a controller's leadership recordings.
 pub(super) const RECORDS: &str = "leaderships";
-/// Snapshots all the time, and logs that are cut short: a controller that was away for a while is fed with a
-/// snapshot. What leaders decide is kept, to be decided again.
+/// Frequent snapshots keep logs short, so a returning controller needs a snapshot. Leaders record their
+/// decisions for replay.
 const SETTINGS: &str = "\n[raft]\nsnapshot_every = 100\n\n[record]\ndir = \"leaderships\"\n";
 
 pub(super) fn build(options: &Options) -> Result<World> {
@@ -43,17 +44,17 @@ pub(super) fn build(options: &Options) -> Result<World> {
     for node in &members {
         lab.controller_mut(*node)?.start()?;
     }
-    lab.found_cluster_of(&members)?;
+    lab.bootstrap_cluster_of(&members)?;
     for network in [MAIN, OTHER] {
         create(&lab, network, options.pools)?;
     }
     add_vms(&mut lab)?;
-    let desk = Desk::of(&lab, (1..=all).collect())?;
-    let budget = setting(&desk)?;
-    Ok(World::new(lab, disks, desk, Arc::new(Record::new(budget)), options.clone()))
+    let client_pool = ClientPool::of(&lab, (1..=all).collect())?;
+    let budget = setting(&client_pool)?;
+    Ok(World::new(lab, disks, client_pool, Arc::new(Record::new(budget)), options.clone()))
 }
 
-/// Whom the operators work with.
+/// The pools, hosts and network that operators work on.
 pub(super) fn site(lab: &Lab) -> Site {
     let pools: BTreeSet<u8> = lab.hosts().map(|host| host.name().pool).collect();
     let attachments = pools.into_iter().map(|pool| lab.attachment(pool));
@@ -108,11 +109,11 @@ fn add_vms(lab: &mut Lab) -> Result<()> {
     Ok(())
 }
 
-/// What the setting that operators change is before they do.
-fn setting(desk: &Desk) -> Result<u64> {
-    const PATIENCE: Duration = Duration::from_secs(10);
+/// The initial value of the setting that operators change.
+fn setting(client_pool: &ClientPool) -> Result<u64> {
+    const TIMEOUT: Duration = Duration::from_secs(10);
     let request = GetSettingsRequest { consistency: Consistency::Linearizable.into() };
-    let answer = desk.ask(None, request, PATIENCE);
+    let answer = client_pool.ask(None, request, TIMEOUT);
     let answer =
         answer.map_err(|failure| LabError::Invalid { what: format!("reading the settings: {failure}") })?;
     Ok(answer.settings.unwrap_or_default().bfd_budget.into())

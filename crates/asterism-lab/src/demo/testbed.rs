@@ -1,14 +1,13 @@
-//! The stage of the demonstration: the laboratory, its VMs, the probing that never stops, and the measuring
-//! around an event.
+//! The demo's laboratory with its VMs and constant probing, and the measurements around each event.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::time::Duration;
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use anyhow::{Context, Result};
-use asterism_lab::probe::{Flow, Mark, Probe, ProbePlan, ProbeReport};
-use asterism_lab::rows::{Journal, RowDiff};
-use asterism_lab::{AllRows, BridgeRef, Cidr, HostName, HostState, Lab, LabBuilder, MTU_DEFAULT, VmSpec};
+use asterism_lab::{
+    AllRows, BridgeRef, Cidr, HostName, HostState, Lab, LabBuilder, MTU_DEFAULT, VmSpec,
+    probe::{Flow, Mark, Probe, ProbePlan, ProbeReport},
+    rows::{Journal, RowDiff},
+};
 
 /// The cross-pool network, VXLAN.
 pub(super) const BLUE: &str = "blue";
@@ -18,41 +17,41 @@ pub(super) const GREEN: &str = "green";
 pub(super) const GREEN_POOL: u8 = 2;
 /// Time between two probes of a pair.
 pub(super) const TICK: Duration = Duration::from_millis(10);
-/// How long nothing may be lost before a network counts as healed: many times BFD's and OVSDB's own delays.
+/// Loss-free time after which a network counts as recovered. Far longer than BFD and OVSDB delays.
 pub(super) const CALM: Duration = Duration::from_secs(1);
-/// Longest that anything in this story may take before it counts as not coming at all.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout of every wait.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) struct Stage {
+pub(super) struct Testbed {
     pub(super) lab: Lab,
     probe: Option<Probe>,
-    /// The host that died last and is to return.
+    /// The host that was killed last and will be restarted.
     pub(super) dead: Option<HostName>,
 }
 
-/// How things stood before an event.
-pub(super) struct Before {
+/// The state before an event.
+pub(super) struct Baseline {
     mark: Mark,
     rows: AllRows,
     journals: BTreeMap<HostName, Journal>,
 }
 
-/// Tells the audience; the table on standard output comes last.
-pub(super) fn say(text: &str) {
+/// Prints progress to standard error. Standard output is for the final table.
+pub(super) fn announce(text: &str) {
     eprintln!("{text}");
 }
 
-impl Stage {
+impl Testbed {
     pub(super) fn build(builder: LabBuilder) -> Result<Self> {
         let lab = builder.build().context("building the laboratory")?;
-        if let Err(error) = lab.found_cluster() {
+        if let Err(error) = lab.bootstrap_cluster() {
             crate::cli::show_logs(&lab);
-            return Err(error).context("founding the cluster");
+            return Err(error).context("initializing the cluster");
         }
         Ok(Self { lab, probe: None, dead: None })
     }
 
-    /// A VM of a network on a host; its address follows from its number.
+    /// Adds a VM whose address is derived from `number`.
     pub(super) fn add_vm(&mut self, name: &str, network: &str, host: HostName, number: u8) -> Result<()> {
         let bridge = BridgeRef::OfNetwork(self.lab.network(network)?.id);
         let cidr = Cidr::new([192, 168, 7, number].into(), 24);
@@ -61,7 +60,7 @@ impl Stage {
         self.lab.add_vm(spec).with_context(|| format!("adding VM {name}"))
     }
 
-    /// Probes all pairs of all networks from here on, whatever VMs there are.
+    /// Starts probing all current VM pairs of all networks.
     pub(super) fn probe_all(&mut self) -> Result<()> {
         self.probe = None;
         self.probe = Some(self.lab.probe(&ProbePlan::new().all_pairs(self.lab.vms(), TICK))?);
@@ -69,55 +68,54 @@ impl Stage {
     }
 
     pub(super) fn probe(&self) -> Result<&Probe> {
-        self.probe.as_ref().context("the probing has not begun: an earlier chapter failed")
+        self.probe.as_ref().context("probing has not started because an earlier step failed")
     }
 
-    /// Looks before an event: from here on losses, rows and transactions count.
-    pub(super) fn before(&self) -> Result<Before> {
+    /// Takes the baseline from which losses, row changes and transactions are counted.
+    pub(super) fn before(&self) -> Result<Baseline> {
         let (rows, journals) = (self.lab.rows()?, self.lab.journals()?);
-        Ok(Before { mark: self.probe()?.mark(), rows, journals })
+        Ok(Baseline { mark: self.probe()?.mark(), rows, journals })
     }
 
-    /// Waits until the pairs of all VMs on running hosts have lost nothing for a while; gives the time from
-    /// `before` until then began.
-    pub(super) fn wait_until_calm(&self, before: &Before) -> Result<Duration> {
+    /// Waits until the VMs on running hosts stop losing probes. Returns the time from `before` to the start
+    /// of the loss-free period.
+    pub(super) fn wait_until_calm(&self, before: &Baseline) -> Result<Duration> {
         self.wait_until_calm_since(before.mark)
     }
 
     pub(super) fn wait_until_calm_since(&self, mark: Mark) -> Result<Duration> {
         let living = self.living();
-        Ok(self.probe()?.wait_until_calm(mark, CALM, PATIENCE, |flow| living(flow))?)
+        Ok(self.probe()?.wait_until_calm(mark, CALM, TIMEOUT, |flow| living(flow))?)
     }
 
-    /// What the probes of all VMs on running hosts saw since.
-    pub(super) fn probes_since(&self, before: &Before) -> Result<ProbeReport> {
+    /// Probe results since `before`, for VMs on running hosts.
+    pub(super) fn probes_since(&self, before: &Baseline) -> Result<ProbeReport> {
         self.probes_of(before, |_| true)
     }
 
-    /// The same, of some of these pairs.
-    pub(super) fn probes_of(&self, before: &Before, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
+    /// Like [`Self::probes_since`], for the pairs that `which` selects.
+    pub(super) fn probes_of(&self, before: &Baseline, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
         let living = self.living();
         let report = self.probe()?.report(before.mark);
         Ok(report.only(|flow| living(flow) && which(flow)))
     }
 
-    /// What was written since: rows that differ, and transactions, fences apart; one sentence each.
-    pub(super) fn written_since(&self, before: &Before) -> Result<Vec<String>> {
+    /// Describes each row change and transaction since `before`, excluding fences.
+    pub(super) fn written_since(&self, before: &Baseline) -> Result<Vec<String>> {
         let rows = self.lab.rows_changed_since(&before.rows)?;
         let changed = rows.iter().flat_map(RowDiff::with_host);
         let mut written: Vec<String> = changed.map(|(host, row)| format!("{host}: {row}")).collect();
         if written.is_empty() {
             let writes = self.lab.writes_since(&before.journals)?;
-            written
-                .extend(writes.iter().map(|(host, entry)| format!("{host}: rewritten as it was: {entry}")));
+            written.extend(writes.iter().map(|(host, entry)| format!("{host}: redundant write: {entry}")));
         }
         Ok(written)
     }
 
-    /// Rows changed since, on hosts that had to change or to forget, and sentences for all others.
+    /// Counts the expected row changes, including MAC flushes, and describes the unexpected ones.
     pub(super) fn rows_since(
         &self,
-        before: &Before,
+        before: &Baseline,
         had_to: impl Fn(HostName) -> bool,
     ) -> Result<(usize, Vec<String>)> {
         let diffs = self.lab.rows_changed_since(&before.rows)?;
@@ -135,11 +133,11 @@ impl Stage {
     /// Copies configurations, logs and databases out of the sandbox.
     pub(super) fn keep_files(&self, to: &Path) -> Result<()> {
         self.lab.keep_files(to)?;
-        say(&format!("logs, configurations and databases are in {}", to.display()));
+        announce(&format!("logs, configurations and databases are in {}", to.display()));
         Ok(())
     }
 
-    /// Chooses pairs whose VMs both sit on running hosts.
+    /// Selects pairs whose VMs are both on running hosts.
     fn living(&self) -> impl Fn(&Flow) -> bool + use<> {
         let runs = |name: HostName| self.lab.host(name).is_ok_and(|host| host.state() == HostState::Running);
         let alive: std::collections::BTreeSet<String> =

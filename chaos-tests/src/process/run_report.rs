@@ -1,4 +1,4 @@
-//! All that is kept of a run, as `run.json` in its directory: enough to judge, to draw and to run it again.
+//! The report of a run (`run.json`), with everything needed to check, display and replay it.
 
 use std::{fmt, fs, path::Path};
 
@@ -8,47 +8,47 @@ use serde::{Deserialize, Serialize};
 use super::{
     Options, Planned,
     plan::seconds,
-    record::{Call, Sighting, Violation},
+    record::{Call, RoleSpan, Violation},
 };
 
-/// Its name in a run's directory.
+/// File name of the report.
 const FILE: &str = "run.json";
 
-/// One run. Times are milliseconds since the laboratory stood.
+/// One run. Times are milliseconds since the laboratory was ready.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Story {
+pub struct RunReport {
     pub options: Options,
-    /// Of the program: another version may do something else with the same seed.
+    /// The harness version. Another version may derive a different run from the same seed.
     pub version: String,
-    /// When the laboratory stood, in milliseconds since the Unix epoch: to find a moment in the logs.
+    /// The Unix time in milliseconds at which the laboratory was ready, for correlation with logs.
     pub began_unix_ms: u64,
     pub plan: Vec<Planned>,
     /// When the first fault could come, and when the last one was healed.
     pub faults_from_ms: u64,
     pub healed_ms: u64,
     pub ended_ms: u64,
-    pub faults: Vec<Befallen>,
-    /// After the last was healed.
+    pub faults: Vec<FaultRecord>,
+    /// The conditions awaited after the last repair.
     pub waited: Vec<Waited>,
-    pub sightings: Vec<Sighting>,
+    pub sightings: Vec<RoleSpan>,
     pub calls: Vec<Call>,
     pub silences: Vec<Silence>,
     pub promises: Vec<Promise>,
 }
 
-/// What became of a planned fault.
+/// The outcome of a planned fault.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Befallen {
+pub struct FaultRecord {
     pub place: usize,
     pub fault: String,
     pub outcome: Outcome,
-    /// Whom, and how; or why not.
+    /// The target and effect, or the reason for skipping.
     pub what: String,
     pub from_ms: u64,
     pub until_ms: u64,
 }
 
-/// What was not well yet, from a moment on.
+/// An unmet convergence condition and when it was first seen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Waited {
     pub from_ms: u64,
@@ -77,12 +77,12 @@ pub struct Silence {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promise {
     pub name: String,
-    /// How much was looked at: a promise that nothing tried out is worth nothing.
+    /// How much data the check covered. A check without data proves nothing.
     pub of: String,
     pub broken: Vec<Violation>,
 }
 
-impl Story {
+impl RunReport {
     /// # Errors
     /// When the directory holds no run, or one of another form.
     pub fn read(dir: &Path) -> anyhow::Result<Self> {
@@ -92,7 +92,7 @@ impl Story {
             .with_context(|| format!("{} is not a run of this version", file.display()))
     }
 
-    /// Writes it, and the page that shows it.
+    /// Writes the report and its HTML page.
     ///
     /// # Errors
     /// When the directory can't be written to.
@@ -109,7 +109,7 @@ impl Story {
         self.promises.iter().all(|promise| promise.broken.is_empty())
     }
 
-    /// Terms in which somebody led.
+    /// Number of terms with a leader.
     pub fn elections(&self) -> usize {
         let terms = self.sightings.iter().filter(|it| it.role == "leader").map(|it| it.term);
         terms.collect::<std::collections::BTreeSet<_>>().len()
@@ -120,7 +120,7 @@ impl Story {
     }
 }
 
-impl fmt::Display for Story {
+impl fmt::Display for RunReport {
     /// The promises, and the command that runs it again.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for Promise { name, of, broken } in &self.promises {
@@ -134,7 +134,8 @@ impl fmt::Display for Story {
         let healing = seconds(self.ended_ms.saturating_sub(self.healed_ms));
         writeln!(
             f,
-            "{installed} faults, {skipped} skipped; {} terms led; all well {healing:.1} s after the last was healed",
+            "{installed} faults, {skipped} skipped; {} terms led; recovered {healing:.1} s after the last \
+             fault",
             self.elections()
         )?;
         write!(f, "again: {}", self.options)

@@ -1,0 +1,83 @@
+//! The first demo steps: create two networks whose VMs share addresses, and check their isolation.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use asterism_lab::{BROADCAST_PORT, HostName, Vm, broadcast_frame};
+
+use super::{
+    report::StepResult,
+    testbed::{BLUE, GREEN, GREEN_POOL, TIMEOUT, Testbed, announce},
+};
+
+/// Idle time after which no more frames are expected.
+const QUIET: Duration = Duration::from_millis(500);
+
+/// Creates the networks, shows their topology, starts a VM on each host and pings all pairs.
+pub(super) fn create_networks(testbed: &mut Testbed) -> Result<StepResult> {
+    let hosts: Vec<HostName> = testbed.lab.hosts().map(asterism_lab::Host::name).collect();
+    let mut pools: Vec<u8> = hosts.iter().map(|host| host.pool).collect();
+    pools.dedup();
+    let start = std::time::Instant::now();
+    create(testbed, BLUE, "vxlan", &pools)?;
+    create(testbed, GREEN, "gre", &[GREEN_POOL])?;
+    let took = start.elapsed();
+    announce(testbed.lab.asterctl_ok(&["topology"])?.trim_end());
+    for (number, host) in (1..).zip(&hosts) {
+        testbed.add_vm(&format!("blue-{}", host.flat()), BLUE, *host, number)?;
+    }
+    for (number, host) in (1..).zip(hosts.iter().filter(|host| host.pool == GREEN_POOL)) {
+        testbed.add_vm(&format!("green-{}", host.flat()), GREEN, *host, number)?;
+    }
+    testbed.probe_all()?;
+    testbed.wait_until_calm_since(testbed.probe()?.mark())?;
+    // ARP caches and MAC tables are filled, so no packet may be lost from here on.
+    let before = testbed.before()?;
+    testbed.wait_until_calm(&before)?;
+    let probes = testbed.probes_since(&before)?;
+    Ok(StepResult::new(&probes).nothing_lost().took("both networks verified", took, None))
+}
+
+/// Checks that broadcasts arrive once, that networks are isolated, and that an intruder reaches no VM.
+pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
+    let before = testbed.before()?;
+    let lab = &testbed.lab;
+    let names: Vec<&str> = lab.vms().map(Vm::name).collect();
+    let mut broadcast_probe = lab.broadcast_probe(&names)?;
+    for vm in lab.vms() {
+        broadcast_probe.broadcast(vm, format!("from {}", vm.name()).as_bytes())?;
+    }
+    let vni = lab.network(BLUE)?.vni.context("the network has no VNI")?;
+    let everybody = lab.vms().next().context("there are no VMs")?.spec().cidr.broadcast();
+    let frame = broadcast_frame([192, 168, 7, 200].into(), everybody, BROADCAST_PORT, b"from a stranger");
+    for host in lab.hosts() {
+        lab.intruder().send_vxlan(host.name().transport(), vni, &frame, 3)?;
+    }
+    let heard = broadcast_probe.listen(QUIET, TIMEOUT)?;
+    let mut wrong = Vec::new();
+    for to in lab.vms() {
+        for from in lab.vms() {
+            let payload = format!("from {}", from.name()).into_bytes();
+            let copies = heard[to.name()].get(&payload).copied().unwrap_or(0);
+            let same = to.spec().network == from.spec().network;
+            // It does not matter whether a VM receives its own broadcast.
+            if copies != usize::from(same) && to.name() != from.name() {
+                wrong.push(format!("{} received the broadcast of {} {copies} times", to.name(), from.name()));
+            }
+        }
+        if heard[to.name()].contains_key(b"from a stranger".as_slice()) {
+            wrong.push(format!("{} received the intruder's frame", to.name()));
+        }
+    }
+    let probes = testbed.probes_since(&before)?;
+    Ok(StepResult::new(&probes).nothing_lost().promise(wrong.is_empty(), || wrong.join("; ")))
+}
+
+fn create(testbed: &Testbed, name: &str, encapsulation: &str, pools: &[u8]) -> Result<()> {
+    let attached: Vec<String> = pools.iter().map(|pool| testbed.lab.attachment(*pool)).collect();
+    let pools = attached.iter().flat_map(|pool| ["--pool", pool]);
+    let head = ["network", "create", name, "--encapsulation", encapsulation, "--wait", "verified"];
+    let words: Vec<&str> = head.into_iter().chain(pools).collect();
+    announce(&format!("   asterctl {}", words.join(" ")));
+    testbed.lab.asterctl_ok(&words).map(drop).with_context(|| format!("creating network {name}"))
+}

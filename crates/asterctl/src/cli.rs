@@ -1,4 +1,4 @@
-//! The shape of the command line.
+//! The top-level commands and options.
 
 use clap::{Parser, Subcommand};
 
@@ -57,7 +57,7 @@ pub struct Cli {
     pub noun: Noun,
 }
 
-/// What a command is about. Commands that are no groups are described where they are defined.
+/// A top-level command. The help of a command without subcommands is at its own type.
 #[derive(Debug, Subcommand)]
 pub enum Noun {
     Status(Status),
@@ -141,7 +141,7 @@ mod tests {
         check(&Cli::command(), "");
     }
 
-    /// Words at a variant would stand before those of the command itself, and hide them.
+    /// A doc comment on an enum variant would override the help of the command's own type.
     #[test]
     fn long_help_says_more_than_the_list_of_commands() {
         let cli = Cli::command();

@@ -1,4 +1,4 @@
-//! This machine's time. Certificates are made and judged by it.
+//! The local clock, used to issue and check certificates.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

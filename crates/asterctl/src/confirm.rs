@@ -1,4 +1,4 @@
-//! Questions to whoever sits at the terminal. A script is asked nothing: it is warned, and goes on.
+//! Confirmation prompts. Without a terminal, the command prints a warning and continues.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -6,8 +6,7 @@ use anyhow::{Context as _, Result};
 
 use crate::{exit::usage, output};
 
-/// Tells what a change means, and asks whether it is to be made; `yes` is the answer that was given
-/// beforehand.
+/// Prints the consequence of a change, and asks for confirmation unless `yes` is set.
 ///
 /// # Errors
 /// The answer is no.

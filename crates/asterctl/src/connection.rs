@@ -1,4 +1,4 @@
-//! Whom to ask, and with which certificates.
+//! Connection options: endpoints, certificates and timeout.
 
 use std::{
     path::{Path, PathBuf},
@@ -44,14 +44,15 @@ pub struct ConnectionArgs {
 }
 
 impl ConnectionArgs {
-    /// Who this is, and until when; `None` if the certificate can't be read, which the connection tells.
+    /// The name and expiry of the client certificate; `None` if it can't be read, which [`Self::client`]
+    /// reports.
     pub fn own_certificate(&self) -> Option<OwnCertificate> {
         let certificate = Certificate::from_pem("--cert", &std::fs::read(self.cert.as_ref()?).ok()?).ok()?;
         let ends_ms = u64::try_from(certificate.ends()).unwrap_or(0).saturating_mul(1000);
         Some(OwnCertificate { name: certificate.common_name().to_owned(), ends_ms })
     }
 
-    /// A client that has not asked anybody yet.
+    /// Creates a client without connecting.
     pub fn client(&self) -> Result<Client> {
         if self.endpoints.iter().all(|endpoint| endpoint.trim().is_empty()) {
             return Err(usage("no endpoints; use --endpoints HOST:PORT,... or set ASTERISM_ENDPOINTS"));
@@ -66,7 +67,7 @@ impl ConnectionArgs {
             attempt_timeout: ATTEMPT_TIMEOUT,
         });
         client.map_err(|failure| match failure.class {
-            // Nobody was asked yet: it is the arguments that are refused.
+            // No request was sent yet, so the arguments are at fault.
             Class::Refused => usage(failure.message),
             Class::NotPermitted
             | Class::NotFound
@@ -76,7 +77,7 @@ impl ConnectionArgs {
         })
     }
 
-    /// What is shown and trusted, from whatever form the files have.
+    /// Reads and checks the CA, certificate and key, and converts them to normalised PEM.
     fn security(&self) -> Result<Security> {
         let ca = given(self.ca.as_deref(), "--ca", "ASTERISM_CA")?;
         let cert = given(self.cert.as_deref(), "--cert", "ASTERISM_CERT")?;
@@ -104,7 +105,7 @@ impl ConnectionArgs {
     }
 }
 
-/// Every replica would refuse it.
+/// Rejects a certificate that is expired or not valid yet, since every replica would refuse it.
 fn require_valid(path: &Path, certificate: &Certificate, now: i64) -> Result<()> {
     if certificate.is_valid_at(now) {
         return Ok(());

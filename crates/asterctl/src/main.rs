@@ -1,7 +1,7 @@
-//! `asterctl`, the operators' command: arguments in, requests to the cluster, tables or documents out.
+//! `asterctl`, the command line client. It sends requests to the cluster and prints tables or documents.
 //!
-//! Data goes to stdout and everything else to stderr; the exit code tells the class of a failure ([`exit`]).
-//! Decides nothing about networks: what is valid is the cluster's to say.
+//! Data goes to stdout and everything else to stderr. The exit code gives the class of a failure ([`exit`]).
+//! The cluster, not the client, validates changes and decides about networks.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -41,7 +41,7 @@ fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> anyhow::Result<()> {
-    // One thread: a client waits, it does not compute.
+    // One thread is enough, since the client mostly waits for I/O.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(commands::run(cli))
 }

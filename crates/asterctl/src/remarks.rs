@@ -1,5 +1,4 @@
-//! What is worth knowing of a change that was made, and was no reason to refuse it. Told on stderr; whatever
-//! can't be asked is left out.
+//! Notes on stderr after a successful change. A note is omitted if its data can't be read.
 
 use std::collections::BTreeSet;
 
@@ -8,13 +7,13 @@ use asterism_model::Name;
 
 use crate::output;
 
-/// On a pool that was added.
+/// Prints notes about a new pool.
 pub async fn on_pool(client: &mut Client, pool: &Name) {
     let Ok(answer) = client.call(v1::ListPoolsRequest::default()).await else { return };
     tell(twin("pool", pool, answer.pools.iter().map(|pool| pool.name.as_str())));
 }
 
-/// On a network that was created or changed.
+/// Prints notes about a new or changed network.
 pub async fn on_network(client: &mut Client, network: &Name) {
     let Ok(networks) = client.call(v1::ListNetworksRequest::default()).await else { return };
     tell(twin("network", network, networks.networks.iter().map(|network| network.name.as_str())));
@@ -22,7 +21,7 @@ pub async fn on_network(client: &mut Client, network: &Name) {
     let Ok(hosts) = client.call(v1::ListHostsRequest::default()).await else { return };
     let with_hosts: BTreeSet<&str> =
         hosts.hosts.iter().filter_map(|host| Some(host.name.split_once('/')?.0)).collect();
-    // The others' hosts come by themselves.
+    // XCP-ng pools get their hosts automatically.
     let is_static = |name: &str| pools.pools.iter().any(|pool| pool.name == name && pool.xapi.is_none());
     let own = networks.networks.iter().find(|it| it.name == network.as_str());
     if let Some(own) = own {
@@ -38,7 +37,7 @@ pub async fn on_network(client: &mut Client, network: &Name) {
     }
 }
 
-/// Hosts that are not in a network though their pool is, and VMs' ports that send more than it takes.
+/// Reports hosts that are left out of the network, and VM ports whose frames are too large for it.
 async fn on_hosts(client: &mut Client, network: &v1::Network) {
     let left_out = network.left_out.iter().map(|it| format!("{} is left out: {}", it.host, it.why));
     tell_some(left_out.collect());
@@ -48,7 +47,7 @@ async fn on_hosts(client: &mut Client, network: &v1::Network) {
     tell_some(lost.map(|problem| problem.text).collect());
 }
 
-/// As many as anybody reads after each command.
+/// Prints the first few notes, and counts the rest.
 fn tell_some(remarks: Vec<String>) {
     const TOLD: usize = 5;
     let more = remarks.len().saturating_sub(TOLD);
@@ -56,7 +55,7 @@ fn tell_some(remarks: Vec<String>) {
     tell((more > 0).then(|| format!("and {more} more: see `asterctl verify`")));
 }
 
-/// Another thing whose name differs in nothing but upper and lower case: the wrong one is easily taken.
+/// A note about another object whose name differs only in case, since the two are easily confused.
 fn twin<'a>(kind: &str, name: &Name, mut known: impl Iterator<Item = &'a str>) -> Option<String> {
     let name = name.as_str();
     let twin = known.find(|other| *other != name && other.eq_ignore_ascii_case(name))?;

@@ -1,4 +1,4 @@
-//! The way of frames between two hosts of a network, and what `verify` found on it.
+//! Finds the path between two hosts of a network, and the problems of `verify` that affect it.
 
 use std::{collections::BTreeSet, iter};
 
@@ -7,9 +7,9 @@ use asterism_api::v1;
 use crate::view::topology::stands_by;
 
 pub enum Path<'a> {
-    /// From one host to the other.
+    /// The hosts from source to destination.
     Whole(Vec<&'a str>),
-    /// The two are not connected: the hosts that should connect them.
+    /// There is no path. These hosts should connect the two ends.
     Broken(BTreeSet<&'a str>),
 }
 
@@ -27,7 +27,7 @@ impl<'a> Path<'a> {
         Self::Whole(rising.chain(down[..=turn].iter().rev().copied()).collect())
     }
 
-    /// Whether a problem is on the path, and worth more than a note.
+    /// Whether a problem is on the path and worse than a note.
     pub fn has(&self, problem: &v1::Problem) -> bool {
         if matches!(problem.severity(), v1::problem::Severity::Note | v1::problem::Severity::Unspecified) {
             return false;
@@ -36,7 +36,7 @@ impl<'a> Path<'a> {
             [&problem.host, &problem.peer].into_iter().flatten().map(String::as_str).collect();
         match (self, ends.as_slice()) {
             (Self::Broken(hosts), ends) => ends.iter().all(|end| hosts.contains(end)),
-            // A whole pool or network, which these hosts do without.
+            // A problem of a whole pool or network does not affect a complete path.
             (Self::Whole(_), []) => false,
             // A host may be cut off from the root and still reach its neighbour.
             (Self::Whole(hosts), [host]) => {
@@ -49,14 +49,14 @@ impl<'a> Path<'a> {
     }
 }
 
-/// The host, and those that its frames pass on their way to the root, as far as the tunnels are up.
+/// The path from a host toward the root, as far as the tunnels are up.
 fn way_up<'a>(topology: &'a v1::Topology, from: &'a str) -> Vec<&'a str> {
     let next = |host: &&str| {
         let mut uplinks = topology.links.iter().filter(|link| link.from == **host);
         let used = uplinks.find(|link| !stands_by(link) && link.state() != v1::LinkState::Down)?;
         Some(used.to.as_str())
     };
-    // While centers change, links may lead in a circle: no way is longer than there are links.
+    // Links may form a cycle while centers change, so limit the length to the number of links.
     iter::successors(Some(from), next).take(topology.links.len() + 1).collect()
 }
 

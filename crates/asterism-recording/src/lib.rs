@@ -1,8 +1,8 @@
-//! A leadership on record: what its reconciler was told, when, and what it wanted done, a line of JSON each.
+//! Records a leadership as JSON lines: the reconciler's events with their times, and its actions.
 //!
-//! The reconciler is a function of its events. Told the same again it wants the same again ([`replay()`]);
-//! another version of it shows where it would have gone another way. Of states and pictures only what has
-//! changed is written (RFC 6902). Secrets stand in them sealed, or as a digest, as they do in memory.
+//! The reconciler is a function of its events, so [`replay()`] gives the same actions, or shows where another
+//! version decides differently. States and pictures are written as differences (RFC 6902). Their secrets are
+//! encrypted or hashed, as they are in memory.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -21,7 +21,7 @@ use serde_json::Value;
 
 pub use replay::{Difference, ReadError, Replayed, replay};
 
-/// The first line: with what the reconciler began.
+/// The first line: the reconciler's initial settings and state.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Head {
     /// Version of the program.
@@ -29,7 +29,7 @@ pub struct Head {
     pub node: NodeId,
     pub cluster: ClusterId,
     pub epoch: u64,
-    /// By the node's clock.
+    /// The start of the leadership, by the node's clock.
     pub time: Timestamp,
     pub settings: Settings,
     pub at: Tick,
@@ -40,15 +40,15 @@ pub struct Head {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Line {
-    /// An event.
+    /// A complete event.
     Told { at: Tick, event: Value },
-    /// One that differs in this from the last about the same subject.
+    /// An event as a patch to the previous event about the same subject.
     Changed { at: Tick, of: String, by: json_patch::Patch },
-    /// What was wanted after the events before: all that was to do, in order, in words.
+    /// Descriptions of all actions that followed the preceding events, in order.
     Wanted(Vec<String>),
 }
 
-/// Writes a record.
+/// Writes a recording.
 pub struct Recorder<W> {
     out: W,
     known: Known,
@@ -56,17 +56,17 @@ pub struct Recorder<W> {
 
 impl<W: Write> Recorder<W> {
     /// # Errors
-    /// It can't be written.
+    /// Writing fails.
     pub fn begin(out: W, head: &Head) -> io::Result<Self> {
         let mut recorder = Self { out, known: Known::of(head)? };
         recorder.write(head)?;
         Ok(recorder)
     }
 
-    /// The reconciler was told something.
+    /// Records an event that the reconciler received.
     ///
     /// # Errors
-    /// It can't be written.
+    /// Writing fails.
     pub fn told(&mut self, at: Tick, event: &Event) -> io::Result<()> {
         let event_now = serde_json::to_value(event)?;
         let subject = subject(event);
@@ -84,16 +84,16 @@ impl<W: Write> Recorder<W> {
         Ok(())
     }
 
-    /// All that the reconciler wants done, as [`in_words`] has it.
+    /// Records the reconciler's actions, as described by [`in_words`].
     ///
     /// # Errors
-    /// It can't be written.
+    /// Writing fails.
     pub fn wanted(&mut self, actions: Vec<String>) -> io::Result<()> {
         self.write(&Line::Wanted(actions))
     }
 
     /// # Errors
-    /// It can't be written.
+    /// Writing fails.
     pub fn flush(&mut self) -> io::Result<()> {
         self.out.flush()
     }
@@ -104,7 +104,8 @@ impl<W: Write> Recorder<W> {
     }
 }
 
-/// An action as it stands on record; the picture that a transaction was compared with is on record already.
+/// Describes an action for the recording. A transaction's picture is omitted, since it was recorded as an
+/// event.
 pub fn in_words(action: &Action) -> String {
     if let Action::Transact { host, stored, fence, state: _, diff, picture: _ } = action {
         format!("Transact {{ host: {host}, stored: {stored}, fence: {fence}, diff: {diff:?} }}")
@@ -124,7 +125,7 @@ impl Known {
     }
 }
 
-/// Of events that show the whole of something: of what.
+/// The subject of an event that carries a complete state or picture; `None` for other events.
 fn subject(event: &Event) -> Option<String> {
     if let Event::State(_) = event {
         Some("state".into())

@@ -1,4 +1,4 @@
-//! Tells a reconciler what stands on record, and compares what it wants.
+//! Replays recorded events to a reconciler, and compares its actions with the recorded ones.
 
 use std::{
     io::{self, BufRead},
@@ -9,17 +9,17 @@ use asterism_planner::{Event, Reconciler, Tick};
 
 use super::{Head, Known, Line, in_words, subject};
 
-/// What came of it.
+/// The result of a replay.
 #[derive(Debug)]
 pub struct Replayed {
     pub head: Head,
     pub events: usize,
     pub actions: usize,
-    /// The first one ends the replay: what follows on record is the answer to something else.
+    /// The first difference ends the replay, since later events depend on the recorded actions.
     pub difference: Option<Difference>,
 }
 
-/// Where a reconciler wants something else than the one on record.
+/// A point at which the replayed actions differ from the recorded ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     /// Counted from 1.
@@ -29,7 +29,7 @@ pub struct Difference {
     pub now: Vec<String>,
 }
 
-/// Why something is no record.
+/// Why a recording can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     #[error(transparent)]
@@ -40,10 +40,10 @@ pub enum ReadError {
     Line { line: usize, problem: String },
 }
 
-/// A last line that was cut short, as a process that was killed leaves it, is no fault.
+/// Replays a recording. A truncated last line, as left by a killed process, is ignored.
 ///
 /// # Errors
-/// It can't be read, or is no record.
+/// The input can't be read, or is not a recording.
 pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
     let mut lines = input.lines().enumerate().peekable();
     let (_, first) = lines.next().ok_or(ReadError::Empty)?;
@@ -136,7 +136,7 @@ mod tests {
         ]
     }
 
-    /// A leader that hears of a pool, and then of its host.
+    /// Records a leadership that starts with a pool and then gets a host.
     fn record(settings: Settings) -> String {
         let operations = operations();
         let head = Head {

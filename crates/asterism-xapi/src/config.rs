@@ -1,4 +1,4 @@
-//! What can be tuned about the session with a pool.
+//! The settings of a pool session.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -6,79 +6,80 @@ use asterism_model::{XapiAddress, XapiUuid};
 
 use crate::{backoff::Backoff, secret::Secret, tls::Trust};
 
-/// How to reach one pool, and how patiently.
+/// The addresses, credentials, deadlines and limits for one pool.
 #[derive(Debug, Clone)]
 pub struct XapiConfig {
-    /// Where the operator says that the pool is: the first to be asked for its master.
+    /// The addresses that the operator gave. They are tried before `members`.
     pub addresses: BTreeSet<XapiAddress>,
-    /// Hosts that the pool had when it was last seen, any of which may be its master by now. Members are
-    /// learned besides.
+    /// The pool's last known hosts, any of which may be the master now. The session also learns members from
+    /// the pool.
     pub members: BTreeSet<XapiAddress>,
-    /// `pool.uuid`. Whoever answers with another is no member: a host that was ejected is a master of its
-    /// own, and takes the same password. `None` for the first contact only.
+    /// The expected `pool.uuid`; `None` only for the first contact. The check is needed because an ejected
+    /// host becomes the master of its own pool, and accepts the same password.
     pub expected_pool: Option<XapiUuid>,
     pub user: String,
     pub password: Secret,
     pub trust: Trust,
-    /// Names us in the pool's list of sessions, `asterism/<node>`. XAPI caps root's sessions by originator,
-    /// so that others' leaks don't cost us ours; those of other users by user.
+    /// Our name in the pool's session list: `asterism/<node>`. XAPI limits root's sessions per originator, so
+    /// other clients' leaked sessions don't evict ours. Sessions of other users are limited per user.
     pub originator: String,
-    /// PEM of the CA that the pool's hosts shall believe controllers by. `None` where nothing is going to be
+    /// The CA with which the pool's hosts should verify controllers, as PEM; `None` if none is to be
     /// installed.
     pub authority: Option<String>,
-    /// How much longer the account is left alone, since the pool refused it before this session.
+    /// How long to wait before the first login, because the pool refused the account earlier.
     pub refused_for: Option<Duration>,
     pub deadlines: Deadlines,
     pub limits: Limits,
     pub backoff: Backoff,
 }
 
-/// How long to wait for what.
+/// Timeouts and waiting times.
 #[derive(Debug, Clone, Copy)]
 pub struct Deadlines {
-    /// For dialling and for the TLS handshake, each.
+    /// For the TCP connection, and again for the TLS handshake.
     pub connect: Duration,
-    /// From dialling to the pool's uuid, at one address, which is two answers. A busy dom0 was seen to take
-    /// 30 s for one.
+    /// For connecting to one address, logging in and reading the pool's uuid. A busy dom0 can take 30 s for
+    /// each of the two responses.
     pub login: Duration,
-    /// The likeliest address is asked alone for this long, then all others too.
+    /// How long only the most likely address is tried, before all others are tried too.
     pub head_start: Duration,
     /// For calls that read or write the pool's database.
     pub call: Duration,
-    /// For calls that make a host do something: a plug configures bridges, and its host may be slow.
+    /// For calls that run on a host, which may be slow. A plug, for example, configures bridges.
     pub plug: Duration,
-    /// How long `event.from` may wait for an event. What it costs is the time until a silent death is
-    /// noticed.
+    /// The timeout of `event.from`. A longer one delays detecting a master that fails without closing the
+    /// connection.
     pub event: Duration,
-    /// How late `event.from` may be besides, with a master that answers at once: up to 10 s in old versions,
-    /// which look at the time in such steps.
+    /// How much `event.from` may exceed its timeout, even on a fast master. Old versions check the timeout
+    /// only every 10 s.
     pub event_overshoot: Duration,
-    /// For the records of all classes, which is megabytes for a big pool.
+    /// For reading all records: megabytes for a large pool.
     pub resync: Duration,
-    /// Until Xen Orchestra's plugin answers to a change, where it is at work.
+    /// For an active Xen Orchestra plugin to react to a change.
     pub plugin: Duration,
-    /// For saying goodbye, in the background.
+    /// For logging out in the background.
     pub logout: Duration,
-    /// An address that refused our account is left alone for this long: failed logins cost the host seconds,
+    /// The pause before retrying an address that refused the account. Failed logins cost the host seconds,
     /// fill its logs, and may lock the account.
     pub refused: Duration,
-    /// The same after as many refusals as [`Limits::refusals`].
+    /// The pause after [`Limits::refusals`] refusals.
     pub refused_again: Duration,
 }
 
-/// What is too much.
+/// Limits on sizes and counts.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// Longest answer, in bytes. All records of a pool with 64 hosts and 5,000 VIFs are about 10 MB.
     pub answer: usize,
-    /// Hints followed from one address: two slaves may point at each other.
+    /// The maximum number of redirects from one address: two slaves may name each other as master.
     pub hints: usize,
-    /// How often an account is refused before it is given up for long. A directory locks an account after
-    /// five or ten failures, as a rule, and others may use it too.
+    /// The number of refused logins before the long pause. Directory services usually lock an account after
+    /// five or ten failures, and other clients may share the account.
     pub refusals: u32,
-    /// Connections kept open while nobody uses them.
+    /// The maximum number of idle connections.
     pub idle_connections: usize,
-    /// Calls under way at once; further ones are refused. XAPI itself serves some hundred connections.
+    /// The maximum number of concurrent calls; further ones are refused. XAPI serves a few hundred
+    /// connections.
     pub calls: usize,
 }
 
@@ -108,7 +109,7 @@ impl Default for Limits {
 }
 
 impl XapiConfig {
-    /// The usual patience.
+    /// A configuration with the default deadlines and limits.
     pub fn new(
         addresses: BTreeSet<XapiAddress>,
         user: impl Into<String>,

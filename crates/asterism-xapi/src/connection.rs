@@ -1,8 +1,7 @@
-//! One connection to a host's XAPI: dial, TLS where the address asks for it, then HTTP/1.1 requests one at a
-//! time.
+//! One connection to a host's XAPI: TCP, TLS for `https` addresses, then one HTTP/1.1 request at a time.
 //!
-//! [`crate::http`] keeps a few of them. Every wait has a deadline; closing throws away what was not sent yet,
-//! so that a request that was given up does not arrive minutes later.
+//! [`crate::http`] pools these connections. Every wait has a deadline. Closing discards unsent data, so that
+//! an abandoned request does not arrive minutes later.
 
 use std::{io, pin::Pin, sync::Arc, time::Duration};
 
@@ -25,8 +24,8 @@ use tokio_openssl::SslStream;
 
 use crate::tls::{TlsConnector, TlsError, Trust, TrustError};
 
-/// A connection that waits for its next request is given up after twice this without a sign of life: a call
-/// must not go to a machine that was reset, and be waited for.
+/// The TCP keep-alive interval. An idle connection is closed after two intervals without a reply, so that no
+/// call waits on a machine that was reset.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 
 const HTTPS_PORT: u16 = 443;
@@ -36,13 +35,13 @@ const HTTP_PORT: u16 = 80;
 #[derive(Clone)]
 pub(crate) struct Dialer {
     address: XapiAddress,
-    /// `None` for an address that says `http://`.
+    /// `None` for an `http://` address.
     tls: Option<TlsConnector>,
-    /// For dialling and for the handshake, each.
+    /// For the TCP connection, and again for the TLS handshake.
     deadline: Duration,
 }
 
-/// Why a host was not reached. Cheap to clone, so that it can stand in a state that many watch.
+/// Why connecting failed. Cheap to clone, since it is published in the session state.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ConnectError {
     #[error("connecting to {address} timed out after {after:?}")]
@@ -69,14 +68,14 @@ pub enum ConnectError {
     },
 }
 
-/// Why a request has no answer.
+/// Why a request failed.
 #[derive(Debug)]
 pub(crate) enum RequestError {
-    /// Not one byte of it was sent.
+    /// No byte of the request was sent.
     NotSent(hyper::Error),
-    /// It may have been received and carried out.
+    /// The request may have been received and executed.
     Broken(hyper::Error),
-    /// The answer came, and was too long.
+    /// The response exceeded the size limit.
     TooLong,
     Status(StatusCode),
 }
@@ -102,7 +101,7 @@ impl Dialer {
         &self.address
     }
 
-    /// Connects, once.
+    /// Connects, without retrying.
     pub(crate) async fn dial(&self) -> Result<Connection, ConnectError> {
         let default_port = if self.address.is_https() { HTTPS_PORT } else { HTTP_PORT };
         let (host, port) = split_authority(self.address.authority(), default_port);
@@ -150,24 +149,24 @@ impl Dialer {
         let (requests, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|error| ConnectError::Http { address: self.address.clone(), source: Arc::new(error) })?;
-        // How it ends is told to whoever has a request under way.
+        // A connection error also reaches the pending request, so it can be dropped here.
         let driver = tokio::spawn(async move { drop(connection.await) }).abort_handle();
         Ok(Connection { requests, driver, certificate })
     }
 }
 
 impl Connection {
-    /// The certificate that the host showed; none over plain HTTP.
+    /// The fingerprint of the host's certificate; `None` over plain HTTP.
     pub(crate) fn certificate(&self) -> Option<CertificateFingerprint> {
         self.certificate
     }
 
-    /// Whether it can take a request, as far as is known.
+    /// Whether the connection appears ready for a request.
     pub(crate) fn is_open(&self) -> bool {
         self.requests.is_ready()
     }
 
-    /// One request and its whole answer of at most `limit` bytes. The caller bounds the time.
+    /// Sends a request and reads a response of at most `limit` bytes. The caller sets the deadline.
     pub(crate) async fn request(
         &mut self,
         request: Request<Full<Bytes>>,
@@ -188,8 +187,7 @@ impl Connection {
             Err(error) if error.is::<LengthLimitError>() => Err(RequestError::TooLong),
             Err(error) => match error.downcast::<hyper::Error>() {
                 Ok(error) => Err(RequestError::Broken(*error)),
-                // `Limited` has no third kind; what is not understood counts as an answer that cannot be
-                // used.
+                // `Limited` has no other errors. Treat an unknown one as an unusable response.
                 Err(_) => Err(RequestError::TooLong),
             },
         }

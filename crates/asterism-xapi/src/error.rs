@@ -1,4 +1,4 @@
-//! Why there is no session with a pool, in words for the operator who has to do something about it.
+//! Errors of sessions and calls, with messages for operators.
 
 use std::{collections::BTreeSet, fmt, sync::Arc};
 
@@ -13,14 +13,13 @@ use crate::{
     tls::{TlsError, TrustError},
 };
 
-/// Attempts that are shown of a search that failed: a big pool has many hosts, and most say the same.
+/// How many attempts of a failed search are shown. In a large pool most hosts give the same error.
 const SHOWN_ATTEMPTS: usize = 5;
 
-/// Why a pool is not reached, or not believed. Cheap to clone, so that it can stand in a state that many
-/// watch.
+/// Why there is no session with a pool. Cheap to clone, since it is published in the session state.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum XapiError {
-    /// The configuration is unusable; nothing was dialled.
+    /// The trust settings are invalid; no connection was attempted.
     #[error("the pool's trust is unusable")]
     Trust(#[source] Arc<TrustError>),
     #[error("no address is given: expected that of the pool's master")]
@@ -31,7 +30,7 @@ pub enum XapiError {
         #[source]
         source: HttpError,
     },
-    /// The certificate is another one than expected: a new one, or somebody in between.
+    /// The certificate is not the expected one: it was replaced, or the connection is intercepted.
     #[error(
         "{address} is not trusted: its certificate has fingerprint {found}, expected {}",
         Alternatives(expected)
@@ -47,7 +46,7 @@ pub enum XapiError {
         #[source]
         source: Arc<TlsError>,
     },
-    /// It speaks HTTP, or something, and not as a XAPI does.
+    /// The server responds, but not like XAPI.
     #[error("{address} is no XAPI: expected the address of an XCP-ng or XenServer host")]
     NotXapi {
         address: XapiAddress,
@@ -60,7 +59,7 @@ pub enum XapiError {
     MasterUnknown { address: XapiAddress, named: String },
     #[error("{address} refuses user `{user}`: wrong name or password")]
     Authentication { address: XapiAddress, user: String },
-    /// As of an Active Directory user who is in no group that the pool knows.
+    /// For example an Active Directory user who is in no group that the pool knows.
     #[error(
         "{address} does not let user `{user}` in: the pool has no role for the account, it is suspended, or its directory does not answer"
     )]
@@ -68,7 +67,7 @@ pub enum XapiError {
     /// The account was refused before, and is not tried again yet.
     #[error("{address} refused user `{user}`, and is left alone for a while")]
     LeftAlone { address: XapiAddress, user: String },
-    /// The account was refused so often that it might be locked.
+    /// Logins are suspended, since more refusals could lock the account.
     #[error(
         "the pool refuses user `{user}`{}: so that the account is not locked, it is tried again only after a day, or when the pool \
          was checked with it or got another one",
@@ -76,12 +75,12 @@ pub enum XapiError {
     )]
     GivenUp {
         user: String,
-        /// How often, in this session.
+        /// The number of refusals in this session.
         refusals: u32,
-        /// How it was refused last; unknown where that was before this session.
+        /// The last refusal; `None` if it happened before this session.
         refusal: Option<Arc<XapiError>>,
     },
-    /// A member that was ejected, or somebody else who took over the address.
+    /// The host was ejected, or another pool's host has taken over the address.
     #[error("{address} is the master of pool {found}, expected {expected}")]
     WrongPool { address: XapiAddress, found: XapiUuid, expected: XapiUuid },
     #[error("{address} is up, and not in service")]
@@ -92,7 +91,7 @@ pub enum XapiError {
     },
     #[error("user `{user}` lacks rights: expected those of a pool operator; missing are {}", missing.join(", "))]
     Rights { user: String, missing: Vec<String> },
-    /// XAPI refused a call that it has no reason to refuse.
+    /// XAPI refused a call unexpectedly.
     #[error("{address} refused {method}")]
     Refused {
         address: XapiAddress,
@@ -113,14 +112,14 @@ pub enum XapiError {
 }
 
 impl XapiError {
-    /// Whether the account was refused, and no address is left that might take it.
+    /// Whether the account was refused, and no other address could accept it.
     pub fn is_refusal(&self) -> bool {
         match self {
             Self::Authentication { .. }
             | Self::Authorization { .. }
             | Self::LeftAlone { .. }
             | Self::GivenUp { .. } => true,
-            // Slaves lead to a master that has refused it.
+            // A slave only redirects to the master, which refused the account.
             Self::NoMaster { attempts } => {
                 let says_nothing = |it: &Self| matches!(it, Self::Slave { .. });
                 attempts.iter().any(Self::is_refusal)
@@ -144,7 +143,7 @@ impl XapiError {
     }
 }
 
-/// How something shows that it is no XAPI.
+/// Why a server was not recognised as XAPI.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum NotXapi {
     #[error("the request was turned away")]
@@ -153,10 +152,10 @@ pub enum NotXapi {
     Answer(#[source] Malformed),
 }
 
-/// Why a call in a session has no result.
+/// Why a call failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CallError {
-    /// XAPI said no.
+    /// XAPI returned an error.
     #[error("XAPI refused it")]
     Failed(#[source] XapiFailure),
     #[error("there is no answer")]
@@ -166,7 +165,7 @@ pub enum CallError {
 }
 
 impl CallError {
-    /// Whether nothing else is to be expected of this session.
+    /// Whether this error makes the session unusable.
     pub(crate) fn ends_session(&self) -> bool {
         match self {
             Self::Failed(failure) => matches!(
@@ -177,7 +176,7 @@ impl CallError {
         }
     }
 
-    /// The same, as what it means for the session with `address`.
+    /// Converts this error to an error of the session with `address`.
     pub(crate) fn at(self, address: &XapiAddress, method: &'static str, user: &str) -> XapiError {
         let address = address.clone();
         match self {
@@ -216,7 +215,7 @@ fn from_http(address: XapiAddress, error: HttpError) -> XapiError {
                 source: HttpError::NotConnected(ConnectError::Tls { address: address.clone(), source }),
                 address,
             },
-            // Something that answers a TLS greeting with other bytes.
+            // The server answered the TLS hello with another protocol.
             TlsError::Handshake(_) | TlsError::Library(_) => XapiError::NotXapi {
                 source: NotXapi::Http(HttpError::NotConnected(ConnectError::Tls {
                     address: address.clone(),
@@ -239,7 +238,7 @@ fn from_http(address: XapiAddress, error: HttpError) -> XapiError {
     }
 }
 
-/// Whether the connection went in the middle of the handshake, as when the host restarts.
+/// Whether the connection was lost during the handshake, as when the host restarts.
 fn is_lost(error: &openssl::ssl::Error) -> bool {
     let is_end = |reason: Option<&str>| reason == Some("unexpected eof while reading");
     match error.ssl_error() {
@@ -248,7 +247,7 @@ fn is_lost(error: &openssl::ssl::Error) -> bool {
     }
 }
 
-/// The address of a host that `address`'s XAPI names by its bare IP address: the same scheme and port.
+/// Builds the XAPI address of `host`, a bare IP address, with the scheme and port of `address`.
 pub(crate) fn hint(address: &XapiAddress, host: &str) -> Option<XapiAddress> {
     let scheme = if address.is_https() { "https" } else { "http" };
     let default_port = if address.is_https() { 443 } else { 80 };

@@ -1,7 +1,7 @@
-//! The answer of `event.from`: what changed, how many objects there are, and where to go on.
+//! Parses the response of `event.from`: changed objects, object counts, and the next token.
 //!
-//! Pure. It is no log: for each object there is one event at most, with the current record; deletions may be
-//! missing, and then the counts disagree.
+//! The response is not a log: it has at most one event per object, with the current record. Deletions may be
+//! missing, which the counts reveal.
 
 use std::collections::BTreeMap;
 
@@ -13,18 +13,18 @@ use crate::{
     records::{Class, Fields},
 };
 
-/// One answer.
+/// One response of `event.from`.
 #[derive(Debug, PartialEq)]
 pub struct Batch {
-    /// In the order of the answer. Apply all of it, then look.
+    /// In the order of the response. Apply all events before using the records.
     pub events: Vec<Event>,
-    /// How many objects of each watched class there are, where it is told.
+    /// The number of objects per watched class, where XAPI reports it.
     pub counts: BTreeMap<Class, usize>,
     /// For the next call of the same session, with the same classes.
     pub token: String,
 }
 
-/// What became of one object.
+/// A change of one object.
 #[derive(Debug, PartialEq)]
 pub struct Event {
     pub class: Class,
@@ -34,9 +34,9 @@ pub struct Event {
 
 #[derive(Debug, PartialEq)]
 pub enum Change {
-    /// Made or changed: its record.
+    /// The object was created or changed, and has this record.
     Put(Value),
-    /// Made or changed, and the record is missing.
+    /// The object was created or changed, but the event has no record.
     Unshown,
     Gone,
 }
@@ -61,7 +61,7 @@ impl Batch {
 
 fn event(mut event: Value) -> Option<Event> {
     let fields = Fields::of(&event);
-    // Lower case in all versions seen; nothing says that it stays so.
+    // All known versions use lower case, but that is not guaranteed.
     let class = Class::from_event_name(&fields.text("class").to_ascii_lowercase())?;
     let object = fields.reference("ref")?;
     let change = match fields.text("operation") {

@@ -1,38 +1,38 @@
-//! What XAPI says when it says no: a code and parameters, and what follows from them.
+//! XAPI's error responses, and their classification.
 
 use std::fmt;
 
-/// An error that XAPI answered.
+/// An error returned by XAPI.
 #[derive(Clone, PartialEq, Eq)]
 pub struct XapiFailure {
     /// Such as `HANDLE_INVALID`.
     pub code: String,
-    /// In an order that belongs to the code.
+    /// Their order and meaning depend on the code.
     pub params: Vec<String>,
 }
 
-/// What a failure means for the session it came in.
+/// What a failure means for the session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FailureKind {
-    /// The session is gone: it expired, somebody logged it out, or XAPI restarted.
+    /// The session expired or was logged out, or XAPI restarted.
     SessionInvalid,
-    /// Another host is the master; its address, as this host knows it.
+    /// This host is a slave, and names this address as its master.
     Slave { master: String },
     /// User or password is wrong.
     Authentication,
-    /// Name and password are right, and the account may not use the pool.
+    /// User and password are correct, but the account may not use the pool.
     Authorization,
-    /// The host waits for its master, or for itself, and serves nobody.
+    /// The host is booting or waiting for its master, and serves no requests.
     Emergency,
-    /// The user may not do this; the permission.
+    /// The user lacks this permission.
     Denied { permission: String },
-    /// The object is gone.
+    /// The object does not exist.
     Gone,
-    /// The method is not there, in this version.
+    /// This version lacks the method.
     Unknown,
-    /// Takes fewer parameters, in this version.
+    /// The method takes fewer parameters in this version.
     ParameterCount,
-    /// All others: a matter of the call.
+    /// Any other failure, which affects only the call.
     Other,
 }
 
@@ -70,7 +70,7 @@ impl XapiFailure {
         self.code == code
     }
 
-    /// Without what it echoes: for calls whose parameters are secret.
+    /// Removes the parameters, which may echo a secret from the request.
     pub(crate) fn without_params(self) -> Self {
         Self { code: self.code, params: Vec::new() }
     }
@@ -79,7 +79,7 @@ impl XapiFailure {
 impl fmt::Display for XapiFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", shown(&self.code))?;
-        // Its parameter is the session's reference: whoever has it is logged in.
+        // The parameter of SESSION_INVALID is the session reference, which is a credential.
         if self.kind() == FailureKind::SessionInvalid || self.params.is_empty() {
             return Ok(());
         }
@@ -96,7 +96,7 @@ impl fmt::Debug for XapiFailure {
 
 impl std::error::Error for XapiFailure {}
 
-/// A stranger's text, fit for a log: short, and in one line.
+/// Shortens untrusted text and replaces its control characters, for logs and messages.
 pub(crate) fn shown(text: &str) -> String {
     let mut short: String = text.chars().take(SHOWN).map(|c| if c.is_control() { ' ' } else { c }).collect();
     if short.len() < text.len() {

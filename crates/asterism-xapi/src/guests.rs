@@ -1,8 +1,8 @@
-//! What the watched records leave open about networks with our key: who the VMs on them are, and which
-//! networks have just appeared.
+//! Tracks what the watched records don't show about our networks: the names of their VMs, and which networks
+//! are new.
 //!
-//! Pure: says which VM is to be looked up next, and is told what was found. VMs are not watched, since their
-//! records are the largest and change most often.
+//! This module does no I/O: it selects the next VM to look up, and stores the result. VMs are not watched,
+//! since their records are the largest and change most often.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,12 +17,12 @@ use crate::records::{Records, VmRecord};
 /// How long a network counts as new. An import makes the VM's interface within a second of its network,
 /// unless the pool's master is very busy.
 const NEW_FOR: Duration = Duration::from_secs(10);
-/// How many VMs of a network are looked up; operators are told no more names than that.
+/// The maximum number of VMs per network that are looked up and shown by name.
 const NAMED: usize = 100;
-/// When a VM is looked up again: it may have another name.
+/// How long a VM's record is cached, since the VM may be renamed.
 const KNOWN_FOR: Duration = Duration::from_secs(600);
 
-/// What is known besides the records.
+/// Data that supplements the watched records.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Guests {
     /// VMs with an interface on one of our networks, as far as they were looked up.
@@ -31,18 +31,18 @@ pub struct Guests {
     pub new_networks: BTreeSet<ObjectRef>,
 }
 
-/// Keeps [`Guests`] during a session.
+/// Maintains [`Guests`] during a session.
 #[derive(Debug, Default)]
 pub(crate) struct GuestBook {
     known: Guests,
     /// When each network with our key was seen for the first time in this session.
     appeared: BTreeMap<ObjectRef, Instant>,
-    /// VMs to be known, and when each was looked up, whatever came of it.
+    /// The VMs to look up, each with the time of the last attempt.
     asked: BTreeMap<ObjectRef, Option<Instant>>,
 }
 
 impl GuestBook {
-    /// Takes in the records as they are now.
+    /// Updates the networks and VMs from the current records.
     pub(crate) fn update(&mut self, records: &Records, now: Instant) -> &Guests {
         let ours = records.networks.iter().filter(|(_, it)| it.other_config.contains_key(POOL_NETWORK_KEY));
         let mut vms: BTreeMap<&ObjectRef, BTreeSet<&ObjectRef>> =
@@ -69,7 +69,7 @@ impl GuestBook {
         &self.known
     }
 
-    /// A VM that is to be looked up now; it counts as asked for.
+    /// Returns the next VM that is due for a lookup, and records the attempt.
     pub(crate) fn next(&mut self, now: Instant) -> Option<ObjectRef> {
         let is_due = |asked: &Option<Instant>| asked.is_none_or(|at| at + KNOWN_FOR <= now);
         let (vm, asked) = self.asked.iter_mut().find(|(_, asked)| is_due(asked))?;
@@ -77,7 +77,7 @@ impl GuestBook {
         Some(vm.clone())
     }
 
-    /// What a look found; `None` for a VM that is gone.
+    /// Stores the result of a lookup; `None` if the VM no longer exists.
     pub(crate) fn learn(&mut self, vm: ObjectRef, record: Option<VmRecord>) {
         match record {
             Some(record) if self.asked.contains_key(&vm) => drop(self.known.vms.insert(vm, record)),
@@ -85,7 +85,7 @@ impl GuestBook {
         }
     }
 
-    /// When a network that is new now is so no longer.
+    /// The next time at which a network stops being new.
     pub(crate) fn changes_at(&self) -> Option<Instant> {
         self.known
             .new_networks

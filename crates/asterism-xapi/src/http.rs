@@ -1,8 +1,8 @@
-//! POSTs to one host's XAPI over a few kept connections.
+//! An HTTP client for one host's XAPI, with a small connection pool.
 //!
-//! One connection is held by a blocked `event.from`, so others are dialled as calls need them and kept while
-//! they are good. The server closes idle ones at will: a request that went to one of those is sent again on a
-//! fresh connection if it certainly was not received, or if repeating it does no harm.
+//! A pending `event.from` occupies one connection, so calls open and reuse others. The server may close an
+//! idle connection at any time. A request that fails on one is retried on a new connection if it was
+//! certainly not received, or is safe to repeat.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -17,10 +17,10 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::connection::{ConnectError, Connection, Dialer, RequestError};
 
-/// Where JSON-RPC answers.
+/// The JSON-RPC endpoint.
 const PATH: &str = "/jsonrpc";
 
-/// Why there is no answer. Cheap to clone, so that it can stand in a state that many watch.
+/// Why an HTTP request failed. Cheap to clone, since it is published in the session state.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum HttpError {
     #[error("the request was not sent")]
@@ -55,7 +55,7 @@ impl HttpError {
     }
 }
 
-/// Whether a request may be carried out twice.
+/// Whether a request may be executed twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Repeat {
     Harmless,
@@ -72,7 +72,7 @@ pub(crate) struct HttpClient {
 #[derive(Default)]
 struct Shared {
     idle: Vec<Connection>,
-    /// Shown on the latest connection.
+    /// The host's certificate on the latest connection.
     certificate: Option<CertificateFingerprint>,
 }
 
@@ -85,12 +85,12 @@ impl HttpClient {
         self.dialer.address()
     }
 
-    /// The certificate that the host showed last.
+    /// The host's certificate on the latest connection.
     pub(crate) fn certificate(&self) -> Option<CertificateFingerprint> {
         self.lock().certificate
     }
 
-    /// Sends `body` and gives the answer's body, all within `deadline`.
+    /// Sends `body` and returns the response body, all within `deadline`.
     pub(crate) async fn post(
         &self,
         body: Bytes,
@@ -128,7 +128,7 @@ impl HttpClient {
         }
     }
 
-    /// hyper adds the content-length: XAPI takes no chunks.
+    /// hyper adds the content-length, which is needed because XAPI does not support chunked encoding.
     fn request(&self, body: Bytes) -> Request<Full<Bytes>> {
         Request::builder()
             .method(Method::POST)
@@ -154,7 +154,7 @@ impl HttpClient {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Shared> {
-        // Nothing panics while it is held, and what it guards is whole at any time.
+        // No code panics while it holds the lock, and the data is always consistent.
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

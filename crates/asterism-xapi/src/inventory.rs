@@ -1,7 +1,7 @@
-//! Makes a [`PoolInventory`] of a pool's records: the hosts, and what can carry their tunnels.
+//! Builds a [`PoolInventory`] from a pool's records: the hosts and their transports.
 //!
-//! Pure. A picture is whole or there is none: without a pool, or with a master that is no host, there is
-//! nothing to say.
+//! The functions are pure. There is no partial inventory: a missing pool record or an unknown master is an
+//! error.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ const NAME_BYTES: usize = 63;
 /// A network whose MTU is nonsense has Ethernet's.
 const DEFAULT_MTU: u16 = 1500;
 
-/// Why the records give no whole picture.
+/// Why no inventory can be built from the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Incomplete {
     #[error("the records hold no pool with a uuid")]
@@ -28,8 +28,7 @@ pub enum Incomplete {
     Master,
 }
 
-/// What the records say about hosts. A host without uuid or without an address that can be dialled is left
-/// out: nobody could do anything with it.
+/// Builds the inventory. Hosts without a uuid or a valid address are unusable, and are omitted.
 pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
     let pool = records.pool().ok_or(Incomplete::Pool)?;
     let uuid = pool.uuid.ok_or(Incomplete::Pool)?;
@@ -67,7 +66,7 @@ fn mtu(network: &NetworkRecord) -> u16 {
     u16::try_from(network.mtu).ok().filter(|&mtu| mtu > 0).unwrap_or(DEFAULT_MTU)
 }
 
-/// The certificate that a host shows on 443 and 6640, where the pool tells it.
+/// The fingerprint of the host's certificate on ports 443 and 6640, if the pool reports it.
 pub(crate) fn fingerprint(records: &Records, host: &ObjectRef) -> Option<CertificateFingerprint> {
     let shown = records.certificates.values().find(|certificate| {
         certificate.kind == CertificateKind::Host && certificate.host.as_ref() == Some(host)
@@ -75,9 +74,9 @@ pub(crate) fn fingerprint(records: &Records, host: &ObjectRef) -> Option<Certifi
     shown?.fingerprint
 }
 
-/// One name for each host, unique in the pool. Labels are free text in XAPI, and new hosts often share one:
-/// those that would be equal all carry the beginning of their uuid, so that a name does not depend on who
-/// else came first.
+/// Gives each host a name that is unique in the pool. XAPI labels are free text, and new hosts often share
+/// one. All hosts with the same label get a uuid prefix appended, so that names don't depend on the order of
+/// hosts.
 pub(crate) fn names(records: &Records) -> BTreeMap<XapiUuid, Name> {
     let labels = records.hosts.values().filter_map(|host| {
         let uuid = host.uuid?;
@@ -89,7 +88,7 @@ pub(crate) fn names(records: &Records) -> BTreeMap<XapiUuid, Name> {
         let kept = label.len().min(NAME_BYTES - suffix.len());
         format!("{}{suffix}", &label[..kept])
     });
-    // A label may be what another host was given just now.
+    // A generated name may collide with another host's label.
     rename_shared(&mut names, |uuid, _| uuid.to_string());
     names.into_iter().filter_map(|(uuid, name)| Some((uuid, name.parse().ok()?))).collect()
 }
@@ -106,20 +105,20 @@ fn rename_shared(names: &mut BTreeMap<XapiUuid, String>, rename: impl Fn(XapiUui
     }
 }
 
-/// What of a host's label, else of its hostname, can stand in a name. ASCII only.
+/// Converts a host's label, or else its hostname, to a valid ASCII name.
 fn label(host: &HostRecord) -> Option<String> {
     [&host.label, &host.hostname].into_iter().find_map(|text| {
         let spelt = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '-' };
         let text: String = text.chars().map(spelt).collect();
         let text = text.trim_start_matches(['.', '_', '-']);
         let text = text[..text.len().min(NAME_BYTES)].trim_end_matches('-');
-        // A uuid is what hosts without a label are named by.
+        // Uuids are reserved as names of hosts without a label.
         let is_free = !text.is_empty() && text.parse::<XapiUuid>().is_err();
         is_free.then(|| text.to_owned())
     })
 }
 
-/// What the networks that may carry tunnels are called.
+/// The labels of the networks that may carry tunnels.
 pub(crate) fn labels(records: &Records) -> BTreeMap<TransportName, NetworkLabel> {
     let carriers = records.transports().into_values().flatten();
     let labels = carriers.filter_map(|carrier| {
@@ -187,7 +186,7 @@ mod tests {
 
     #[test]
     fn an_unwilling_label_never_hides_a_host() {
-        // One whose own label is what another is given.
+        // The third label equals the name generated for the first host.
         let named = names_of(&[("xcp", ""), ("xcp", ""), ("xcp-00000000", "")]);
         assert_eq!(named.len(), 3);
         assert_eq!(named.iter().collect::<std::collections::BTreeSet<_>>().len(), 3, "{named:?}");

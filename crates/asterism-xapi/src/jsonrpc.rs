@@ -1,15 +1,14 @@
-//! JSON-RPC 2.0, as XAPI speaks it, with the one error that comes in the form of 1.0.
+//! Encodes and decodes XAPI's JSON-RPC 2.0, including the one error that uses the 1.0 format.
 //!
-//! Pure. A request holding a character that XML forbids is answered in the form of 1.0 and with id 0,
-//! whatever was asked; so an answer belongs to the request of its HTTP exchange, and the id is a check of
-//! that and no more.
+//! XAPI answers a request with a character that XML forbids in the 1.0 format, with id 0. Responses are
+//! therefore matched to requests by their HTTP exchange, and the id is only a check.
 
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use crate::failure::{XapiFailure, shown};
 
-/// An answer that is none of XAPI's.
+/// Why a response is not a valid XAPI response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     #[error("expected JSON, found `{0}`")]
@@ -22,13 +21,13 @@ pub enum Malformed {
     Result { method: &'static str, expected: &'static str },
 }
 
-/// A request's body.
+/// Encodes a request body.
 pub fn encode(method: &str, params: &[Value], id: u64) -> Bytes {
     let request = json!({ "jsonrpc": "2.0", "method": method, "params": params, "id": id });
     Bytes::from(request.to_string())
 }
 
-/// The answer in `body` to request `id`: a result, or XAPI's refusal.
+/// Decodes the response to request `id`: a result, or XAPI's error.
 pub fn decode(body: &[u8], id: u64) -> Result<Result<Value, XapiFailure>, Malformed> {
     let answer: Value = serde_json::from_slice(body)
         .map_err(|_| Malformed::NotJson(shown(&String::from_utf8_lossy(&body[..body.len().min(60)]))))?;

@@ -1,6 +1,6 @@
-//! Makes an [`ObservedPool`] of a pool's records: the objects that networks need there.
+//! Builds an [`ObservedPool`] from a pool's records: the XAPI objects that networks need.
 //!
-//! Pure. Dangling references hide what hangs on them, and nothing else.
+//! The functions are pure. A dangling reference hides only the objects that depend on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,16 +16,16 @@ use crate::{
     records::{Carrier, CertificateKind, NetworkRecord, PifRecord, Records},
 };
 
-/// What is known of the pool's CA certificates besides the records.
+/// Data about CA certificates that supplements the records.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Authorities {
-    /// `pool.certificate_list`; `None` while it was not answered.
+    /// The result of `pool.certificate_list`; `None` while it is unknown.
     pub installed: Option<BTreeSet<String>>,
-    /// Of our own CA, if there is one.
+    /// The fingerprint of our own CA, if one is configured.
     pub ours: Option<CertificateFingerprint>,
 }
 
-/// What the records say about networks and what they need. The caller numbers the picture.
+/// Builds the observed pool. The caller sets the picture number.
 pub fn observe(records: &Records, authorities: &Authorities, guests: &Guests) -> ObservedPool {
     let (ours, foreign): (Vec<_>, Vec<_>) =
         records.networks.iter().partition(|(_, network)| network.other_config.contains_key(POOL_NETWORK_KEY));
@@ -140,7 +140,7 @@ fn transports(carriers: &[Carrier<'_>]) -> BTreeMap<TransportName, ObservedTrans
     transports.collect()
 }
 
-/// Which CA the hosts believe controllers by, where the version tells it.
+/// The fingerprint of the CA with which hosts verify controllers, if this version reports it.
 pub(crate) fn installed_authority(records: &Records) -> Option<CertificateFingerprint> {
     let recorded = records.certificates.values().find(|certificate| {
         certificate.kind == CertificateKind::Authority && certificate.name == AUTHORITY_FILE

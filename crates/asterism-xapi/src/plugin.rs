@@ -1,7 +1,7 @@
-//! What Xen Orchestra's plugin keeps in a pool's XAPI: its networks.
+//! Finds the networks of Xen Orchestra's plugin in a pool's records.
 //!
-//! Pure, and read only. Its first versions had keys without a prefix, and networks over one pool without a
-//! uuid.
+//! The functions are pure. Early versions of the plugin used keys without a prefix, and gave no uuid to
+//! networks within one pool.
 
 use std::collections::BTreeMap;
 
@@ -13,23 +13,22 @@ use asterism_model::{
 
 use crate::records::{NetworkRecord, Records};
 
-/// Before the plugin's keys; those of its first versions have none.
+/// The prefix of the plugin's keys, except in early versions.
 const PREFIX: &str = "xo:sdn-controller:";
-/// Under which the uuid of a private network was kept before.
+/// The keys under which earlier versions stored the uuid of a private network.
 const OLD_UUIDS: [&str; 3] =
     ["xo:sdn-controller:cross-pool-network-uuid", "cross_pool_network_uuid", "cross-pool-network-uuid"];
-/// What a network over one pool had instead.
+/// The keys with which earlier versions marked a network within one pool.
 const POOL_WIDE: [&str; 3] =
     ["xo:sdn-controller:private-pool-wide", "private_pool_wide", "private-pool-wide"];
 
-/// The keys by which the plugin knows a network for one of its own, as they stand there.
+/// The entries of `other_config` by which the plugin recognises its networks.
 pub fn identifying_keys(other_config: &BTreeMap<String, String>) -> impl Iterator<Item = (&String, &String)> {
     let keys = || std::iter::once(PLUGIN_NETWORK_KEY).chain(OLD_UUIDS).chain(POOL_WIDE);
     other_config.iter().filter(move |(key, _)| keys().any(|known| known == key.as_str()))
 }
 
-/// The network as one of the plugin's, if it is one, with its tunnels; also while it is hidden from the
-/// plugin.
+/// Reads a network of the plugin, even a hidden one, with its tunnels; `None` for other networks.
 pub fn plugin_network(
     network: &NetworkRecord,
     tunnels: &BTreeMap<XapiUuid, ObservedTunnel>,
@@ -62,7 +61,7 @@ pub fn plugin_network(
     })
 }
 
-/// All of the pool's.
+/// All networks of the plugin in the pool.
 pub fn plugin_networks(
     records: &Records,
     tunnels: &BTreeMap<&ObjectRef, BTreeMap<XapiUuid, ObservedTunnel>>,
@@ -75,7 +74,7 @@ pub fn plugin_networks(
     found.collect()
 }
 
-/// How many the pool has that were not adopted.
+/// Counts the plugin's networks that are not adopted.
 pub fn count_plugin_networks(records: &Records) -> usize {
     let none = BTreeMap::new();
     let found = records.networks.values().filter_map(|network| plugin_network(network, &none));

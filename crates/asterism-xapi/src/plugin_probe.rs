@@ -1,9 +1,9 @@
-//! Whether Xen Orchestra's plugin is at work in a pool.
+//! Detects whether Xen Orchestra's plugin is active in a pool.
 //!
-//! Nothing that it leaves there tells: its keys outlive it, and those of Xen Orchestra are there without it.
-//! But a plugin that is loaded follows the PIFs of its networks, and writes `tunnel.status` anew after each
-//! change of one. So a mark in the status of one of its tunnels goes when something about that tunnel's PIF
-//! changes, and stays where nobody is at work.
+//! No key shows that: the plugin's keys remain after it is unloaded, and Xen Orchestra writes its own keys
+//! without the plugin. But a loaded plugin rewrites `tunnel.status` after each change of a tunnel's PIF. The
+//! probe therefore puts a mark in the status and changes the PIF. If the mark disappears, the plugin is
+//! active.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -16,12 +16,11 @@ use crate::{
     session::Session,
 };
 
-/// In `tunnel.status` and in `PIF.other_config`, for as long as it takes.
+/// The key set in `tunnel.status` and `PIF.other_config` during the probe.
 const MARK: &str = "asterism-probe";
-/// Between two looks at the mark.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// A tunnel of the plugin's, with its access PIF.
+/// One of the plugin's tunnels, with its access PIF.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PluginTunnel {
     tunnel: ObjectRef,
@@ -29,8 +28,8 @@ pub struct PluginTunnel {
 }
 
 impl PluginTunnel {
-    /// One that can be asked about, if the pool has one: it is plugged, of a network that was not adopted,
-    /// and not encrypted, since the plugin makes those anew each time.
+    /// Selects a tunnel to probe. It must be plugged, and its network must be neither adopted nor encrypted:
+    /// the plugin recreates encrypted tunnels at each change.
     pub fn of(pool: &ObservedPool) -> Option<Self> {
         let networks = pool.plugin_networks.values().filter(|it| !it.has_our_key && !it.is_encrypted);
         let tunnel = networks.flat_map(|it| it.tunnels.values()).find(|tunnel| tunnel.is_attached)?;
@@ -38,15 +37,15 @@ impl PluginTunnel {
     }
 }
 
-/// Whether the plugin answers to a change of a tunnel's PIF, which is taken back.
+/// Whether the plugin reacts to a temporary change of a tunnel's PIF.
 ///
 /// # Errors
-/// Why the pool can't be asked.
+/// The pool is unreachable or refuses a call.
 pub async fn is_plugin_at_work(config: &XapiConfig, asked: &PluginTunnel) -> Result<bool, XapiError> {
     let session = find_master(config, None, &BTreeSet::new(), &mut Refusals::default()).await?;
     let probe = Probe { session, config, asked };
     let found = probe.ask().await;
-    // Of what is taken away here nothing is left, whatever became of the question.
+    // Remove the marks even if the probe failed.
     probe.clean().await?;
     found
 }
@@ -60,7 +59,7 @@ struct Probe<'a> {
 impl Probe<'_> {
     async fn ask(&self) -> Result<bool, XapiError> {
         let PluginTunnel { tunnel, access_pif } = self.asked;
-        // Left by a question that was cut short.
+        // An interrupted probe may have left its marks.
         self.clean().await?;
         self.call("tunnel.add_to_status", tunnel, &[MARK, "true"]).await?;
         self.call("PIF.add_to_other_config", access_pif, &[MARK, "true"]).await?;
@@ -69,7 +68,7 @@ impl Probe<'_> {
             let deadline_of_call = self.config.deadlines.call;
             let record = self.session.record("tunnel.get_record", tunnel, deadline_of_call).await;
             let record = record.map_err(|error| self.session.explain("tunnel.get_record", error))?;
-            // A tunnel that went meanwhile was taken away by somebody who is at work.
+            // A tunnel that was removed meanwhile also counts as activity.
             let Some(record) = record else { return Ok(true) };
             if !Fields::of(&record).map("status").contains_key(MARK) {
                 return Ok(true);
@@ -86,7 +85,7 @@ impl Probe<'_> {
         self.call("tunnel.remove_from_status", &self.asked.tunnel, &[MARK]).await
     }
 
-    /// What is gone needs nothing.
+    /// Calls a method on an object. Succeeds if the object no longer exists.
     async fn call(&self, method: &'static str, object: &ObjectRef, more: &[&str]) -> Result<(), XapiError> {
         let params = std::iter::once(object.0.as_str()).chain(more.iter().copied());
         let params = params.map(|text| json!(text)).collect();

@@ -1,9 +1,8 @@
-//! The crate's front door: one pool, one handle.
+//! [`PoolSession`], the crate's main type: a handle for one pool.
 //!
-//! Behind the handle a task (in `pool_task`) keeps a session with the pool's master up, shows the latest
-//! whole picture of the pool, and carries out calls. Calls don't wait for one another: whoever wants one at a
-//! time for a host orders them so. One pool's task never waits for another's. Dropping the handle stops the
-//! task and logs out.
+//! Its task (`pool_task`) maintains a session with the pool's master, publishes the latest complete picture,
+//! and executes calls. Calls run concurrently; the caller must serialise them if needed. The tasks of
+//! different pools are independent. Dropping the handle stops the task and logs out.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,7 +26,7 @@ use crate::{
     tls::{TlsConnector, Trust, TrustError},
 };
 
-/// Calls that may wait to be begun.
+/// The capacity of the queue of calls that have not started.
 const QUEUE: usize = 16;
 
 /// A handle on one pool.
@@ -40,10 +39,10 @@ pub struct PoolSession {
     task: AbortHandle,
 }
 
-/// How the session stands.
+/// The state of the session.
 #[derive(Debug, Clone)]
 pub enum PoolSessionState {
-    /// There is no session, or no picture yet. `attempt` counts from 1 since the last one that held.
+    /// There is no session, or no picture yet. `attempt` counts from 1 since the last stable session.
     Connecting {
         attempt: u32,
         last_error: Option<Arc<XapiError>>,
@@ -54,14 +53,13 @@ pub enum PoolSessionState {
 /// A session with a picture.
 #[derive(Debug, Clone)]
 pub struct ConnectedPool {
-    /// Where the master answers.
+    /// The master's address.
     pub master: XapiAddress,
-    /// Of the master, for operators.
+    /// The master's version, for display.
     pub version: String,
     pub since: Instant,
     pub picture: Arc<PoolPicture>,
-    /// The certificates of the pool's hosts, as it tells them over a session that is trusted: those to trust
-    /// next time.
+    /// The host certificates that the pool reported over this trusted session. Later sessions trust them too.
     pub learned: BTreeSet<CertificateFingerprint>,
 }
 
@@ -71,11 +69,11 @@ pub struct PoolPicture {
     pub inventory: PoolInventory,
     /// Its `picture` counts up over the life of the handle.
     pub observed: ObservedPool,
-    /// What the networks that may carry tunnels are called, by their bridges; for operators.
+    /// The labels of the networks that may carry tunnels, by bridge name.
     pub networks: BTreeMap<TransportName, NetworkLabel>,
 }
 
-/// How operators know a network of the pool.
+/// The uuid and label by which operators refer to a XAPI network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkLabel {
     pub uuid: Option<XapiUuid>,
@@ -83,7 +81,7 @@ pub struct NetworkLabel {
     pub label: String,
 }
 
-/// What the handle asks of the task.
+/// A request from the handle to the task.
 #[derive(Debug)]
 pub(crate) struct Command {
     pub(crate) call: PoolCall,
@@ -91,9 +89,8 @@ pub(crate) struct Command {
 }
 
 impl PoolSession {
-    /// Starts a session with `pool`, whose master is searched at once and for ever. Fails only if the
-    /// configuration cannot be used, or would have strangers believed; a pool that cannot be reached is a
-    /// state.
+    /// Starts the task, which searches for the master until it succeeds. Fails only if the configuration is
+    /// invalid or would trust any server. An unreachable pool is reported in the state.
     pub fn open(pool: PoolId, config: XapiConfig) -> Result<Self, XapiError> {
         if config.addresses.is_empty() {
             return Err(XapiError::NoAddress);
@@ -117,16 +114,16 @@ impl PoolSession {
         self.state.clone()
     }
 
-    /// When the pool last answered the question for events; an idle pool does so at each end of its timeout.
+    /// When `event.from` last returned. In an idle pool it returns at each timeout.
     pub fn last_heard(&self) -> Option<Instant> {
         *self.heard.borrow()
     }
 
-    /// Carries out one step. Answers within the deadline for its kind. What it did shows in a picture that
-    /// comes later than the answer, if the session lasts; one comes soon even if nothing has changed.
+    /// Executes a call, within the deadline for its kind. If the session lasts, a picture with the call's
+    /// effect follows soon after the result, even if nothing has changed.
     pub async fn call(&self, call: PoolCall) -> CallOutcome {
         let (answer, answered) = oneshot::channel();
-        // The task takes commands at any time, so a full queue is a matter of moments.
+        // The task always reads commands, so a full queue blocks only briefly.
         if self.commands.send(Command { call, answer }).await.is_err() {
             return CallOutcome::Refused("not sent: the pool's task ended".to_owned());
         }
@@ -142,7 +139,7 @@ impl Drop for PoolSession {
 }
 
 impl PoolSessionState {
-    /// The picture, while there is one to act on.
+    /// The current picture; `None` while connecting.
     pub fn picture(&self) -> Option<&Arc<PoolPicture>> {
         match self {
             Self::Connected(pool) => Some(&pool.picture),

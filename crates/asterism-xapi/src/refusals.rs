@@ -1,5 +1,4 @@
-//! Which addresses have refused our account, and when it may be tried again: seldom enough that no directory
-//! locks it.
+//! Tracks refused logins and delays retries, so that no directory service locks the account.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -8,29 +7,30 @@ use tokio::time::Instant;
 
 use crate::{config::XapiConfig, error::XapiError};
 
-/// Since the account was accepted last.
+/// The refusals since the last successful login.
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
-    /// Until when each address is left alone.
+    /// The earliest time to retry each address.
     until: BTreeMap<XapiAddress, Instant>,
     count: u32,
     last: Option<Arc<XapiError>>,
-    /// Whether this search has tried an address again that refused before: several may lead to the same host.
+    /// Whether this search has retried an address. Only one is retried, since several may lead to the same
+    /// host.
     has_tried_again: bool,
 }
 
 impl Refusals {
-    /// The account was given up before this session: one refusal more is enough.
+    /// For an account that reached the limit before this session: the next refusal starts the long pause.
     pub(crate) fn of_earlier(config: &XapiConfig) -> Self {
         Self { count: config.limits.refusals, ..Self::default() }
     }
 
-    /// A search begins.
+    /// Starts a new search.
     pub(crate) fn begin(&mut self) {
         self.has_tried_again = false;
     }
 
-    /// Whether an address may be asked, which is then done.
+    /// Whether the address may be tried now. If so, the attempt counts as made.
     pub(crate) fn may_ask(&mut self, address: &XapiAddress) -> bool {
         let Some(until) = self.until.get(address) else { return true };
         let may = *until <= Instant::now() && !self.has_tried_again;
@@ -52,7 +52,7 @@ impl Refusals {
         self.count >= config.limits.refusals
     }
 
-    /// What an error of a search comes to.
+    /// Converts a refusal to [`XapiError::GivenUp`] once the limit is reached.
     pub(crate) fn judge(&self, error: XapiError, config: &XapiConfig) -> XapiError {
         if !self.is_given_up(config) || !error.is_refusal() {
             return error;

@@ -1,9 +1,8 @@
-//! Finds the pool's master among all addresses that may lead to it.
+//! Finds the pool's master among all known addresses.
 //!
-//! The address that served last, or that the operator gave, has a head start; then all others are asked at
-//! once, and each may point at the master. The first that is the master of the expected pool wins. A pool has
-//! one master only, but old masters, ejected hosts and strangers at a member's old address answer too, so
-//! whoever answers is believed after [`Session::open`] only.
+//! The last master, or else the operator's first address, gets a head start. All other addresses are then
+//! tried in parallel, and slaves redirect to their master. The first master of the expected pool wins. Former
+//! masters, ejected hosts and unrelated servers may answer too, so [`Session::open`] checks each one.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,12 +14,12 @@ use tokio::{task::JoinSet, time::timeout};
 
 use crate::{config::XapiConfig, error::XapiError, http::HttpError, refusals::Refusals, session::Session};
 
-/// What one attempt gave.
+/// An address and the result of logging in there.
 type Attempt = (XapiAddress, Result<Session, XapiError>);
 
-/// Asks `last_master`, else the operator's first address, with a head start: a slave names its master, so
-/// that one address is enough on a good day. Then the others of the configuration and `members` too. One that
-/// refused our account is not asked again before its time.
+/// Tries `last_master` or the first configured address, which is usually enough since a slave names its
+/// master. Then also tries the other configured addresses and `members`. Skips addresses that recently
+/// refused the account.
 pub(crate) async fn find_master(
     config: &XapiConfig,
     last_master: Option<&XapiAddress>,
@@ -53,7 +52,7 @@ pub(crate) async fn find_master(
 struct Search {
     config: Arc<XapiConfig>,
     running: JoinSet<Attempt>,
-    /// With the number of hints that led there.
+    /// The addresses tried, each with the number of redirects that led to it.
     asked: BTreeMap<XapiAddress, usize>,
     errors: Vec<XapiError>,
 }
@@ -84,10 +83,10 @@ impl Search {
         });
     }
 
-    /// Takes in attempts until one wins. May be dropped and called again.
+    /// Collects attempts until one succeeds. Cancel-safe.
     async fn run(&mut self, refusals: &mut Refusals) -> Result<Session, NoneLeft> {
         while let Some(attempt) = self.running.join_next().await {
-            // An attempt that was aborted or panicked is none.
+            // Ignore an attempt that was aborted or panicked.
             let Ok((address, result)) = attempt else { continue };
             match result {
                 Ok(session) => return Ok(session),

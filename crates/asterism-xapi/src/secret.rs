@@ -1,4 +1,4 @@
-//! A text that must not be seen: a password, or the reference of a session.
+//! A string that must never be printed: a password or a session reference.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ impl Secret {
         Self(text.into())
     }
 
-    /// For the wire, and nowhere else.
+    /// Use this only to build a request.
     pub(crate) fn expose(&self) -> &str {
         &self.0
     }

@@ -1,7 +1,7 @@
-//! One session with a pool's master, from login to its end: watches, shows pictures, carries out calls.
+//! Runs one session with a pool's master: watches events, publishes pictures and executes calls.
 //!
-//! The watch and each call are futures of their own, so none waits for another; what they find out is put
-//! together here.
+//! The watch and each call are separate futures, so none waits for another. This module combines their
+//! results.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -28,8 +28,7 @@ use crate::{
     watch::{Turn, Watch},
 };
 
-/// How soon after a call's answer the events of what it did are here. XAPI tells them some 50 ms after the
-/// change.
+/// How long to wait for the events of a completed call. XAPI sends them about 50 ms after the change.
 const SETTLING: Duration = Duration::from_millis(250);
 
 pub(crate) struct Serving<'a> {
@@ -41,20 +40,20 @@ pub(crate) struct Serving<'a> {
     since: Instant,
     authority: Option<Arc<str>>,
     authorities: Authorities,
-    /// Whether the list of CA certificates was asked for, and has not come.
+    /// Whether a request for the list of CA certificates is pending.
     is_listing: bool,
     guests: GuestBook,
     /// Whether a VM is being looked up.
     is_looking: bool,
-    /// None before the first turn of the watch.
+    /// `None` before the first update from the watch.
     records: Option<Arc<Records>>,
     picture: Option<Arc<PoolPicture>>,
     work: JoinSet<Finished>,
-    /// When what the last calls did is certainly shown.
+    /// When the events of the latest calls will have arrived.
     settled_at: Option<Instant>,
 }
 
-/// What came of a future that was set going.
+/// The result of a spawned task.
 enum Finished {
     Call { call: PoolCall, called: Called, answer: oneshot::Sender<CallOutcome> },
     Authorities(Result<Vec<String>, CallError>),
@@ -90,7 +89,7 @@ impl<'a> Serving<'a> {
         }
     }
 
-    /// Serves until the session ends; gives the reason.
+    /// Runs until the session ends, and returns the reason.
     pub(crate) async fn run(mut self, commands: &mut mpsc::Receiver<Command>) -> Result<XapiError, Dropped> {
         let mut turn = Box::pin(Watch::new(Arc::clone(&self.session), self.config.deadlines).turn());
         loop {
@@ -105,7 +104,7 @@ impl<'a> Serving<'a> {
                 }
                 Some(finished) = self.work.join_next() => match finished {
                     Ok(finished) => self.finish(finished),
-                    // It panicked: whoever asked for it is told that nothing is known of it.
+                    // The task panicked. Its sender is dropped, so the caller gets an unknown outcome.
                     Err(_) => Ok(()),
                 },
                 () = passed(self.settled_at) => {
@@ -139,8 +138,8 @@ impl<'a> Serving<'a> {
         Ok(())
     }
 
-    /// Versions without records of CA certificates make no event when ours goes, so the list is asked for
-    /// again whenever nothing else happens.
+    /// Whether to list the CA certificates again. Versions without CA records send no event when ours is
+    /// removed, so they are polled whenever the watch is idle.
     fn is_list_due(&self, changed: &BTreeSet<Class>) -> bool {
         let (Some(records), Some(installed)) = (&self.records, &self.authorities.installed) else {
             return true;
@@ -149,7 +148,7 @@ impl<'a> Serving<'a> {
         changed.contains(&Class::Certificate) || (changed.is_empty() && may_go_unseen)
     }
 
-    /// Remembers what the next search needs.
+    /// Stores the members' addresses and certificates for the next search.
     fn learn(&mut self) {
         let Some(records) = &self.records else { return };
         let members = records.hosts.values().filter_map(|host| host.address);
@@ -159,17 +158,17 @@ impl<'a> Serving<'a> {
         self.known.certificates = shown.collect::<BTreeSet<_>>();
     }
 
-    /// Shows the pool if it is another than shown.
+    /// Builds a picture, and publishes it if it has changed.
     fn show(&mut self) {
         let Some(records) = self.records.clone() else { return };
-        // First, since it tells when it changes by itself.
+        // Update the tracker before any early return, so that its next deadline advances.
         let guests = self.guests.update(&records, Instant::now()).clone();
         let inventory = match inventory(&records) {
             Ok(inventory) => inventory,
             Err(reason) => return self.incomplete(reason),
         };
         let mut observed = observe(&records, &self.authorities, &guests);
-        // Numbered like the picture that stands, so that they compare equal if nothing else differs.
+        // Use the current picture's number, so that only the content is compared.
         observed.picture = self.known.pictures;
         let picture = PoolPicture { inventory, observed, networks: labels(&records) };
         if self.picture.as_deref() != Some(&picture) {
@@ -177,8 +176,8 @@ impl<'a> Serving<'a> {
         }
     }
 
-    /// Shows the pool as it was shown, for those who wait for a picture later than a call's answer: the
-    /// events of what the call did may have come before.
+    /// Publishes the same picture with a new number. Callers wait for a picture after a call's result, and
+    /// the call's events may have arrived before that result.
     fn show_again(&mut self) {
         if let Some(picture) = self.picture.as_deref().cloned() {
             self.publish(picture);
@@ -201,7 +200,7 @@ impl<'a> Serving<'a> {
         }));
     }
 
-    /// The last picture stands, if there was one.
+    /// Reports incomplete records. The previous picture, if any, stays valid.
     fn incomplete(&self, reason: Incomplete) {
         warn!(%reason, "the pool's records give no picture");
         if self.picture.is_none() {
@@ -229,9 +228,9 @@ impl<'a> Serving<'a> {
             Finished::Call { call, called, answer } => {
                 debug!(?call, outcome = ?called.outcome, "call finished");
                 self.settled_at = Some(Instant::now() + SETTLING);
-                // A caller that waits no longer is no error.
+                // The caller may have stopped waiting.
                 drop(answer.send(called.outcome));
-                // Versions without records of CA certificates make no event of this.
+                // Versions without CA records send no event for these calls.
                 if matches!(
                     call,
                     PoolCall::InstallAuthority | PoolCall::ReplaceAuthority | PoolCall::SyncCertificates
@@ -245,7 +244,8 @@ impl<'a> Serving<'a> {
             }
             Finished::Authorities(names) => {
                 self.is_listing = false;
-                // Unknown is a value, and asked for again; the watch finds out about the session.
+                // After an error the list is unknown, and is requested again. The watch detects a lost
+                // session.
                 if let Err(error) = &names {
                     debug!(error = chain(error), "no list of CA certificates");
                 }
@@ -261,7 +261,7 @@ impl<'a> Serving<'a> {
                 let record = record.ok().flatten();
                 self.guests.learn(vm, record.map(|record| VmRecord::read(&Fields::of(&record))));
                 self.look_at_vms();
-                // All names at once: each picture is work for whoever sees it.
+                // Publish only after the last lookup, since each picture causes work for the reconciler.
                 if !self.is_looking {
                     self.show();
                 }
@@ -277,7 +277,7 @@ impl<'a> Serving<'a> {
         self.work.spawn(async move { Finished::Authorities(caller.list_authorities().await) });
     }
 
-    /// Looks up the VMs that are to be known, one after the other.
+    /// Starts the next VM lookup, unless one is running.
     fn look_at_vms(&mut self) {
         if self.is_looking {
             return;
@@ -301,7 +301,7 @@ impl<'a> Serving<'a> {
     }
 }
 
-/// Waits until then, or for ever.
+/// Sleeps until `at`, or for ever if it is `None`.
 async fn passed(at: Option<Instant>) {
     match at {
         Some(at) => sleep_until(at).await,

@@ -1,8 +1,9 @@
-//! A session with one host's XAPI: log in, see that it is the master of the right pool, call, log out.
+//! A XAPI session: logs in, checks that the host is the master of the expected pool, makes calls, and logs
+//! out.
 //!
-//! Owns the session's reference, which nobody else sees. Dropping a session logs it out in the background,
-//! within a deadline: a pool keeps some hundreds of sessions and drops the least recently used, whosever they
-//! are.
+//! The session reference is private to this module. Dropping a session logs out in the background, with a
+//! deadline. Leaked sessions would harm others: a pool keeps a few hundred and evicts the least recently
+//! used.
 
 use std::{
     sync::{
@@ -29,13 +30,13 @@ use crate::{
     secret::Secret,
 };
 
-/// A session that is logged in to the pool's master. Calls in it don't wait for one another.
+/// A session with the pool's master. Its calls can run concurrently.
 pub(crate) struct Session {
     client: Arc<Client>,
     reference: Secret,
     user: String,
     pool: XapiUuid,
-    /// How long the master took for a small question.
+    /// The master's response time for a small request.
     latency: Duration,
     logout_deadline: Duration,
 }
@@ -47,7 +48,7 @@ struct Client {
 }
 
 impl Session {
-    /// Logs in at `address`. Whoever is not the master of the expected pool is an error, by name.
+    /// Logs in at `address`. Fails with a specific error if the host is not the master of the expected pool.
     pub(crate) async fn open(config: &XapiConfig, address: &XapiAddress) -> Result<Self, XapiError> {
         let dialer = Dialer::new(address.clone(), &config.trust, config.deadlines.connect)
             .map_err(|error| XapiError::Trust(Arc::new(error)))?;
@@ -104,12 +105,12 @@ impl Session {
         self.pool
     }
 
-    /// How long the master took for a small question when the session began.
+    /// The master's response time for a small request at the start of the session.
     pub(crate) fn latency(&self) -> Duration {
         self.latency
     }
 
-    /// The certificate that the master showed; none over plain HTTP.
+    /// The fingerprint of the master's certificate; `None` over plain HTTP.
     pub(crate) fn certificate(&self) -> Option<CertificateFingerprint> {
         self.client.http.certificate()
     }
@@ -148,7 +149,7 @@ impl Session {
         }
     }
 
-    /// What a call's error means for the session.
+    /// Converts a call's error to an error of this session.
     pub(crate) fn explain(&self, method: &'static str, error: CallError) -> XapiError {
         error.at(self.address(), method, &self.user)
     }
@@ -163,7 +164,7 @@ impl Drop for Session {
         runtime.spawn(async move {
             let params = [reference];
             let logout = client.call("session.logout", &params, Repeat::Harmless, deadline);
-            // Whether it worked changes nothing: the pool collects sessions that nobody uses.
+            // A failure is harmless: the pool expires unused sessions.
             drop(timeout(deadline, logout).await);
         });
     }
@@ -184,7 +185,7 @@ impl Client {
     }
 }
 
-/// A password that cannot be read is echoed in the refusal.
+/// Removes the parameters of INVALID_VALUE, in which XAPI echoes a password that it can't decode.
 fn without_echo(error: CallError) -> CallError {
     match error {
         CallError::Failed(failure) if failure.is("INVALID_VALUE") => {

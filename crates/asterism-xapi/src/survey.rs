@@ -1,5 +1,4 @@
-//! Looks at a pool once, for an operator who wants to add it, or to know what is wrong with it. Changes
-//! nothing.
+//! Reads a pool once, before it is added or to diagnose it. Changes nothing.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,29 +23,29 @@ use crate::{
     session::Session,
 };
 
-/// A pool, as it shows itself.
+/// The result of a survey.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PoolSurvey {
     pub uuid: XapiUuid,
     pub label: String,
-    /// Where the master answered.
+    /// The master's address.
     pub address: XapiAddress,
-    /// What the master showed there; none over plain HTTP. For the operator to compare.
+    /// The fingerprint of the master's certificate, for the operator to verify; `None` over plain HTTP.
     pub certificate: Option<CertificateFingerprint>,
     pub hosts: BTreeMap<Name, SurveyedHost>,
-    /// Those that could be a transport, on one host at least.
+    /// The networks that could be a transport on at least one host.
     pub networks: Vec<SurveyedNetwork>,
-    /// One at most.
+    /// The registered SDN controllers; at most one.
     pub controllers: Vec<SurveyedController>,
     pub protection: Option<PoolProtection>,
     /// CA certificates that are installed.
     pub authorities: Vec<SurveyedAuthority>,
     /// Keys of `pool.other_config` that Xen Orchestra writes.
     pub orchestra_keys: BTreeSet<String>,
-    /// How its plugin applies traffic rules, `channel` or `xapi-plugin`; absent where it has not been used,
-    /// or is an old one.
+    /// How Xen Orchestra's plugin applies traffic rules: `channel` or `xapi-plugin`. `None` if the plugin was
+    /// never used or is old.
     pub traffic_rules: Option<String>,
-    /// Private networks of Xen Orchestra's that were not adopted.
+    /// The number of Xen Orchestra's private networks that are not adopted.
     pub orchestra_networks: usize,
 }
 
@@ -55,7 +54,7 @@ pub struct SurveyedHost {
     pub uuid: XapiUuid,
     pub address: Option<IpAddr>,
     pub version: String,
-    /// `openvswitch` is what tunnels need, on all hosts of the pool.
+    /// The network backend. Tunnels need `openvswitch` on all hosts of the pool.
     pub backend: String,
     pub is_master: bool,
     pub is_enabled: bool,
@@ -68,7 +67,7 @@ pub struct SurveyedNetwork {
     pub bridge: String,
     pub label: String,
     pub mtu: i64,
-    /// Hosts that have a PIF on it, with the address to which tunnels can lead.
+    /// The hosts with a PIF on this network, each with its tunnel address.
     pub hosts: BTreeMap<Name, Option<IpAddr>>,
     /// Hosts whose PIF has no IPv4 configuration: XAPI lets no tunnel use it.
     pub ipv6_only: BTreeSet<Name>,
@@ -83,15 +82,14 @@ pub struct SurveyedController {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SurveyedAuthority {
     pub name: String,
-    /// Where the version tells it.
+    /// `None` if this version does not report it.
     pub fingerprint: Option<CertificateFingerprint>,
 }
 
-/// What Xen Orchestra's plugin writes into `pool.other_config` when it connects, and leaves there.
+/// The key that Xen Orchestra's plugin sets in `pool.other_config` when it connects, and never removes.
 const TRAFFIC_RULES: &str = "xo:sdn-controller:of-method";
 
-/// What a user must be allowed to do. Each line is one right, under the names that it has in different
-/// versions.
+/// The required permissions. Each entry lists the names of one permission in different versions.
 const RIGHTS: &[&[&str]] = &[
     &["event.from"],
     &["network.create"],
@@ -108,11 +106,10 @@ const RIGHTS: &[&[&str]] = &[
     &["tunnel.set_status"],
 ];
 
-/// Logs in, looks, and logs out.
+/// Logs in, reads the pool, and logs out.
 ///
-/// Without an expected pool this is a first contact, and the address must be the master's own: an operator
-/// who names a slave is told so, with the master's address. With one, the master is searched from all
-/// addresses.
+/// With an expected pool, all addresses are searched for the master. Without one, this is the first contact
+/// and the address must be the master's: a slave gives an error that names the master.
 pub async fn survey(config: &XapiConfig) -> Result<PoolSurvey, XapiError> {
     let session = match config.expected_pool {
         Some(_) => find_master(config, None, &BTreeSet::new(), &mut Refusals::default()).await?,
@@ -151,7 +148,7 @@ async fn check_rights(session: &Session, config: &XapiConfig) -> Result<(), Xapi
     let record = session.own_record(config.deadlines.call).await?;
     let fields = Fields::of(&record);
     let held: BTreeSet<String> = fields.texts("rbac_permissions").map(str::to_ascii_lowercase).collect();
-    // An empty list is that of a root user, or of a version that does not tell.
+    // The list is empty for root, and in versions that don't report permissions.
     if fields.flag("is_local_superuser", false) || held.is_empty() {
         return Ok(());
     }
@@ -168,7 +165,7 @@ async fn read(
 ) -> Result<(), XapiError> {
     let method = class.all_records();
     let all = match session.call(method, vec![], config.deadlines.resync).await {
-        // A class that the version does not have has no objects.
+        // Treat a class that this version lacks as empty.
         Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => return Ok(()),
         other => other.map_err(|error| session.explain(method, error))?,
     };
@@ -239,7 +236,7 @@ fn networks(records: &Records, names: &BTreeMap<XapiUuid, Name>) -> Vec<Surveyed
     networks.into_values().collect()
 }
 
-/// Older versions know names only.
+/// Merges the CA records with the list of names, which is all that older versions have.
 fn authorities(records: &Records, names: &Value) -> Vec<SurveyedAuthority> {
     let recorded = records.certificates.values().filter(|record| record.kind == CertificateKind::Authority);
     let mut authorities: BTreeMap<String, Option<CertificateFingerprint>> =

@@ -1,7 +1,6 @@
-//! What a VM's migration to another pool needs: the VM's interfaces here, and the networks there that take
-//! their networks' places.
+//! Maps a VM's interfaces to the networks of another pool, for a migration.
 //!
-//! Looks at each pool once, and changes nothing. XAPI wants an entry for each interface of the VM and of its
+//! Reads each pool once, and changes nothing. XAPI requires an entry for each interface of the VM and of its
 //! snapshots.
 
 use asterism_model::{ObjectRef, VmKind, XapiUuid, pool_objects::POOL_NETWORK_KEY};
@@ -23,7 +22,7 @@ use crate::{
 pub struct MigratingVm {
     pub uuid: XapiUuid,
     pub label: String,
-    /// Those of its snapshots among them.
+    /// Includes the interfaces of the VM's snapshots.
     pub vifs: Vec<MigratingVif>,
 }
 
@@ -31,7 +30,7 @@ pub struct MigratingVm {
 pub struct MigratingVif {
     pub uuid: XapiUuid,
     pub device: String,
-    /// The snapshot that has it, by name; empty for the VM's own.
+    /// The name of the snapshot that owns the interface; empty if the VM owns it.
     pub snapshot: String,
     pub network: PoolNetwork,
 }
@@ -45,18 +44,18 @@ pub struct PoolNetwork {
     pub key: Option<String>,
 }
 
-/// Why no network takes another's place.
+/// Why the target pool has no matching network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoPlace {
     /// A private network of a cluster does not span the pool.
     NotSpanned,
-    /// The pool has none of that name.
+    /// The pool has no network of that name.
     Unknown,
-    /// The pool has several of that name.
+    /// The pool has several networks of that name.
     Several,
 }
 
-/// The VMs of a pool that have this name or uuid. Templates and snapshots are none.
+/// The VMs of a pool with this name or uuid, excluding templates and snapshots.
 pub async fn find_vms(config: &XapiConfig, vm: &str) -> Result<Vec<MigratingVm>, XapiError> {
     let pool = Look::at(config).await?;
     let networks = pool.records(Class::Network).await?.networks;
@@ -89,8 +88,7 @@ impl PoolNetwork {
         Self { uuid: record.uuid, label: record.label.clone(), key }
     }
 
-    /// The network of another pool that takes this one's place: the same private network, else the one of the
-    /// same name.
+    /// Finds the matching network of another pool: by key for a private network, else by name.
     pub fn choose<'a>(&self, there: &'a [PoolNetwork]) -> Result<&'a PoolNetwork, NoPlace> {
         let fits = |network: &&PoolNetwork| match &self.key {
             Some(_) => network.key == self.key,
@@ -106,7 +104,7 @@ impl PoolNetwork {
     }
 }
 
-/// A session for a few questions.
+/// A short-lived session for reading a pool.
 struct Look<'a> {
     session: Session,
     config: &'a XapiConfig,

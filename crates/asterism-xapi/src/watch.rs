@@ -1,9 +1,8 @@
-//! Keeps a pool's [`Records`] by `event.from`.
+//! Keeps a pool's [`Records`] up to date with `event.from`.
 //!
-//! An event is a wake-up that brings an object's current record. Deletions can be lost without a word (XAPI
-//! remembers the last few hundred), so after each batch the counts are compared, and a class that differs is
-//! read again. A token is good for one session: after a failover it may lie in the future, and then nothing
-//! would ever come.
+//! Each event carries an object's current record. XAPI remembers only the last few hundred deletions, so the
+//! object counts are compared after each batch, and a class that differs is read again. A token is used in
+//! one session only: after a failover it may be ahead of the database, and no events would arrive.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,8 +23,8 @@ use crate::{
     session::Session,
 };
 
-/// How soon a class whose count still differs is read again: were there rows that nobody is shown, every
-/// event would cost all records otherwise.
+/// The minimum interval between rereads of a class. Without it, a count that includes hidden rows would cause
+/// a full read after every event.
 const REREAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The watch of one session.
@@ -37,7 +36,7 @@ pub(crate) struct Watch {
     reread: BTreeMap<Class, Instant>,
 }
 
-/// What one turn brought.
+/// The records after one batch of events.
 #[derive(Debug)]
 pub(crate) struct Turn {
     pub(crate) records: Arc<Records>,
@@ -51,14 +50,13 @@ impl Watch {
             session,
             deadlines,
             records: Arc::default(),
-            // From the beginning: everything that exists comes as an event.
+            // An empty token returns every existing object as an event.
             token: String::new(),
             reread: BTreeMap::new(),
         }
     }
 
-    /// Waits for events, for the configured time at most, and takes them in. The first turn brings
-    /// everything.
+    /// Waits for events until the configured timeout, and applies them. The first call reads all objects.
     pub(crate) async fn turn(mut self) -> (Self, Result<Turn, CallError>) {
         let turn = self.take_turn().await;
         (self, turn)
@@ -81,7 +79,7 @@ impl Watch {
             self.read_all(class).await?;
             changed.insert(class);
         }
-        // Only a batch that is taken in whole is not asked for again.
+        // Advance the token only after the whole batch is applied.
         self.token = batch.token;
         Ok(Turn { records: Arc::clone(&self.records), changed })
     }
@@ -93,14 +91,14 @@ impl Watch {
         let deadline = if self.token.is_empty() {
             self.deadlines.resync
         } else {
-            // Twice, since one that is slow is not evenly so.
+            // Allow twice the latency, since it varies on a slow master.
             timeout + self.deadlines.event_overshoot + 2 * self.session.latency()
         };
         let answer = self.session.call("event.from", params, deadline).await?;
         Batch::read(answer).map_err(CallError::Malformed)
     }
 
-    /// Takes in events; gives the classes that need to be read, because an event said too little.
+    /// Applies events. Returns the classes that must be read again because an event had no record.
     fn apply(&mut self, events: Vec<crate::events::Event>) -> BTreeSet<Class> {
         let mut stale = BTreeSet::new();
         if events.is_empty() {

@@ -1,4 +1,4 @@
-//! How a pool's XAPI is reached, who logs in, and by what it is known.
+//! Options for connecting to a pool's XAPI: addresses, credentials and trusted certificates.
 
 use std::path::PathBuf;
 
@@ -11,14 +11,14 @@ use clap::Args;
 use super::password;
 use crate::exit::usage;
 
-/// Who logs in unless told otherwise: it is on every pool.
+/// The default user, which exists in every pool.
 const USER: &str = "root";
-/// Of these options in the help.
+/// The heading of these options in the help.
 const HEADING: &str = "XAPI";
 
 #[derive(Debug, Clone, Default, Args)]
 pub struct AccessArgs {
-    /// XAPI address, https://HOST or https://HOST:PORT; for a new pool its master's. Repeat for more
+    /// XAPI address, https://HOST or https://HOST:PORT; for a new pool, that of its master. Repeat for more
     /// addresses
     #[arg(long = "xapi", value_name = "ADDRESS", help_heading = HEADING)]
     addresses: Vec<XapiAddress>,
@@ -63,10 +63,10 @@ impl AccessArgs {
             || self.trust_on_first_use
     }
 
-    /// The access of a pool of which nothing is known yet.
+    /// The complete connection settings, for a pool that is not added yet.
     ///
     /// # Errors
-    /// Something is missing, or a file can't be read.
+    /// A required option is missing, or a file can't be read.
     pub fn whole(&self) -> Result<v1::XapiAccess> {
         let Some(first) = self.addresses.first() else {
             return Err(usage("no address; use --xapi https://HOST with the pool's master"));
@@ -89,10 +89,10 @@ impl AccessArgs {
         })
     }
 
-    /// What is to be changed of an access; the password only where one is given, or `asks` for it.
+    /// The settings to change. The password is included only if a password file is given or `asks` is set.
     ///
     /// # Errors
-    /// A file can't be read, or there is nobody to ask.
+    /// A file can't be read, or no password is available.
     pub fn change(&self, pool: &str, asks: bool) -> Result<v1::XapiAccess> {
         let password = match &self.password_file {
             Some(file) => Some(password::from_file(file)?),

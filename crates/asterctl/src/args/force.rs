@@ -1,11 +1,11 @@
-//! What is refused unless the operator says twice that it is meant.
+//! `--force` and its confirmation, `--yes-remove`.
 
 use anyhow::Result;
 use clap::Args;
 
 use crate::exit::usage;
 
-/// Of commands that may cost the quorum.
+/// Options of commands that may break the quorum.
 #[derive(Debug, Clone, Args)]
 pub struct ForceArgs {
     /// Continue even if the remaining voters have no majority; requires --yes-remove
@@ -18,10 +18,10 @@ pub struct ForceArgs {
 }
 
 impl ForceArgs {
-    /// Whether it is forced.
+    /// Whether `--force` is given and confirmed for `node`.
     ///
     /// # Errors
-    /// The ids differ.
+    /// `--yes-remove` names another node.
     pub fn confirmed(&self, node: u64) -> Result<bool> {
         match self.yes_remove {
             Some(named) if named != node => {

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use asterism_model::HostPort;
 
-/// A replica of a cluster to be.
+/// The id and address of a new replica.
 #[derive(Debug, Clone)]
 pub struct MemberArg {
     pub node: u64,

@@ -1,4 +1,4 @@
-//! How operators write things on the command line, and the options that several commands share.
+//! Parsers for argument values, and options that several commands share.
 
 mod access;
 mod attachment;
@@ -26,7 +26,7 @@ pub use transport::{TransportArg, TransportChangeArg, transport_changes, transpo
 
 use crate::output::OutputArgs;
 
-/// Of every command that asks for something.
+/// Options of commands that read the state.
 #[derive(Debug, Clone, Args)]
 pub struct ReadArgs {
     #[command(flatten)]
@@ -37,22 +37,22 @@ pub struct ReadArgs {
 
 #[derive(Debug, Clone, Copy, Args)]
 pub struct ConsistencyArgs {
-    /// Read the contacted replica's own state, which may be old; works without a quorum
+    /// Read the contacted replica's own state, which may be outdated; works without a quorum
     #[arg(long)]
     stale: bool,
 }
 
 impl ConsistencyArgs {
-    /// For the request.
+    /// The value of a request's `consistency` field.
     pub fn to_proto(self) -> i32 {
         if self.stale { v1::Consistency::Stale.into() } else { v1::Consistency::Linearizable.into() }
     }
 }
 
-/// How far a change is to get before the command returns.
+/// The stage that a change must reach before the command returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Stage {
-    /// A majority of the replicas has stored it
+    /// A majority of the replicas has stored the change
     Committed,
     /// Every reachable host is configured
     Programmed,
@@ -78,15 +78,14 @@ impl Stage {
     }
 }
 
-/// Of every command that changes something.
+/// Options of commands that change the state.
 #[derive(Debug, Clone, Args)]
 pub struct WriteArgs {
     #[command(flatten)]
     pub output: OutputArgs,
 
-    // `programmed`, since whoever runs the next command (starting a VM, most likely) expects the network to
-    // be there; `verified` would fail where a single cable is unplugged, `committed` would race with the next
-    // command.
+    // The default is `programmed`, because the next command, such as starting a VM, expects the network to
+    // exist. `committed` would race with that command, and `verified` would fail for one unplugged cable.
     /// Stage that the change must reach before the command returns
     #[arg(
         long,
@@ -117,7 +116,7 @@ pub struct WriteArgs {
 }
 
 impl WriteArgs {
-    /// What was done, for a change that goes on by itself when it is committed.
+    /// The success message of a change that continues after its commit. The wording depends on `--wait`.
     pub fn done(&self, subject: &str, in_the_end: &str, at_once: &str) -> String {
         let done = if self.wait == Stage::Committed { at_once } else { in_the_end };
         format!("{subject} {done}")

@@ -1,5 +1,5 @@
-//! A password from where others can't see it: a file, the environment, or a terminal without echo. Never an
-//! argument, which every user of the machine could read.
+//! Reads a password from a file, the environment, or a terminal without echo. Passwords are never arguments,
+//! which every user of the machine could read.
 
 use std::{
     env,
@@ -17,13 +17,13 @@ use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 
 use crate::{exit::usage, output};
 
-/// Holds a password for commands that nobody watches.
+/// The environment variable with the password, for scripts.
 const VARIABLE: &str = "ASTERISM_XAPI_PASSWORD";
 
-/// From the file if there is one, else from the environment, else from whoever sits at the terminal.
+/// Reads the password from `file` if given, else from the environment, else from the terminal.
 ///
 /// # Errors
-/// There is none to be had.
+/// No password is available.
 pub fn get(file: Option<&Path>, user: &str, place: &dyn Display) -> Result<String> {
     if let Some(file) = file {
         return from_file(file);
@@ -43,7 +43,7 @@ pub fn get(file: Option<&Path>, user: &str, place: &dyn Display) -> Result<Strin
 /// The file's first line.
 ///
 /// # Errors
-/// It can't be read, or is empty.
+/// The file can't be read, or its first line is empty.
 pub fn from_file(file: &Path) -> Result<String> {
     let shown = format!("--password-file: {}", file.display());
     let content = fs::read(file).map_err(|error| usage(format!("{shown} can't be read: {error}")))?;
@@ -53,21 +53,21 @@ pub fn from_file(file: &Path) -> Result<String> {
     of(&shown, &content)
 }
 
-/// The first line of what a file or a variable holds, as editors and scripts leave it.
+/// The first line of a file or variable, without byte order mark and line ending.
 fn of(place: &str, content: &[u8]) -> Result<String> {
     let content = text::decode(content).map_err(|error| usage(format!("{place}: {error}")))?;
     let password = text::first_line(&content);
     password.map(str::to_owned).ok_or_else(|| usage(format!("{place} has no password in the first line")))
 }
 
-/// A terminal that shows nothing of what is typed, until this is dropped.
+/// Turns off a terminal's echo until it is dropped.
 struct Blind {
     terminal: File,
     before: Termios,
 }
 
 impl Blind {
-    /// Signals are typed too: one that ended us here would leave the terminal blind.
+    /// Also disables signal keys: a signal would end the process and leave the echo off.
     fn new(terminal: File) -> io::Result<Self> {
         let before = tcgetattr(&terminal)?;
         let mut blind = before.clone();
@@ -79,7 +79,7 @@ impl Blind {
 
 impl Drop for Blind {
     fn drop(&mut self) {
-        // What could be done about a terminal that is gone?
+        // A closed terminal can't be restored, so the error is ignored.
         let _ = tcsetattr(&self.terminal, SetArg::TCSAFLUSH, &self.before);
     }
 }
@@ -92,7 +92,7 @@ fn ask(terminal: File, prompt: &str) -> io::Result<String> {
     typed
 }
 
-/// A line as a terminal would edit it.
+/// Reads a line, and handles the terminal's editing keys.
 fn read_line(keys: &mut impl Read) -> io::Result<String> {
     const INTERRUPT: u8 = 3;
     const END: u8 = 4;
@@ -110,7 +110,7 @@ fn read_line(keys: &mut impl Read) -> io::Result<String> {
             INTERRUPT | END => return Err(io::Error::other("given up")),
             CLEAR => line.clear(),
             BACKSPACE | DELETE => {
-                // A character of several bytes goes as a whole.
+                // Remove all bytes of the last UTF-8 character.
                 while line.pop().is_some_and(|byte: u8| byte & 0xc0 == 0x80) {}
             }
             other => line.push(other),

@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use asterism_model::{RequestId, SessionId};
 
-/// The identity of a request, as a message of unknown outcome names it.
+/// A request id, as printed when the outcome of a request is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RequestIdArg(pub RequestId);
 

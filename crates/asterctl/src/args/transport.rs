@@ -1,4 +1,4 @@
-//! `NAME=ADDRESS[,mtu=BYTES]`, and `NAME[=ADDRESS][,mtu=BYTES]` where it is there already.
+//! `NAME=ADDRESS[,mtu=BYTES]` for a new transport, and `NAME[=ADDRESS][,mtu=BYTES]` for an existing one.
 
 use std::{collections::BTreeMap, net::IpAddr, str::FromStr};
 
@@ -17,7 +17,7 @@ pub struct TransportArg {
     transport: Transport,
 }
 
-/// What to change of one, or to add.
+/// A transport to change or add.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransportChangeArg {
     name: TransportName,
@@ -58,7 +58,7 @@ impl FromStr for TransportChangeArg {
 }
 
 /// # Errors
-/// What is wrong.
+/// The name, the address or an option is invalid.
 fn read(text: &str) -> Result<(TransportName, TransportChange), String> {
     let (place, options) = text.split_once(',').map_or((text, None), |(place, rest)| (place, Some(rest)));
     let (name, address) = place.split_once('=').map_or((place, None), |(name, it)| (name, Some(it)));
@@ -82,7 +82,7 @@ pub fn transports(args: &[TransportArg]) -> Result<BTreeMap<TransportName, Trans
     by_name(args.iter().map(|arg| (&arg.name, arg.transport)))
 }
 
-/// What to change of the transports of one host.
+/// The changes to the transports of one host.
 pub fn transport_changes(args: &[TransportChangeArg]) -> Result<BTreeMap<TransportName, TransportChange>> {
     by_name(args.iter().map(|arg| (&arg.name, arg.change)))
 }

@@ -45,7 +45,7 @@ pub struct Adopt {
     #[arg(long = "name", value_name = "UUID=NAME")]
     names: Vec<NameArg>,
 
-    /// Confirm that the plugin is unloaded, and don't test that
+    /// Confirm that the plugin is unloaded in this pool, and skip the test
     #[arg(long, value_name = "POOL")]
     plugin_is_off: Vec<Name>,
 
@@ -96,7 +96,7 @@ impl Adopt {
         context.reach(&self.write, &receipt, None, done).await
     }
 
-    /// With an identity: to take them over.
+    /// Builds the request. Only a request that commits needs a `request_id`.
     pub fn request(&self, request_id: Option<v1::RequestId>) -> v1::AdoptRequest {
         let text = |names: &[Name]| names.iter().map(ToString::to_string).collect();
         let names: BTreeMap<String, String> =

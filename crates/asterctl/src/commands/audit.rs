@@ -60,8 +60,8 @@ impl Audit {
     }
 }
 
-/// That long ago by this machine's clock, in milliseconds since the Unix epoch: "two hours ago" is the
-/// operator's now.
+/// The time `ago` before now, in milliseconds since the Unix epoch. It uses the local clock, since that is
+/// the clock the operator means.
 fn before(ago: Duration) -> u64 {
     u64::try_from(now()).unwrap_or(0).saturating_sub(ago.as_secs()).saturating_mul(1000)
 }

@@ -13,8 +13,8 @@ use crate::{
 
 /// Run one health check or all, for monitoring.
 ///
-/// Exit code 0: everything is in order (notes included). 8: warnings. 9: critical. 5: no replica answers, or
-/// the check needs a leader and there is none.
+/// Exit code 0: no problems, or only notes. 8: warnings. 9: critical. 5: no replica answers, or the check
+/// needs a leader and there is none.
 #[derive(Debug, Args)]
 #[command(
     name = "check",
@@ -40,7 +40,7 @@ enum Asked {
     All,
 }
 
-/// Each check, and the word for all.
+/// The valid values: each check, then `all`.
 const fn all() -> [Asked; Check::ALL.len() + 1] {
     let mut all = [Asked::All; Check::ALL.len() + 1];
     let mut place = 0;
@@ -79,10 +79,10 @@ fn wanted(asked: &[Asked]) -> Vec<Check> {
     Check::ALL.into_iter().filter(is_asked).collect()
 }
 
-/// The exit code of what was found.
+/// Maps the worst symptom to an exit code.
 ///
 /// # Errors
-/// It is worse than a note.
+/// A symptom is worse than a note.
 pub fn verdict(view: &DiagnosisView) -> Result<()> {
     match view.worst() {
         None | Some(Severity::Note) => Ok(()),

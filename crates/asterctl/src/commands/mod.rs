@@ -1,4 +1,4 @@
-//! One file for each verb: its arguments, the request that they make, and how the answer is shown.
+//! The commands, one per file: arguments, request and output.
 
 pub mod adopt;
 pub mod audit;
@@ -42,7 +42,7 @@ use crate::{
 pub async fn run(cli: Cli) -> Result<()> {
     let Cli { connection, noun } = cli;
     match noun {
-        // These need no cluster to be there.
+        // These commands need no existing cluster.
         Noun::Completions(completions) => completions.run(),
         Noun::Manual(manual) => manual.run(),
         Noun::Pki(verb) => verb.run(),

@@ -8,7 +8,7 @@ use crate::{args::ReadArgs, context::Context, output, view::plan::PlanView};
 
 /// Show pending changes and what they are waiting for.
 ///
-/// Changes nothing. In a cluster at rest nothing is pending.
+/// Changes nothing. A cluster that has converged has no pending changes.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -26,7 +26,7 @@ use crate::{
     },
 };
 
-/// How much of a log's end is taken, in bytes.
+/// How many bytes of the end of each log are included.
 const LOG_TAIL: u64 = 4 << 20;
 
 /// Collect diagnostics in a tar archive, without secrets.
@@ -59,7 +59,7 @@ impl SupportBundle {
         let writing = self.write(Bundle::new(file), &mut context.client);
         let written = interruptible(writing, || format!("{shown} was not written")).await;
         let Written { files, unanswered } = written.inspect_err(|_| {
-            // Half an archive is of no use, and would stand in the way of the next try.
+            // An incomplete archive is useless, and would block the next attempt.
             let _ = std::fs::remove_file(&self.file);
         })?;
         output::data(&format!("{shown}: {}\n", counted(files, "file")))?;
@@ -92,10 +92,10 @@ impl SupportBundle {
     }
 }
 
-/// What is in an archive.
+/// A summary of the written archive.
 struct Written {
     files: usize,
-    /// Why there is nothing of the cluster in it.
+    /// The reason why the archive has no cluster data, if so.
     unanswered: Option<anyhow::Error>,
 }
 
@@ -103,7 +103,7 @@ fn file_name(path: &Path) -> String {
     path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
 }
 
-/// The archive as it grows.
+/// The archive being written.
 struct Bundle {
     archive: tar::Builder<File>,
     files: usize,
@@ -126,7 +126,7 @@ impl Bundle {
         Ok(())
     }
 
-    /// Something that can't be had; the rest is worth having.
+    /// Records in errors.txt that an item could not be collected.
     fn miss(&mut self, what: &str, why: &dyn std::fmt::Display) {
         self.errors.push_str(&format!("{what}: {why:#}\n"));
     }
@@ -263,7 +263,7 @@ impl Bundle {
         }
     }
 
-    /// How many files there are in it.
+    /// Completes the archive, and returns the number of files.
     fn finish(mut self) -> Result<usize> {
         if !self.errors.is_empty() {
             let errors = std::mem::take(&mut self.errors);

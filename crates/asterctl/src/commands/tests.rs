@@ -1,6 +1,6 @@
-//! Arguments make the requests that they say, and wrong ones are told before anybody is asked.
+//! Tests of the requests that arguments produce, and of usage errors.
 
-// A command that is not the expected one fails the test, whichever it is.
+// Any unexpected command fails the test.
 #![allow(clippy::wildcard_enum_match_arm)]
 
 use std::time::Duration;
@@ -39,7 +39,7 @@ fn operation(words: &str) -> Result<Operation> {
     }
 }
 
-/// With a client that has nobody to ask.
+/// Builds an operation with a client that has no reachable replica.
 fn alone(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Operation> {
     let mut client = Client::new(ClientConfig {
         endpoints: vec!["127.0.0.1:1".into()],
@@ -50,7 +50,7 @@ fn alone(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Oper
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(ask(&mut client))
 }
 
-/// The request in JSON of the model: shorter than the message's debug form, and the message holds no more.
+/// Compares the operation as JSON, which has the same content as the message's debug form and is shorter.
 fn check(words: &str, expected: Expect) {
     let operation = operation(words).unwrap();
     assert!(operation_to_proto(&operation).is_some(), "operators may ask for it");

@@ -74,7 +74,7 @@ impl Top {
         let mut terminal = ratatui::try_init().context("setting up the terminal")?;
         let ended = tokio::select! {
             ended = watch_live(&mut terminal, screen, &shown, answers) => ended,
-            // Only when nobody listens any more.
+            // The poller ends only when the receiver is dropped.
             () = asker.run(self.every, looked_at, answer) => Ok(()),
         };
         ratatui::restore();
@@ -89,7 +89,7 @@ async fn watch_live(
     mut answers: mpsc::Receiver<Result<crate::top::Answer>>,
 ) -> Result<()> {
     let mut events = terminal_events()?;
-    // The age of an answer is told in seconds.
+    // Redraw every second to update the age of the data.
     let mut seconds = interval(Duration::from_secs(1));
     loop {
         terminal.draw(|frame| frame::draw(&screen, Instant::now(), frame.area(), frame.buffer_mut()))?;
@@ -102,7 +102,7 @@ async fn watch_live(
                     }
                     shown.send_if_modified(|tab| std::mem::replace(tab, screen.tab) != screen.tab);
                 }
-                // It is drawn anew in any case.
+                // The loop redraws after every event.
                 Event::Resize(..) | Event::FocusGained | Event::FocusLost | Event::Mouse(_) | Event::Paste(_) => {}
             },
             Some(answer) = answers.recv() => screen.take(answer, Instant::now()),
@@ -111,7 +111,7 @@ async fn watch_live(
     }
 }
 
-/// Keys are waited for in a thread of their own, which ends with the process.
+/// Reads terminal events in a separate thread, which ends with the process.
 fn terminal_events() -> Result<mpsc::Receiver<io::Result<Event>>> {
     let (sender, events) = mpsc::channel(16);
     let read = move || {

@@ -60,7 +60,7 @@ impl ShowTopology {
         }
     }
 
-    /// One that was asked for by name, or the list of all.
+    /// A single topology if a network was named, else a list.
     fn document(&self, format: Format, index: u64, topologies: Vec<v1::Topology>) -> Result<String> {
         let mut views: Vec<TopologyView> = topologies.into_iter().map(TopologyView::from).collect();
         match (&self.network, views.pop()) {
@@ -73,7 +73,7 @@ impl ShowTopology {
     }
 }
 
-/// A drawing holds one network.
+/// Selects the topology to draw. A drawing shows exactly one network.
 fn one_drawing(topologies: &[v1::Topology]) -> Result<&v1::Topology> {
     match topologies {
         [topology] => Ok(topology),

@@ -34,7 +34,7 @@ pub struct Trace {
     #[arg(value_name = "FROM")]
     from: String,
 
-    /// The same
+    /// Destination, in the same forms as FROM
     #[arg(value_name = "TO")]
     to: String,
 
@@ -42,7 +42,7 @@ pub struct Trace {
     output: OutputArgs,
 }
 
-/// What an argument names.
+/// The source or destination of a trace.
 enum End {
     /// The interfaces of one VM; never empty.
     Vm(Vec<v1::VmInterface>),
@@ -103,7 +103,7 @@ async fn find(context: &mut Context, what: &str) -> Result<End> {
     Err(Failure::local(Class::NotFound, format!("no VM `{what}` is on a private network: {unseen}")).into())
 }
 
-/// The networks on which both may be, and the log index of the answer.
+/// The log index, and the topologies of the networks that may connect both ends.
 async fn shared(context: &mut Context, from: &End, to: &End) -> Result<(u64, Vec<v1::Topology>)> {
     let networks = match (from.networks(), to.networks()) {
         (Some(from), Some(to)) => from.intersection(&to).cloned().map(Some).collect(),
@@ -119,7 +119,7 @@ async fn shared(context: &mut Context, from: &End, to: &End) -> Result<(u64, Vec
     Ok((index, topologies))
 }
 
-/// Each interface of the one with each of the other on that network.
+/// All pairs of a source and a destination interface on this network.
 fn pairs(topology: &v1::Topology, from: &End, to: &End) -> Vec<(EndView, EndView)> {
     let to = to.on(topology);
     let from = from.on(topology).into_iter();
@@ -152,7 +152,7 @@ fn verdict(traces: &[TraceView]) -> Result<()> {
 }
 
 impl End {
-    /// Nothing is known of a host's.
+    /// The networks of a VM; `None` for a host, which may be in any network.
     fn networks(&self) -> Option<BTreeSet<String>> {
         match self {
             Self::Vm(interfaces) => Some(interfaces.iter().map(|it| it.network.clone()).collect()),

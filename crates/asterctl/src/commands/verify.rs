@@ -14,7 +14,7 @@ use crate::{
 
 /// Verify that tunnels are up at both ends and hosts are configured as planned.
 ///
-/// Exit code 0: no problems (notes included). 8: some links are still coming up. 9: something is broken or
+/// Exit code 0: no problems, or only notes. 8: some links are still coming up. 9: something is broken or
 /// degraded.
 #[derive(Debug, Args)]
 #[command(after_help = "\

@@ -13,8 +13,8 @@ use crate::{
 
 /// Predict the effect of losing hosts, pools, links or controllers.
 ///
-/// Lists who takes over, which hosts lose contact, and for how long by design. Changes nothing. All named
-/// parts fail at the same moment; parts that have failed already count as failed.
+/// Lists which hosts take over, which hosts lose contact, and for how long at most. Changes nothing. The
+/// prediction assumes that all named parts fail at the same moment, in addition to existing failures.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Times are upper bounds, and are made of these:

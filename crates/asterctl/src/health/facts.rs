@@ -1,11 +1,11 @@
-//! What a cluster says of itself, asked in one go.
+//! Collects the data for the health checks from the cluster.
 
 use anyhow::Result;
 use asterism_api::{Client, Failure, v1};
 
 use crate::view::cluster::ClusterView;
 
-/// The answers that everything is judged by.
+/// The input of all health checks.
 #[derive(Debug)]
 pub struct Facts {
     pub cluster: v1::ClusterStatus,
@@ -13,14 +13,14 @@ pub struct Facts {
     pub hosts: Vec<v1::Host>,
     pub networks: Vec<v1::Network>,
     pub topologies: Vec<v1::Topology>,
-    /// What only the leader sees, or why it can't be had; pools, hosts and networks are those of an old state
-    /// then.
+    /// The leader's observations, or why they are unavailable. Without them, pools, hosts and networks may be
+    /// stale.
     pub seen: Result<Seen, String>,
-    /// The certificate of who asks.
+    /// The certificate of this client.
     pub own: Option<OwnCertificate>,
 }
 
-/// A person's certificate.
+/// The name and expiry of a client certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OwnCertificate {
     pub name: String,
@@ -33,8 +33,8 @@ pub struct Seen {
 }
 
 impl Facts {
-    /// Asks any replica how all are, then the leader for the rest. Without a majority nobody waits for a
-    /// leader.
+    /// Reads the cluster status from any replica, and the rest from the leader. Without a quorum it reads
+    /// stale data instead of waiting for a leader.
     ///
     /// # Errors
     /// No replica answers.

@@ -1,4 +1,4 @@
-//! Changes that were acknowledged and are gone, as hosts prove it to the leader.
+//! The check for acknowledged changes that hosts have and the controllers have lost.
 
 use asterism_api::v1::{self, replica::Status};
 
@@ -12,7 +12,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     Some(Symptom::new(Check::LostChanges, Severity::Critical, "cluster", describe(lost)).remedy(remedy))
 }
 
-/// What the leader says of it.
+/// The lost changes that the leader reports, if any.
 pub fn of(cluster: &v1::ClusterStatus) -> Option<&v1::LostChanges> {
     cluster.replicas.iter().find_map(|replica| match &replica.status {
         Some(Status::Reachable(status)) => status.lost_changes.as_ref(),

@@ -1,4 +1,4 @@
-//! The machines under the replicas: their disks, backups, clocks and certificates.
+//! Checks of the replicas' machines: disks, backups, clocks and certificates.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +11,14 @@ use asterism_model::{
 use super::{Check, Severity, Symptom};
 use crate::view::time;
 
-/// Time to act, where certificates are issued by hand.
+/// Leaves enough time to renew a certificate by hand.
 const CERTIFICATE_WARNING_DAYS: i64 = 14;
 const CERTIFICATE_CRITICAL_DAYS: i64 = 3;
 const DAY_MS: i64 = 86_400_000;
 
-/// Consensus does not need clocks that agree; the times of events and the validity of certificates do.
+/// Event timestamps and certificate validity depend on the clocks; consensus does not.
 const CLOCK_WARNING_MS: i64 = 500;
-/// A certificate that was made on another machine a moment ago is not valid yet.
+/// At this offset, a certificate just issued on another machine may not be valid yet.
 const CLOCK_CRITICAL_MS: i64 = 60_000;
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
@@ -67,11 +67,11 @@ fn backups(about: &str, vitals: &v1::Vitals) -> Option<Symptom> {
     Some(Symptom::new(Check::Backups, Severity::Warning, about, what).remedy(remedy))
 }
 
-/// The voters' clocks beside one another.
+/// A comparison of the voters' clocks.
 struct Clocks {
-    /// Who is too far from the majority's time.
+    /// The nodes that are too far from the majority's time.
     off: BTreeSet<u64>,
-    /// What clocks are held against, and how far it is ahead of the replica that was asked.
+    /// The name of the reference clock. `ahead` is its offset from the contacted replica.
     reference: &'static str,
     ahead: i64,
 }
@@ -111,13 +111,13 @@ impl Clocks {
     }
 }
 
-/// It dates events and the audit trail.
+/// Checks the clock of the replicated state, which dates events and the audit trail.
 fn replicated_clock(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     let now = cluster.replicas.iter().filter_map(|replica| match &replica.status {
         Some(Status::Reachable(status)) => status.vitals.as_ref().map(|vitals| vitals.now_ms),
         Some(Status::Unreachable(_)) | None => None,
     });
-    // A wrong clock that is ahead must not hide it.
+    // Use the earliest clock, so that a replica whose clock is ahead can't hide the problem.
     let ahead = cluster.clock_ms.saturating_sub(now.min()?);
     if ahead <= CLOCK_TOLERANCE_MS {
         return None;
@@ -132,7 +132,7 @@ fn days_left(now_ms: u64, ends_ms: u64) -> i64 {
     (ms(ends_ms) - ms(now_ms)).div_euclid(DAY_MS)
 }
 
-/// `None` while there is time.
+/// `None` unless the certificate has expired or expires soon.
 pub(super) fn certificate_severity(now_ms: u64, ends_ms: u64) -> Option<Severity> {
     match days_left(now_ms, ends_ms) {
         ..CERTIFICATE_CRITICAL_DAYS => Some(Severity::Critical),
@@ -159,8 +159,8 @@ fn certificate(about: &str, now_ms: u64, certificate: &v1::CertificateEnd) -> Op
     Some(Symptom::new(Check::Certs, severity, about, what).remedy(remedy))
 }
 
-/// What is wrong with the files: newer ones than those in use, or keys that others can read. That one ends is
-/// told from the certificates themselves.
+/// Reports new certificate files that were not loaded, and keys that other users can read. [`certificate`]
+/// reports expiry.
 fn file(about: &str, alarm: &str) -> Option<Symptom> {
     let symptom = Symptom::new(Check::Certs, Severity::Warning, about, alarm);
     if alarm.starts_with("newer certificates") {

@@ -1,8 +1,7 @@
-//! What is wrong with a cluster, and what to do about it.
+//! Health checks: a cluster's problems and their remedies.
 //!
-//! [`Facts`] are asked of the cluster; [`examine`] judges them and is pure, so that `status`, `check` and
-//! `doctor` say the same thing. Thresholds stand beside the check that uses them. Nothing here changes
-//! anything.
+//! [`Facts`] are read from the cluster, and the pure function [`examine`] evaluates them, so that `status`,
+//! `check` and `doctor` agree. Each threshold is defined beside its check. Checks change nothing.
 
 mod facts;
 pub mod losses;
@@ -20,15 +19,15 @@ use serde::Serialize;
 pub use facts::Seen;
 pub use facts::{Facts, OwnCertificate};
 
-/// What may be wrong, by what one looks at to see it.
+/// A health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Check {
-    /// A majority of the voters answers, also if one more fails
+    /// A majority of the voters answers, even after one more failure
     QuorumCritical,
     /// The states of all replicas are equal
     Digest,
-    /// No acknowledged change is lost that hosts still have
+    /// The controllers have every acknowledged change that the hosts have
     LostChanges,
     /// No certificate expires soon
     Certs,
@@ -76,17 +75,17 @@ impl Check {
     }
 }
 
-/// How bad it is. Greater is worse.
+/// The severity of a symptom. Greater is worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Severity {
-    /// To be known, and in order.
+    /// Information; not a problem.
     Note,
-    /// It works, and the next failure costs more than it should; or it will not work for long.
+    /// It works, but with reduced redundancy or not for long.
     Warning,
-    /// It can't be told whether it works.
+    /// The check could not be made.
     Unknown,
-    /// It does not work, or must not go on.
+    /// It does not work, or needs immediate action.
     Critical,
 }
 
@@ -101,15 +100,15 @@ impl Severity {
     }
 }
 
-/// One thing that is wrong, or to be known.
+/// A problem or note that a check found.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Symptom {
     pub severity: Severity,
     pub check: Check,
-    /// What it is about: `replica 3`, `host p1/a`.
+    /// The affected object: `replica 3`, `host p1/a`.
     pub about: String,
     pub what: String,
-    /// What to do; empty where nothing is to be done.
+    /// What to do; empty if no action is needed.
     pub remedy: String,
 }
 
@@ -123,7 +122,7 @@ impl Symptom {
     }
 }
 
-/// All that the facts show, worst first.
+/// Runs all checks, and returns the symptoms, worst first.
 pub fn examine(facts: &Facts) -> Vec<Symptom> {
     let mut found = replicas::examine(&facts.cluster);
     found.extend(losses::examine(&facts.cluster));
@@ -134,7 +133,7 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
     found
 }
 
-/// `1 replica answers`, `2 replicas answer`
+/// `1 of 3 voters answers`, `2 of 3 voters answer`
 fn answer(count: usize, of: usize) -> String {
     let verb = if count == 1 { "answers" } else { "answer" };
     format!("{count} of {of} voters {verb}")

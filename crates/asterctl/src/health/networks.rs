@@ -1,4 +1,4 @@
-//! Hosts, pools and networks, as the leader sees them and as `verify` judges them.
+//! Checks of hosts, pools and networks, based on the leader's status and on `verify`.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     };
     let problems = &seen.verification.problems;
     let mut found: Vec<Symptom> = problems.iter().map(problem).collect();
-    // Said once, by whoever says more of it.
+    // Skip hosts that `verify` has already reported in more detail.
     let told: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
     let silent = facts.hosts.iter().filter(|host| !told.contains(host.name.as_str()));
     found.extend(silent.filter_map(host));
@@ -23,7 +23,7 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     found
 }
 
-/// Only the leader can tell.
+/// The result of these checks when no leader answers.
 fn unknown(why: &str) -> Vec<Symptom> {
     [(Check::Hosts, "hosts"), (Check::Pools, "pools"), (Check::Networks, "networks")]
         .map(|(check, about)| {
@@ -68,7 +68,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
     Symptom::new(check, severity, about, what).remedy(remedy(problem))
 }
 
-/// What is said of a thing whose name stands before it.
+/// Removes the object's name from the start of a message, since the name is printed separately.
 fn without_name<'a>(text: &'a str, about: &str) -> &'a str {
     let name = about.split_once(' ').map_or(about, |(_, name)| name);
     let rest = text.strip_prefix(about).or_else(|| text.strip_prefix(name));
@@ -144,7 +144,7 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
                 .remedy(format!("`asterctl pool check {}`", pool.name)),
         );
     }
-    // What is said of VMs is a warning of its own.
+    // `unserved_vms` reports the problems of VMs separately.
     let waits = PoolStatusView::from(status.clone()).awaited().join("; ");
     (!waits.is_empty()).then(|| {
         Symptom::new(Check::Pools, Severity::Note, about, format!("waits for: {waits}"))
@@ -152,14 +152,14 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
     })
 }
 
-/// VMs whose network is not there for them.
+/// Warnings about VMs on networks that are deleted or don't span the pool.
 fn unserved_vms(pool: &v1::Pool) -> Vec<Symptom> {
     let status = pool.xapi.as_ref().and_then(|xapi| xapi.status.as_ref());
     let left =
         status.into_iter().flat_map(|status| &status.leftovers).filter(|left| !left.problem.is_empty());
     let warning = |left: &v1::PoolLeftover| {
         let about = format!("pool {}", pool.name);
-        // With the command, which tables of symptoms leave out otherwise.
+        // Include the remedy, because symptom tables have no column for it.
         let what = format!("{}: {}", left.problem, left.remedy);
         Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(&left.remedy)
     };

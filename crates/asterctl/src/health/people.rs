@@ -1,4 +1,4 @@
-//! Certificates of those who ask: one's own, and those that others have shown to the replicas.
+//! Checks the expiry of client certificates: this client's, and those that the replicas have seen.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +14,9 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
         Some(Status::Reachable(status)) => status.vitals.as_ref(),
         Some(Status::Unreachable(_)) | None => None,
     });
-    // The replicas' time: a person's machine may have another.
+    // Use the replicas' time, since the local clock may differ.
     let Some(now_ms) = answering.clone().map(|vitals| vitals.now_ms).min() else { return Vec::new() };
-    // Each replica knows what it was shown; the newest counts.
+    // Replicas may have seen different certificates for one name. The latest expiry counts.
     let mut latest: BTreeMap<&str, u64> = BTreeMap::new();
     for caller in answering.flat_map(|vitals| &vitals.callers) {
         let ends_ms = latest.entry(&caller.name).or_insert(caller.ends_ms);

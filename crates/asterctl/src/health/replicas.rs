@@ -1,4 +1,4 @@
-//! The replicas as a cluster: is there a majority, would there be after one more failure, do they agree.
+//! Checks of the replicas: quorum, failure tolerance, versions and equal states.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use asterism_api::v1::{self, replica::Status};
 use super::{Check, Severity, Symptom, answer};
 use crate::view::upgrade::level;
 
-/// Entries behind the leader from which on a replica is more than busy: it would be sent a snapshot soon.
+/// The lag, in entries, above which a replica gets a warning: it will soon need a snapshot.
 const LAG: u64 = 1000;
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
@@ -91,7 +91,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     found
 }
 
-/// An upgrade that is under way, or that can be finalized.
+/// Reports an upgrade that is in progress or can be finalized.
 fn versions(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     let known = cluster.replicas.iter().filter_map(reachable);
     let known: BTreeSet<(u32, &str)> =
@@ -110,7 +110,7 @@ fn versions(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     Some(Symptom::new(Check::QuorumCritical, Severity::Note, "cluster", what).remedy(remedy))
 }
 
-/// Replicas by digest, at the last entry for which two of them told one.
+/// Compares the replicas' digests, and reports the last entry at which they differ.
 fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut at: BTreeMap<u64, BTreeMap<&str, BTreeSet<u64>>> = BTreeMap::new();
     let answering: Vec<(u64, &v1::ReplicaStatus)> =

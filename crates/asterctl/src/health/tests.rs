@@ -1,4 +1,4 @@
-//! What is said of clusters in good and in bad days.
+//! Tests of the health checks on healthy and faulty clusters.
 
 mod pools;
 
@@ -14,7 +14,7 @@ use crate::{
 const NOW_MS: u64 = 1_772_000_000_000;
 const DAY_MS: u64 = 86_400_000;
 
-/// Three replicas that are well, two hosts, a network.
+/// Three healthy replicas, two hosts and a network.
 pub fn healthy() -> Facts {
     let replica = |node: u64| v1::Replica {
         node,

@@ -1,12 +1,12 @@
-//! Documents for programs: each says which API it follows and what it holds. Fields are only ever added, and
-//! one that is unknown is null rather than absent.
+//! JSON and YAML documents. Each names its API version and kind. Fields are only ever added, and an unknown
+//! value is null rather than absent.
 
 use anyhow::{Context, Result};
 use serde::Serialize;
 
 use crate::view::View;
 
-/// The version of the documents' shape.
+/// The version of the document format.
 const API: &str = "asterism/v1";
 
 /// One document, to be written as JSON or YAML.
@@ -45,7 +45,7 @@ impl<'a, T: Serialize> Document<'a, T> {
         Ok(text + "\n")
     }
 
-    /// On one line, for streams of documents.
+    /// Encodes the document on one line, for streams.
     pub fn to_json_line(&self) -> Result<String> {
         let text = serde_json::to_string(self).context("writing JSON")?;
         Ok(text + "\n")

@@ -52,7 +52,7 @@ fn write_star(text: &mut String, star: &v1::Star, root: Option<&str>, color: &st
     text.push_str("  }\n");
 }
 
-/// What stands by holds nothing in its place: layouts are made of the links in use.
+/// Inactive links have no weight, so that only active links determine the layout.
 fn link_style(link: &v1::Link) -> &'static str {
     match (link.state(), stands_by(link)) {
         (v1::LinkState::Down, false) => "style=dashed, color=\"#d1495b\"",

@@ -1,4 +1,4 @@
-//! Topologies for tests of printers.
+//! Topologies for output tests.
 
 use asterism_api::v1;
 
@@ -39,8 +39,8 @@ pub fn three_pools() -> v1::Topology {
     }
 }
 
-/// The same three pools with standbys `p1/b`, `p2/b` and `p3/a`, all well but for `p2/c`, which lost its link
-/// to `p2/a`, and `p3/c`, which can't bond.
+/// The same three pools with standbys `p1/b`, `p2/b` and `p3/a`. All hosts are healthy except `p2/c`, which
+/// lost its link to `p2/a`, and `p3/c`, which can't bond.
 pub fn dual_pools() -> v1::Topology {
     let mut topology = three_pools();
     topology.resilience = v1::Resilience::Dual.into();
@@ -82,7 +82,7 @@ pub fn dual_pools() -> v1::Topology {
     topology
 }
 
-/// On its way to `p3` as pool-center, and to `p2/c` as star-center of `p2`.
+/// The pool-center is moving to `p3`, and the star-center of `p2` to `p2/c`.
 pub fn moving_pools() -> v1::Topology {
     let mut topology = dual_pools();
     let moved = v1::Cause::Moved.into();
@@ -112,7 +112,7 @@ pub fn undecided() -> v1::Topology {
     }
 }
 
-/// `pools` pools of `hosts` hosts each, all well.
+/// `pools` pools of `hosts` healthy hosts each.
 pub fn grid(pools: usize, hosts: usize) -> v1::Topology {
     let names: Vec<String> = (1..=hosts).map(|host| format!("host-{host:02}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();

@@ -1,4 +1,4 @@
-//! A network for libvirt: what `virsh net-define` takes.
+//! A network definition for `virsh net-define`.
 
 use std::fmt::Write as _;
 
@@ -7,10 +7,10 @@ use anyhow::Result;
 use super::svg::escape;
 use crate::{exit::usage, view::network::NetworkView};
 
-/// VMs that use the network are attached to its bridge.
+/// Renders a definition that attaches VMs to the network's bridge.
 ///
 /// # Errors
-/// There is no bridge that all of its hosts have.
+/// The bridge is unknown, or differs between pools.
 pub fn render(network: &NetworkView) -> Result<String> {
     let bridges = network.bridges();
     let [bridge] = bridges.as_slice() else {

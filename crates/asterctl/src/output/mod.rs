@@ -1,4 +1,4 @@
-//! How answers look: pure functions from views to text, and the two places where text leaves the program.
+//! Output: pure functions that render views as text, and the two functions that print it.
 
 pub mod document;
 pub mod dot;
@@ -19,50 +19,50 @@ use document::Document;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// For people
+    /// Human-readable text
     Table,
-    /// For programs: stable, versioned by `api`
+    /// Stable format for programs, versioned by `api`
     Json,
-    /// The same as JSON
+    /// The JSON document as YAML
     Yaml,
 }
 
 #[derive(Debug, Clone, Args)]
 pub struct OutputArgs {
-    /// How to show the answer
+    /// Output format
     #[arg(short, long, value_name = "FORMAT", value_enum, default_value_t = Format::Table)]
     pub output: Format,
 }
 
-/// How one network is shown.
+/// The output formats of `network show`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum NetworkFormat {
-    /// For people
+    /// Human-readable text
     Table,
-    /// For programs: stable, versioned by `api`
+    /// Stable format for programs, versioned by `api`
     Json,
-    /// The same as JSON
+    /// The JSON document as YAML
     Yaml,
     /// A definition for `virsh net-define`
     Libvirt,
 }
 
-/// How a topology is shown.
+/// The output formats of `topology`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DrawingFormat {
-    /// For people
+    /// Human-readable tree
     Tree,
-    /// For programs: stable, versioned by `api`
+    /// Stable format for programs, versioned by `api`
     Json,
-    /// The same as JSON
+    /// The JSON document as YAML
     Yaml,
     /// Graphviz
     Dot,
-    /// A drawing
+    /// SVG image
     Svg,
 }
 
-/// Whether the command that these arguments name is to answer in JSON: then its failure is told so, too.
+/// Whether JSON output is selected. Errors are then printed as JSON too.
 pub fn is_json(matches: &ArgMatches) -> bool {
     let mut matches = matches;
     while let Some((_, inner)) = matches.subcommand() {
@@ -72,7 +72,7 @@ pub fn is_json(matches: &ArgMatches) -> bool {
     output.is_some_and(|mut values| values.any(|value| value == "json"))
 }
 
-/// A list of things as of a log index.
+/// Renders a list, read at a log index.
 pub fn list<V: View>(format: Format, index: u64, items: &[V]) -> Result<String> {
     match format {
         Format::Table => Ok(table::list(items)),
@@ -81,7 +81,7 @@ pub fn list<V: View>(format: Format, index: u64, items: &[V]) -> Result<String> 
     }
 }
 
-/// One thing as of a log index.
+/// Renders one item, read at a log index.
 pub fn item<V: View>(format: Format, index: Option<u64>, item: &V) -> Result<String> {
     match format {
         Format::Table => Ok(item.text()),
@@ -90,13 +90,13 @@ pub fn item<V: View>(format: Format, index: Option<u64>, item: &V) -> Result<Str
     }
 }
 
-/// Data: to stdout.
+/// Prints data to stdout.
 pub fn data(text: &str) -> Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush()).context("writing to stdout")
 }
 
-/// Everything else: a line to stderr. Where that is closed, nobody listens.
+/// Prints a message to stderr. Write errors are ignored, since they can't be reported.
 pub fn notice(line: &str) {
     let _ = writeln!(io::stderr().lock(), "{line}");
 }

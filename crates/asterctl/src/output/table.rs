@@ -1,12 +1,12 @@
-//! Tables for people: aligned columns without borders, so that they can be cut and grepped.
+//! Text tables: aligned columns without borders, suitable for `cut` and `grep`.
 
 use std::fmt::Display;
 
 use crate::view::View;
 
-/// Between columns.
+/// Spaces between columns.
 const GAP: usize = 2;
-/// What stands for nothing.
+/// The placeholder for an empty value.
 pub const NONE: &str = "-";
 
 /// A list with the columns of its view.
@@ -23,14 +23,14 @@ pub fn table(headers: &[&str], rows: &[Vec<String>]) -> String {
     aligned(std::iter::once(&headers).chain(&shown))
 }
 
-/// Labels and what they stand for, one each line. Empty values show a dash.
+/// One label and value per line. Empty values show a dash.
 pub fn pairs(pairs: &[(&str, String)]) -> String {
     let rows: Vec<Vec<String>> =
         pairs.iter().map(|(label, value)| vec![format!("{label}:"), or_none(value)]).collect();
     aligned(rows.iter())
 }
 
-/// Every line of a text moved to the right.
+/// Indents every line by two spaces.
 pub fn indent(text: &str) -> String {
     text.lines().map(|line| format!("  {line}\n")).collect()
 }
@@ -40,17 +40,18 @@ pub fn counted<N: Display + PartialEq + From<u8>>(count: N, what: &str) -> Strin
     if count == N::from(1) { format!("1 {what}") } else { format!("{count} {what}s") }
 }
 
-/// Names in one cell.
+/// Joins names with commas.
 pub fn names<T: AsRef<str>>(names: &[T]) -> String {
     names.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(", ")
 }
 
-/// A cell as it is shown: a dash for nothing.
+/// The text on one line, or a dash if it is empty.
 pub fn or_none(text: &str) -> String {
     if text.is_empty() { NONE.to_owned() } else { one_line(text) }
 }
 
-/// Text that never breaks its line or the terminal: what others wrote (a host's error) may hold anything.
+/// Replaces control characters, so that untrusted text, such as a host's error, can't break the line or
+/// control the terminal.
 pub fn one_line(text: &str) -> String {
     text.chars().map(|char| if char.is_control() { ' ' } else { char }).collect()
 }

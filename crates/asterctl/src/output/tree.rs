@@ -1,4 +1,4 @@
-//! A topology as a tree for eyes: the root, its own pool's hosts, and each other star under its star-center.
+//! A topology as a text tree: the root, its own pool's hosts, and each other star under its star-center.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use asterism_api::v1;
 
 use crate::view::{time, time_short, topology::root_of, word};
 
-/// One network. Ends with a newline.
+/// Renders one network, with a final newline.
 pub fn render(topology: &v1::Topology) -> String {
     let mut text = heading(topology);
     match root_of(topology) {
@@ -24,7 +24,7 @@ pub fn render(topology: &v1::Topology) -> String {
     text
 }
 
-/// What is under way, a sentence each.
+/// One sentence for each move or drain in progress.
 pub fn moves(topology: &v1::Topology) -> Vec<String> {
     let mut moves = Vec::new();
     if let Some(next) = &topology.next_pool {
@@ -48,7 +48,7 @@ pub fn moves(topology: &v1::Topology) -> Vec<String> {
 
 fn drained(drain: &v1::Drain) -> String {
     let extent = match drain.extent() {
-        // Of a newer server.
+        // A newer server may send an unknown extent.
         v1::DrainExtent::Unspecified => "",
         v1::DrainExtent::Announced => return format!("{} is about to be drained", drain.host),
         v1::DrainExtent::Standby => " of its standby",
@@ -63,7 +63,7 @@ pub fn heading(topology: &v1::Topology) -> String {
     format!("{}: {}\n", topology.network, properties(topology).join(", "))
 }
 
-/// What a network is, a few words each.
+/// The network's settings, as short phrases.
 pub fn properties(topology: &v1::Topology) -> Vec<String> {
     let mut properties = vec![
         word!(Encapsulation, "ENCAPSULATION_", topology.encapsulation),
@@ -77,7 +77,7 @@ pub fn properties(topology: &v1::Topology) -> Vec<String> {
     properties
 }
 
-/// A line of the tree, with those under it.
+/// A line of the tree, with its children.
 struct Node {
     line: String,
     below: Vec<Node>,
@@ -90,7 +90,7 @@ fn write_root(text: &mut String, topology: &v1::Topology, root: &str) {
         let Some(center) = &star.center else { continue };
         let mut members: Vec<&v1::Member> =
             star.members.iter().filter(|member| member.host != center.holder).collect();
-        // The standby is named before those whose other way up it is.
+        // List the standby before the leaves.
         members.sort_by_key(|member| star.standby.as_ref() != Some(&member.host));
         let leaves = members.into_iter().map(|member| {
             let mark = if star.standby.as_ref() == Some(&member.host) { "☆ " } else { "" };
@@ -133,7 +133,7 @@ fn center_line(
     format!("{mark} {host}  {rank} of {} ({chosen})", star.pool)
 }
 
-/// Why it was chosen, so that nobody takes the cause for its own state.
+/// Why the center was chosen. The wording makes clear when the cause is about its predecessor.
 fn cause(center: &v1::Choice) -> &'static str {
     match center.cause() {
         v1::Cause::First | v1::Cause::Unspecified => "the first,",
@@ -146,7 +146,7 @@ fn cause(center: &v1::Choice) -> &'static str {
     }
 }
 
-/// A host with its address and what is wrong with it.
+/// A host with its address and its problems.
 fn leaf(topology: &v1::Topology, member: &v1::Member) -> String {
     let mut line = format!("{}  {}", member.host, member.address);
     let remarks = remarks(topology, member);

@@ -1,4 +1,4 @@
-//! What a cluster answered, ready to be shown: tables of words.
+//! The cluster's responses, converted to tables of text.
 
 use clap::ValueEnum;
 
@@ -11,7 +11,7 @@ use crate::{
     },
 };
 
-/// What is looked at.
+/// A tab of the live view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 pub enum Tab {
     /// Replicas and alarms
@@ -35,23 +35,23 @@ impl Tab {
         }
     }
 
-    /// In [`Self::ALL`].
+    /// The index in [`Self::ALL`].
     pub fn place(self) -> usize {
         self as usize
     }
 }
 
-/// The answer to one look.
+/// The result of one poll.
 #[derive(Debug)]
 pub struct Answer {
     pub tab: Tab,
     pub cluster: ClusterView,
     pub page: Page,
-    /// Why it is an old state, if it is one.
+    /// Why the data is stale, if it is.
     pub stale: Option<String>,
 }
 
-/// A table.
+/// The table of a tab.
 #[derive(Debug, Default)]
 pub struct Page {
     pub columns: &'static [&'static str],

@@ -1,7 +1,7 @@
-//! Asks the cluster again and again, and only for what is looked at.
+//! Polls the cluster for the data of the open tab.
 //!
-//! The next question waits for at least as long as the last answer took, so that a slow link is never kept
-//! full; another tab ends a question that is under way.
+//! The pause between polls is at least as long as the last poll took, so that a slow link is never saturated.
+//! Switching tabs cancels the current poll.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -18,12 +18,12 @@ use crate::{
     view::{cluster::ClusterView, event::EventView, host::HostView, network::NetworkView},
 };
 
-/// As many as the cluster keeps.
+/// The number of events that the cluster keeps.
 const EVENTS: usize = 1000;
 
 pub struct Asker {
     client: Client,
-    /// Newest first; asked for once each.
+    /// Newest first. Each event is fetched only once.
     events: VecDeque<v1::Event>,
 }
 
@@ -32,7 +32,7 @@ impl Asker {
         Self { client, events: VecDeque::new() }
     }
 
-    /// Answers about the tab of the moment, until nobody listens.
+    /// Polls for the open tab until the receiver of `answers` is dropped.
     pub async fn run(
         mut self,
         every: Duration,

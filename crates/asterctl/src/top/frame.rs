@@ -1,4 +1,4 @@
-//! A screen as characters: the cluster in a line, the tabs, the table, the keys.
+//! Renders a screen: cluster summary, tabs, table and key help.
 
 use ratatui::{
     buffer::Buffer,
@@ -16,14 +16,14 @@ use crate::{
 };
 
 const KEYS: &str = "q quit  Tab 1-4 turn  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter";
-/// Between columns.
+/// Spaces between columns.
 const GAP: u16 = 2;
-/// An answer of that age is told so: the cluster may be silent, and its client still trying.
+/// From this age on, the age of the data is shown: the client may still be retrying an unreachable cluster.
 const OLD_SECONDS: u64 = 5;
 /// Lines besides tables: cluster, tabs, keys.
 const FRAME_LINES: u16 = 3;
 
-/// Draws all of it.
+/// Draws the whole screen.
 pub fn draw(screen: &Screen, now: Instant, area: Rect, buffer: &mut Buffer) {
     let [head, tabs, replicas, table, foot] = areas(screen, area);
     head_line(screen, now).render(head, buffer);
@@ -37,12 +37,12 @@ pub fn draw(screen: &Screen, now: Instant, area: Rect, buffer: &mut Buffer) {
     foot_line(screen).render(foot, buffer);
 }
 
-/// How many rows of the table there is room for.
+/// How many table rows fit on the screen.
 pub fn room(screen: &Screen, area: Rect) -> usize {
     usize::from(areas(screen, area)[3].height.saturating_sub(1))
 }
 
-/// All of it as text, as large as it needs to be.
+/// Renders the screen as text, with all rows and columns.
 pub fn text(screen: &Screen, now: Instant) -> String {
     let rows = screen.rows();
     let columns = screen.answer.as_ref().map_or(&[][..], |answer| answer.page.columns);
@@ -55,7 +55,7 @@ pub fn text(screen: &Screen, now: Instant) -> String {
         let cells = (0..width).map(|x| buffer[(x, y)].symbol());
         format!("{}\n", cells.collect::<String>().trim_end())
     };
-    // The last line names keys, which a text has no use for.
+    // Omit the last line, which is the key help.
     (0..height - 1).map(line).collect()
 }
 
@@ -65,7 +65,7 @@ fn areas(screen: &Screen, area: Rect) -> [Rect; 5] {
     Layout::vertical([line, line, replicas, Constraint::Fill(1), line]).areas(area)
 }
 
-/// With a line above the alarms; nothing on other tabs.
+/// The height of the replica table and the blank line after it; zero on other tabs.
 fn replicas_height(screen: &Screen) -> u16 {
     let replicas = screen.answer.as_ref().map_or(0, |answer| answer.cluster.replicas.len());
     if screen.tab == Tab::Cluster && replicas > 0 {
@@ -117,7 +117,7 @@ fn draw_page(screen: &Screen, area: Rect, buffer: &mut Buffer) {
     let Some(answer) = &screen.answer else { return };
     let Page { columns, rows } = &answer.page;
     if rows.is_empty() {
-        // Another tab's page was taken away, and its own is on its way.
+        // After a tab switch, the page is empty until the new tab's data arrives.
         let is_there = answer.tab == screen.tab;
         let nothing = if screen.tab == Tab::Cluster { "no alarms" } else { "nothing yet" };
         return if is_there { nothing } else { "connecting to the cluster" }.render(area, buffer);
@@ -125,7 +125,7 @@ fn draw_page(screen: &Screen, area: Rect, buffer: &mut Buffer) {
     let at = screen.arrangement();
     let rows = screen.rows();
     let above = at.above.min(rows.len().saturating_sub(room(screen, buffer.area)));
-    // The first column says what a row is about, and stays.
+    // The first column identifies the row, and is never scrolled out.
     let left_out = 1..=at.left_out;
     let keep = |cells: &[String]| -> Vec<String> {
         let kept = cells.iter().enumerate().filter(|(column, _)| !left_out.contains(column));
@@ -163,13 +163,13 @@ fn widths(headers: &[&str], rows: &[&[String]]) -> Vec<u16> {
     let width = |text: &str| u16::try_from(Span::raw(text).width()).unwrap_or(u16::MAX);
     let widest = |(column, header): (usize, &&str)| {
         let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| width(cell));
-        // With room for the arrow of the column that is sorted by.
+        // Leave space for the sort arrow.
         cells.max().unwrap_or(0).max(width(header) + if header.ends_with(['▲', '▼']) { 0 } else { 2 })
     };
     headers.iter().enumerate().map(widest).collect()
 }
 
-/// What is not as it should be stands out.
+/// Highlights cells that show a problem.
 fn tone(cell: &str) -> Style {
     let is_short =
         cell.split_once('/').is_some_and(|(is, of)| match (is.parse::<u32>(), of.parse::<u32>()) {

@@ -1,7 +1,7 @@
-//! A live view: what the cluster answered ([`Answer`]), what the operator wants to see of it ([`Screen`]),
-//! and how that looks ([`frame`]).
+//! The live view: the cluster's data ([`Answer`]), the view's state ([`Screen`]), and its rendering
+//! ([`frame`]).
 //!
-//! Everything but [`ask`] is pure: keys and answers change the screen, and a frame is a function of it.
+//! Everything but [`poller`] is pure: keys and answers change the screen, and a frame is a function of it.
 
 pub mod answer;
 pub mod ask;

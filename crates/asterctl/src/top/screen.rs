@@ -1,4 +1,4 @@
-//! What the operator wants to see, and what is known.
+//! The state of the live view: tab, filter, sorting, scrolling and the latest data.
 
 use std::cmp::Ordering;
 
@@ -10,31 +10,31 @@ use super::{Answer, Tab};
 #[derive(Debug, Default)]
 pub struct Screen {
     pub tab: Tab,
-    /// Of the tab that is shown, once it came.
+    /// The latest data; `None` before the first response.
     pub answer: Option<Answer>,
     pub answered_at: Option<Instant>,
-    /// Why the last question has no answer.
+    /// Why the last poll failed.
     pub problem: Option<String>,
-    /// Only rows that hold it, in whatever case.
+    /// Only rows that contain this text are shown, ignoring case.
     pub filter: String,
-    /// Keys go to the filter.
+    /// Whether keys edit the filter.
     pub is_typing: bool,
     arrangements: [Arrangement; Tab::ALL.len()],
 }
 
-/// How a tab's rows stand.
+/// The sorting and scrolling of a tab.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Arrangement {
-    /// A column; none: as they were answered.
+    /// The sort column; `None` keeps the order of the response.
     pub sorted_by: Option<usize>,
     pub is_reversed: bool,
     /// Rows above the first that is shown.
     pub above: usize,
-    /// Columns behind the first that are left out, to make room for the others.
+    /// How many columns after the first are scrolled out.
     pub left_out: usize,
 }
 
-/// What a key asks for beyond the screen itself.
+/// What the caller must do after a key press.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wish {
     Nothing,
@@ -50,7 +50,7 @@ impl Screen {
         self.arrangements[self.tab.place()]
     }
 
-    /// An answer to a question that is no longer asked is of no use.
+    /// Stores the result of a poll. Data for a tab that is no longer open is ignored.
     pub fn take(&mut self, answer: anyhow::Result<Answer>, now: Instant) {
         match answer {
             Ok(answer) if answer.tab == self.tab => {
@@ -63,7 +63,7 @@ impl Screen {
         }
     }
 
-    /// `room`: how many rows of the table are on the screen.
+    /// Handles a key. `room` is the number of visible table rows.
     #[allow(clippy::wildcard_enum_match_arm)] // most keys mean nothing
     pub fn press(&mut self, key: KeyEvent, room: usize) -> Wish {
         if key.kind == KeyEventKind::Release {
@@ -109,7 +109,7 @@ impl Screen {
     fn turn_to(&mut self, place: usize) {
         if Tab::ALL[place] != self.tab {
             self.tab = Tab::ALL[place];
-            // What is known of the cluster stays until the answer comes.
+            // Keep the cluster summary until the new data arrives.
             if let Some(answer) = &mut self.answer {
                 answer.page = super::Page::default();
             }
@@ -130,7 +130,7 @@ impl Screen {
         }
     }
 
-    /// The rows that pass the filter, in the order that was asked for.
+    /// The rows that pass the filter, in the selected order.
     pub fn rows(&self) -> Vec<&[String]> {
         let Some(answer) = &self.answer else { return Vec::new() };
         let wanted = self.filter.to_lowercase();
@@ -148,7 +148,7 @@ impl Screen {
     }
 }
 
-/// By words, and by numbers where both have one in the same place: `p2/a` stands before `p10/a`.
+/// Compares in natural order: `p2/a` comes before `p10/a`.
 fn natural(mut a: &str, mut b: &str) -> Ordering {
     loop {
         let number = |text: &str| {

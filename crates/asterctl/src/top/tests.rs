@@ -1,4 +1,4 @@
-//! Frames of fixed answers, and what keys make of them.
+//! Tests of rendering and key handling, with fixed data.
 
 use expect_test::{Expect, expect};
 use ratatui::{

@@ -1,4 +1,4 @@
-//! What Xen Orchestra's plugin made, and what would become of it.
+//! The networks of Xen Orchestra's plugin, and the effect of adopting them.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -21,7 +21,7 @@ pub struct SignView {
 
 #[derive(Debug, Serialize)]
 pub struct AdoptableView {
-    /// Xen Orchestra's.
+    /// The network's uuid in Xen Orchestra.
     pub uuid: String,
     pub label: String,
     pub name: String,
@@ -94,7 +94,7 @@ impl From<v1::AdoptableNetwork> for AdoptableView {
 }
 
 impl AdoptionView {
-    /// Whether all of it can be taken over as it stands.
+    /// Whether all networks can be adopted now.
     pub fn is_adoptable(&self) -> bool {
         self.signs.iter().all(|sign| sign.is_overridden)
             && self.networks.iter().all(|network| network.problems.is_empty())

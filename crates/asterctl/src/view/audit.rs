@@ -1,4 +1,4 @@
-//! Entries of the audit trail as they are shown.
+//! The view of an audit entry.
 
 use asterism_api::v1::{self, audit_entry::Result as Outcome};
 use serde::Serialize;
@@ -16,11 +16,11 @@ pub struct AuditEntryView {
     pub from: String,
     pub operation: String,
     pub subject: String,
-    /// JSON in a text; cut where it is long.
+    /// JSON as a string, truncated if it is long.
     pub details: String,
     /// `applied`, `refused` or `not_permitted`.
     pub result: String,
-    /// Of the state after it, where it was applied.
+    /// The resulting revision, if the change was applied.
     pub revision: Option<u64>,
     /// Why it was refused.
     pub reason: Option<String>,

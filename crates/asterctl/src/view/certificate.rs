@@ -1,4 +1,4 @@
-//! Certificates as they are shown.
+//! The view of certificates.
 
 use asterism_pki::{Certificate, Holder};
 use serde::Serialize;
@@ -22,7 +22,7 @@ pub struct CertificateView {
     pub names: Vec<String>,
     pub starts: String,
     pub ends: String,
-    /// Whole days; negative when it has ended.
+    /// Whole days; negative after expiry.
     pub days_left: i64,
     pub standing: Standing,
     pub serial: String,
@@ -30,13 +30,13 @@ pub struct CertificateView {
     pub fingerprint: String,
 }
 
-/// Whether it is time for another.
+/// Whether a certificate is valid, and whether it needs renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Standing {
     Valid,
     EndsSoon,
-    /// Its time is over, or has not come.
+    /// Expired, or not valid yet.
     NotValid,
 }
 

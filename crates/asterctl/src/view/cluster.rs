@@ -1,4 +1,4 @@
-//! The replicas as they are shown.
+//! The views of the cluster and its replicas.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -11,7 +11,7 @@ pub struct ClusterView {
     /// Null before the cluster is initialised.
     pub cluster_id: Option<String>,
     pub name: Option<String>,
-    /// Who answered.
+    /// The replica that answered.
     pub node: u64,
     pub leader: Option<u64>,
     /// Whether a majority of the voters answers; without one nothing can be changed. Null before the cluster
@@ -20,7 +20,7 @@ pub struct ClusterView {
     /// As the answering replica has them; null before the cluster is initialised.
     pub settings: Option<SettingsView>,
     pub replicas: Vec<ReplicaView>,
-    /// Those that are to become members, or voters.
+    /// Nodes that are joining or being promoted.
     pub invited: Vec<InvitedView>,
     /// What the answering replica waits for before it is a member.
     pub waiting_for: Option<String>,
@@ -41,11 +41,11 @@ pub struct ReplicaView {
     pub address: String,
     pub is_voter: bool,
     pub is_drained: bool,
-    /// Null while it can't be asked.
+    /// Null if the replica is unreachable.
     pub status: Option<ReplicaStatusView>,
-    /// Why it can't be asked.
+    /// Why the replica is unreachable.
     pub error: Option<String>,
-    /// Why the others do not count it, though it may answer.
+    /// Why the other replicas refuse this one, which may still be reachable.
     pub refused: Option<String>,
 }
 
@@ -71,7 +71,7 @@ pub struct ReplicaStatusView {
     pub started_at: String,
     pub certificate_ends: String,
     pub certificate_days_left: i64,
-    /// What ends soon, and why newer certificates are not taken up.
+    /// Certificates that expire soon, and why new certificate files were not loaded.
     pub certificate_alarms: Vec<String>,
 }
 
@@ -97,7 +97,7 @@ fn has_quorum(replicas: &[ReplicaView]) -> bool {
     answering > voters / 2
 }
 
-/// How many answer, and how many there are.
+/// The number of voters that take part, and the number of all voters.
 fn voters(replicas: &[ReplicaView]) -> (usize, usize) {
     let voters = || replicas.iter().filter(|replica| replica.is_voter);
     (voters().filter(|voter| voter.takes_part()).count(), voters().count())
@@ -110,7 +110,7 @@ impl ClusterView {
         format!("{answering} of {voters} voters answer")
     }
 
-    /// The cluster in a line.
+    /// A one-line summary of the cluster.
     pub fn headline(&self) -> String {
         let Some(name) = &self.name else { return "the cluster is not initialised".to_owned() };
         let leader =
@@ -161,7 +161,7 @@ impl From<v1::ReplicaStatus> for ReplicaStatusView {
     }
 }
 
-/// What one wants to know of replicas first.
+/// The columns of the short replica table.
 pub const REPLICA_SUMMARY: [&str; 5] = ["REPLICA", "ROLE", "APPLIED", "LAG", "ADDRESS"];
 
 impl ReplicaView {
@@ -209,8 +209,7 @@ impl ReplicaView {
 }
 
 impl ClusterView {
-    /// Replicas that applied the same log and have another state: never so, unless there is a bug or a broken
-    /// disk.
+    /// Pairs of replicas whose states differ at the same log index, which means a bug or a broken disk.
     pub fn diverged(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (position, a) in self.replicas.iter().enumerate() {
@@ -255,7 +254,7 @@ impl View for ClusterView {
                 replaced; networks keep working.\n",
             );
         }
-        // Said where somebody wonders why nothing happens; else there is `cluster settings`.
+        // Only this setting is shown here, because it explains why nothing happens.
         if self.settings.as_ref().is_some_and(|settings| settings.mode == "read_only") {
             head.push_str("Read-only mode: the leader changes nothing (`asterctl cluster settings`).\n");
         }
@@ -285,7 +284,7 @@ impl View for ClusterView {
     }
 }
 
-/// A cluster that was just made.
+/// A newly created cluster.
 #[derive(Debug, Serialize)]
 pub struct InitView {
     pub name: String,

@@ -1,4 +1,4 @@
-//! What is wrong, as `check` and `doctor` show it.
+//! The output of `check` and `doctor`.
 
 use serde::Serialize;
 
@@ -8,10 +8,10 @@ use crate::{
     output::table::{counted, one_line, table},
 };
 
-/// Some checks, and what they found.
+/// The results of the selected checks.
 #[derive(Debug, Serialize)]
 pub struct DiagnosisView {
-    /// `ok`, or the worst that was found; notes are in order.
+    /// The worst severity, or `ok` if there are only notes.
     pub result: &'static str,
     pub checks: Vec<CheckView>,
     /// Worst first.
@@ -22,12 +22,12 @@ pub struct DiagnosisView {
 pub struct CheckView {
     pub check: Check,
     pub result: &'static str,
-    /// How many things it found that are not in order.
+    /// The number of symptoms worse than a note.
     pub found: usize,
 }
 
 impl DiagnosisView {
-    /// What `symptoms` have to do with these checks.
+    /// Keeps the symptoms that belong to `checks`.
     pub fn of(checks: &[Check], symptoms: Vec<Symptom>) -> Self {
         let symptoms: Vec<Symptom> =
             symptoms.into_iter().filter(|symptom| checks.contains(&symptom.check)).collect();
@@ -42,7 +42,7 @@ impl DiagnosisView {
         view
     }
 
-    /// Notes left out.
+    /// The worst severity, ignoring notes.
     pub fn worst(&self) -> Option<Severity> {
         self.symptoms.iter().map(|it| it.severity).filter(|severity| *severity > Severity::Note).max()
     }
@@ -69,7 +69,7 @@ impl DiagnosisView {
         if told.is_empty() { "nothing is wrong".to_owned() } else { told.join(", ") }
     }
 
-    /// Each symptom with what to do about it.
+    /// Lists each symptom with its remedy.
     pub fn prescription(&self) -> String {
         let mut text = String::new();
         for symptom in &self.symptoms {

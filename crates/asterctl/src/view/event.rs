@@ -1,4 +1,4 @@
-//! An event as it is shown.
+//! The view of an event.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ impl View for EventView {
         vec![self.at.clone(), self.sequence.to_string(), self.text.clone()]
     }
 
-    /// A line of a stream: aligned without knowing the lines to come.
+    /// Uses fixed column widths, since events are streamed.
     fn text(&self) -> String {
         format!("{}  {:>6}  {}\n", self.at, self.sequence, self.text)
     }

@@ -1,4 +1,4 @@
-//! Statements, and what they rest on.
+//! The output of `explain`: findings and their reasons.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -7,7 +7,7 @@ use super::View;
 
 #[derive(Debug, Serialize)]
 pub struct ExplanationView {
-    /// What was asked about.
+    /// The network or host that is explained.
     pub subject: String,
     pub findings: Vec<FindingView>,
 }
@@ -26,7 +26,7 @@ impl From<v1::Finding> for FindingView {
     }
 }
 
-/// An outline: reasons stand under what they are reasons for.
+/// Renders findings with their reasons indented below them.
 pub fn outline(findings: &[FindingView]) -> String {
     let mut text = String::new();
     write_outline(&mut text, findings, 0);

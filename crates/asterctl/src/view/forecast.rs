@@ -1,4 +1,4 @@
-//! What would come of a failure, as it is shown.
+//! The output of `whatif`: the predicted effect of failures.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -9,7 +9,7 @@ use crate::output::table::{indent, table};
 #[derive(Debug, Serialize)]
 pub struct ForecastView {
     pub networks: Vec<NetworkForecastView>,
-    /// How many networks stay as they are.
+    /// The number of unaffected networks.
     pub untouched: u32,
     pub controllers: Option<ControllersView>,
 }
@@ -21,9 +21,9 @@ pub struct NetworkForecastView {
     pub successions: Vec<SuccessionView>,
     /// Pairs of hosts that lose frames for a while.
     pub interruptions: Vec<InterruptionView>,
-    /// Pairs of living hosts that are cut for good; null where there are none.
+    /// Pairs of live hosts that stay disconnected; null if there are none.
     pub cut: Option<InterruptionView>,
-    /// Pairs of living hosts in all.
+    /// The total number of pairs of live hosts.
     pub pairs: u64,
 }
 
@@ -40,7 +40,7 @@ pub struct SuccessionView {
 pub struct InterruptionView {
     pub pairs: u64,
     pub examples: Vec<[String; 2]>,
-    /// Null where it lasts.
+    /// Null if the interruption is permanent.
     pub heals_within_ms: Option<u32>,
     pub remedy: Option<String>,
 }
@@ -105,7 +105,7 @@ impl From<v1::Interruption> for InterruptionView {
     }
 }
 
-/// By what, for people.
+/// Describes how connectivity is restored.
 fn remedy_text(remedy: &str) -> &'static str {
     match remedy {
         "data_plane" => "by the switches alone",
@@ -127,7 +127,7 @@ impl SuccessionView {
 }
 
 impl InterruptionView {
-    /// `12 of 66 pairs`, with a few of them.
+    /// `12 of 66 pairs`, followed by examples.
     fn pairs_text(&self, all: u64) -> String {
         let examples: Vec<String> =
             self.examples.iter().take(3).map(|[one, other]| format!("{one} - {other}")).collect();

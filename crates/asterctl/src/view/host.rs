@@ -1,4 +1,4 @@
-//! A host as it is shown.
+//! The view of a host.
 
 use std::collections::BTreeMap;
 
@@ -21,15 +21,15 @@ pub struct HostView {
     pub revision: u64,
     /// How many uplinks it can have in a network: `several` or `one`.
     pub uplinks: String,
-    /// What keeps it out of encrypted networks; empty where nothing does.
+    /// Why the host can't join encrypted networks; empty if it can.
     pub encryption_obstacle: String,
     /// The name in its certificate for IPsec; null where it has none.
     pub certificate: Option<String>,
-    /// What its tunnels' BFD is set to; null without tunnels.
+    /// The BFD settings of its tunnels; null without tunnels.
     pub bfd: Option<BfdView>,
-    /// Where it is, or becomes, center or standby.
+    /// The host's current and upcoming roles as center or standby.
     pub offices: Vec<OfficeView>,
-    /// What its pool's XAPI says of it; null in a static pool.
+    /// The host as its pool's XAPI reports it; null in a static pool.
     pub xapi: Option<XapiHostView>,
     /// What the leader sees; null in a stale answer.
     pub status: Option<HostStatusView>,
@@ -39,7 +39,7 @@ pub struct HostView {
 pub struct TransportView {
     pub address: String,
     pub mtu: Option<u32>,
-    /// Of its XAPI network; null where there is none, or it is not known.
+    /// The label of the XAPI network; null if there is none or it is unknown.
     pub label: Option<String>,
 }
 
@@ -74,7 +74,7 @@ pub struct HostStatusView {
     pub pending_rows: u32,
     pub fence: Option<FenceView>,
     pub ovs_version: String,
-    /// What Asterism does without on a version that is older than the supported ones; empty on others.
+    /// The limitations of an unsupported, old Open vSwitch; empty for supported versions.
     pub ovs_shortcomings: String,
     pub ipsec_daemon: String,
     pub tunnels: u32,
@@ -185,7 +185,7 @@ fn shortcomings(ovs_version: &str) -> String {
 }
 
 impl HostStatusView {
-    /// In one word what an operator wants to know first.
+    /// A short summary of whether the host matches its target.
     fn target_word(&self) -> String {
         match self.target.as_str() {
             "differs" => format!("{} off", counted(self.pending_rows, "row")),
@@ -197,7 +197,7 @@ impl HostStatusView {
     fn remark(&self) -> String {
         match (self.waiting_for.as_str(), self.last_error.as_str()) {
             ("", last_error) => last_error.to_owned(),
-            // What is waited for may tell the error already.
+            // `waiting_for` may already include the error.
             (waiting_for, last_error) if waiting_for.contains(last_error) => waiting_for.to_owned(),
             (waiting_for, last_error) => format!("{waiting_for}; {last_error}"),
         }
@@ -236,7 +236,7 @@ impl HostView {
         }
     }
 
-    /// What its pool says of it, and what is wrong with it.
+    /// The problems that the pool and the leader report for this host.
     fn remark(&self) -> String {
         let said = self.xapi.as_ref().map(XapiHostView::remark).unwrap_or_default();
         let seen = self.status.as_ref().map(HostStatusView::remark).unwrap_or_default();

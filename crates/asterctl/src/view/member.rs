@@ -1,4 +1,4 @@
-//! Members as they are shown, and the configuration of a new one.
+//! The views of members and the leader, and the configuration file of a new member.
 
 use std::net::IpAddr;
 
@@ -12,25 +12,25 @@ use crate::{
     output::table::{NONE, pairs},
 };
 
-/// A member, or one that is to be.
+/// A member or an invited node.
 #[derive(Debug, Serialize)]
 pub struct MemberView {
     pub node: u64,
     pub address: String,
     /// `voter`, `learner` or `invited`.
     pub kind: &'static str,
-    /// `leader`, `follower`, ..., `unreachable`; of an invited one `joining`.
+    /// `leader`, `follower`, ..., `unreachable`; `joining` for an invited node.
     pub state: String,
     pub is_drained: bool,
     /// Entries behind the leader, as the answering replica knows.
     pub lag: Option<u64>,
-    /// Who leaves when it is a voter.
+    /// The node that is removed when this one becomes a voter.
     pub replaces: Option<u64>,
-    /// What stands in the way, or why it can't be asked.
+    /// What the node is waiting for, or why it is unreachable.
     pub note: Option<String>,
 }
 
-/// Members first, then those that are to become some.
+/// Lists the members, then the invited nodes.
 pub fn members(status: v1::ClusterStatus) -> Vec<MemberView> {
     let waiting_for = (!status.waiting_for.is_empty()).then_some(status.waiting_for);
     let invited = status.invited;
@@ -111,7 +111,7 @@ impl View for MemberView {
     }
 }
 
-/// What became of a change of members.
+/// The result of a membership change.
 #[derive(Debug, Serialize)]
 pub struct MemberChangeView {
     pub cluster: String,
@@ -132,7 +132,7 @@ impl View for MemberChangeView {
     }
 }
 
-/// Who leads.
+/// The current leader.
 #[derive(Debug, Serialize)]
 pub struct LeaderView {
     pub node: u64,
@@ -177,11 +177,11 @@ impl View for LeaderView {
     }
 }
 
-/// What a new node starts with; the same layout as cluster-config/node1.toml has.
+/// The configuration file of a new node, in the layout of cluster-config/node1.toml.
 pub fn node_config(node: &MemberArg, cluster: &str) -> String {
     let MemberArg { node, address } = node;
     let port = address.port();
-    // All addresses of the machine, of the kind that the others use; a name may stand for either.
+    // Listen on all addresses of the advertised family. A DNS name may resolve to either family.
     let (all, note) = match address.host() {
         Machine::Ip(IpAddr::V6(_)) => ("[::]", String::new()),
         Machine::Ip(IpAddr::V4(_)) => ("0.0.0.0", String::new()),

@@ -1,7 +1,7 @@
-//! The stable shapes in which answers are shown: JSON and YAML are these, tables are made of them.
+//! Views: the stable output types. They are serialised as JSON or YAML, or rendered as tables.
 //!
-//! Kept apart from the wire, so that neither holds the other back. Enums are words in snake_case, times RFC
-//! 3339.
+//! They are separate from the gRPC messages, so that both can change independently. Enums are snake_case
+//! strings, and times are RFC 3339.
 
 pub mod adoption;
 pub mod audit;
@@ -38,21 +38,21 @@ use std::time::{Duration, UNIX_EPOCH};
 use asterism_api::v1;
 use serde::Serialize;
 
-/// Something that can be shown alone, or in a list.
+/// An item that can be shown alone or in a list.
 pub trait View: Serialize {
-    /// Of its document; a list's has `List` after it.
+    /// The document's `kind`. Lists append `List`.
     const KIND: &'static str;
-    /// Of a list's table.
+    /// The column headers of a list.
     const COLUMNS: &'static [&'static str];
 
-    /// Its row in a list's table.
+    /// The item's row in a list.
     fn cells(&self) -> Vec<String>;
 
-    /// Alone, for people; ends with a newline.
+    /// The item alone as text, with a final newline.
     fn text(&self) -> String;
 }
 
-/// The index of an answer's state.
+/// The log index at which a response was read.
 pub fn index_of(mark: Option<v1::ReadMark>) -> u64 {
     mark.map_or(0, |mark| mark.index)
 }
@@ -69,7 +69,7 @@ pub fn time(ms: u64) -> String {
     humantime::format_rfc3339_millis(time).to_string()
 }
 
-/// The same to the second, for tables.
+/// Truncates an RFC 3339 time to seconds, for tables.
 pub fn time_short(rfc3339: &str) -> String {
     match rfc3339.split_once('.') {
         Some((seconds, _)) => format!("{seconds}Z"),
@@ -77,8 +77,8 @@ pub fn time_short(rfc3339: &str) -> String {
     }
 }
 
-/// An enum of the wire as a word: `LANE_PHASE_WRITING` of `LANE_PHASE_` is `writing`. A number that is not
-/// known, or unspecified, is `unknown`.
+/// Converts a protobuf enum name: `LANE_PHASE_WRITING` with the prefix `LANE_PHASE_` gives `writing`. An
+/// unknown or unspecified value gives `unknown`.
 pub fn word_of(name: Option<&'static str>, prefix: &str) -> String {
     match name.and_then(|name| name.strip_prefix(prefix)) {
         None | Some("UNSPECIFIED") => "unknown".to_owned(),
@@ -86,7 +86,7 @@ pub fn word_of(name: Option<&'static str>, prefix: &str) -> String {
     }
 }
 
-/// [`word_of`] of a field's number.
+/// Applies [`word_of`] to the numeric value of an enum field.
 macro_rules! word {
     ($kind:ident, $prefix:literal, $number:expr) => {
         $crate::view::word_of(

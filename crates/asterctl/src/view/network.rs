@@ -1,4 +1,4 @@
-//! A network as it is shown.
+//! The view of a network.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub struct NetworkView {
     pub resilience: String,
     pub detection: String,
     pub is_encrypted: bool,
-    /// How its hosts know one another where it is encrypted: `keys` or `certificates`.
+    /// How hosts authenticate each other if the network is encrypted: `keys` or `certificates`.
     pub authentication: String,
     pub pools: BTreeMap<String, AttachmentView>,
     pub preferred_pool: Option<String>,
@@ -32,13 +32,13 @@ pub struct NetworkView {
     /// `pool/host`.
     pub root: Option<String>,
     pub revision: u64,
-    /// Left out for one that was made here.
+    /// Omitted unless the network was adopted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub adoption: Option<NetworkAdoptionView>,
-    /// Hosts of its pools that are not in it; left out where there are none.
+    /// Hosts of its pools that are not in the network; omitted if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<LeftOutView>,
-    /// VMs with interfaces on it in pools behind a XAPI, running or not; left out where none are known.
+    /// Running and halted VMs of XCP-ng pools with interfaces on the network; omitted if none are known.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub vms: Vec<PoolVmView>,
     /// What the leader sees; null in a stale answer.
@@ -49,17 +49,17 @@ pub struct NetworkView {
 pub struct AttachmentView {
     pub transport: String,
     pub preferred_host: Option<String>,
-    /// The bridge on the pool's hosts, to which VMs are attached; left out by replicas that do not tell it.
+    /// The bridge to which VMs are attached in this pool; omitted if the replica does not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bridge: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
 pub struct NetworkAdoptionView {
-    /// Xen Orchestra's uuid of it.
+    /// The network's uuid in Xen Orchestra.
     pub uuid: String,
     pub is_releasing: bool,
-    /// The hosts of all pools lead to the root.
+    /// Whether the hosts of all pools connect directly to the root.
     pub is_one_star: bool,
 }
 
@@ -140,7 +140,7 @@ impl NetworkView {
         }
     }
 
-    /// The bridges on its hosts: one, except where pools have their own.
+    /// The distinct bridge names. There are several only if pools have named their own bridges.
     pub fn bridges(&self) -> Vec<&str> {
         let mut bridges: Vec<&str> =
             self.pools.values().filter_map(|attachment| attachment.bridge.as_deref()).collect();

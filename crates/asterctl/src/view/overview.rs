@@ -1,4 +1,4 @@
-//! A cluster on one screen.
+//! The output of `status`: the cluster on one screen.
 
 use std::collections::BTreeMap;
 
@@ -17,13 +17,13 @@ use crate::{
     output::table::{counted, names, pairs, table},
 };
 
-/// Rows of a table on the screen; the rest is counted.
+/// The maximum number of rows per table. Further rows are only counted.
 const ROWS: usize = 15;
 
 #[derive(Debug, Serialize)]
 pub struct OverviewView {
     pub cluster: ClusterView,
-    /// Null where the leader could be asked; else why not, and what follows is an old state.
+    /// Why the leader is unavailable and the data is stale; null if the leader answered.
     pub stale: Option<String>,
     pub pools: Vec<PoolView>,
     pub hosts: Vec<HostView>,
@@ -73,7 +73,7 @@ impl OverviewView {
         ])
     }
 
-    /// `9: 8 answer, 7 as they should be`
+    /// `9: 8 answer, 7 match their target`
     fn hosts_line(&self) -> String {
         let seen: Vec<_> = self.hosts.iter().filter_map(|host| host.status.as_ref()).collect();
         if seen.is_empty() {

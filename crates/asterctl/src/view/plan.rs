@@ -1,4 +1,4 @@
-//! A plan as it is shown.
+//! The view of a plan.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -12,7 +12,7 @@ use crate::output::table::{indent, table};
 
 #[derive(Debug, Serialize)]
 pub struct PlanView {
-    /// The revision that was planned upon.
+    /// The revision that the plan is based on.
     pub revision: u64,
     /// Whether the leader answered: only it knows which hosts differ.
     pub is_from_leader: bool,

@@ -1,4 +1,4 @@
-//! A pool as it is shown.
+//! The view of a pool.
 
 use asterism_api::v1::{self, xapi_trust::By};
 use serde::Serialize;
@@ -10,12 +10,12 @@ use crate::output::table::{counted, indent, names, pairs, table};
 pub struct PoolView {
     pub name: String,
     pub id: u32,
-    /// Who keeps the list of its hosts: `static`, the operator; `xapi`, the pool.
+    /// `static` if operators add the hosts, `xapi` if the pool reports them.
     pub management: &'static str,
     /// `pool/host`.
     pub hosts: Vec<String>,
     pub networks: Vec<String>,
-    /// How its XAPI is reached, and what it says; null of a static pool.
+    /// The XAPI's connection settings and inventory; null for a static pool.
     pub xapi: Option<XapiPoolView>,
 }
 
@@ -34,12 +34,12 @@ pub struct XapiPoolView {
     pub status: Option<PoolStatusView>,
 }
 
-/// By what its hosts are known.
+/// How the certificates of the pool's hosts are verified.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TrustView {
     Unknown,
-    /// PEM.
+    /// The CA certificate, as PEM.
     Authority(String),
     Fingerprints(Vec<String>),
 }
@@ -64,9 +64,9 @@ pub struct XapiHostView {
 
 #[derive(Debug, Serialize)]
 pub struct PoolTransportView {
-    /// Its bridge.
+    /// The name of the transport's bridge.
     pub name: String,
-    /// Of its network; empty where it is not known.
+    /// The label of the XAPI network; empty if unknown.
     pub label: String,
     pub uuid: String,
     /// Hosts with an address on it.
@@ -82,7 +82,7 @@ pub struct PoolStatusView {
     pub version: String,
     pub event_lag_ms: Option<u64>,
     pub waiting_for: Vec<String>,
-    /// VMs whose network is not there for them; left out where there are none.
+    /// VMs on networks that are deleted or don't span the pool; omitted if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unserved_vms: Vec<UnservedVmsView>,
 }
@@ -165,7 +165,7 @@ impl From<v1::PoolStatus> for PoolStatusView {
 }
 
 impl XapiHostView {
-    /// What is unusual of it, as its pool says; empty where nothing is.
+    /// The host's state in its pool; empty if it is normal.
     pub fn remark(&self) -> &'static str {
         match (self.is_listed, self.is_live, self.is_enabled) {
             (false, _, _) => "not listed by its pool",
@@ -177,12 +177,12 @@ impl XapiHostView {
 }
 
 impl PoolStatusView {
-    /// What failed last, or else what is waited for.
+    /// The last error, or else what the leader is waiting for.
     fn remark(&self) -> String {
         if self.last_error.is_empty() { self.waiting_for.join("; ") } else { self.last_error.clone() }
     }
 
-    /// Without what is said of VMs.
+    /// `waiting_for` without the entries about VMs.
     pub fn awaited(&self) -> Vec<&str> {
         let is_of_vms = |text: &str| self.unserved_vms.iter().any(|it| text.starts_with(&it.problem));
         self.waiting_for.iter().map(String::as_str).filter(|text| !is_of_vms(text)).collect()

@@ -1,4 +1,4 @@
-//! What was looked at in a pool before a network is made there.
+//! The output of `pool check`.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub struct PoolCheckView {
     pub uuid: String,
     pub label: String,
     pub address: String,
-    /// Of the master's certificate; empty over plain HTTP.
+    /// The fingerprint of the master's certificate; empty over plain HTTP.
     pub fingerprint: String,
     pub hosts: Vec<SurveyedHostView>,
     pub networks: Vec<SurveyedNetworkView>,
@@ -40,7 +40,7 @@ pub struct SurveyedNetworkView {
     pub bridge: String,
     pub label: String,
     pub mtu: i64,
-    /// By the host's name; empty where it has no address there.
+    /// Addresses by host name; empty for a host without an address on this network.
     pub hosts: BTreeMap<String, String>,
 }
 

@@ -1,4 +1,4 @@
-//! VMs of pools behind a XAPI that have interfaces on a network, as they are shown.
+//! The view of a VM in an XCP-ng pool that has an interface on a network.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use serde::Serialize;
 
 use super::word_of;
 
-/// Names of one pool in a sentence; the rest is counted.
+/// The maximum number of VMs named per pool. Further VMs are only counted.
 const NAMED: usize = 10;
 
 #[derive(Debug, Serialize)]
 pub struct PoolVmView {
     pub pool: String,
-    /// Name and uuid are empty until the pool has told them.
+    /// Name and uuid are empty until the VM has been looked up.
     pub name: String,
     pub uuid: String,
     /// `vm`, `snapshot` or `template`.

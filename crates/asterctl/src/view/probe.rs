@@ -1,4 +1,4 @@
-//! A round trip through the log, as it is shown.
+//! The output of `health`: the timing of one log entry.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -7,13 +7,13 @@ use super::View;
 
 #[derive(Debug, Serialize)]
 pub struct ProbeView {
-    /// The leader that committed it.
+    /// The leader that committed the entry.
     pub leader: u64,
-    /// Of the log entry.
+    /// The index of the entry.
     pub index: u64,
-    /// On the leader, from its proposal to its being applied.
+    /// The time from proposing to applying the entry, on the leader.
     pub commit_ms: f64,
-    /// From here and back, connecting included.
+    /// The total time at the client, including connecting.
     pub round_trip_ms: f64,
 }
 

@@ -1,4 +1,4 @@
-//! What came of a write.
+//! The result of a change.
 
 use asterism_api::{convert::effect_of, v1};
 use asterism_model::Effect;
@@ -9,11 +9,11 @@ use super::View;
 #[derive(Debug, Serialize)]
 pub struct ReceiptView {
     pub revision: u64,
-    /// How far it got: `committed`, `programmed` or `verified`.
+    /// The stage reached: `committed`, `programmed` or `verified`.
     pub stage: &'static str,
-    /// The id of what it made: of a pool, host or network.
+    /// The id of the pool, host or network that was created.
     pub id: Option<u32>,
-    /// In words.
+    /// A description of the change.
     pub text: String,
 }
 

@@ -1,4 +1,4 @@
-//! The cluster's keys, as they are shown: by their ids.
+//! The views of the cluster keys. They contain only key ids.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +16,14 @@ pub struct SecretsView {
 #[derive(Debug, Default, Serialize)]
 pub struct KeyView {
     pub id: String,
-    /// New secrets are sealed with it. With none chosen yet it is the oldest key of the leader's file.
+    /// Whether new secrets are encrypted with this key. Before the first rotation, that is the leader's
+    /// oldest key.
     pub is_current: bool,
-    /// How many secrets are sealed with it.
+    /// The number of secrets encrypted with this key.
     pub secrets: u32,
-    /// The replicas that have it.
+    /// The replicas that have the key.
     pub nodes: Vec<u64>,
-    /// Those that have not, or don't answer.
+    /// The replicas that lack the key or are unreachable.
     pub missing_on: Vec<u64>,
 }
 
@@ -88,12 +89,12 @@ impl View for SecretsView {
     }
 }
 
-/// What became of a change of keys.
+/// The result of a key rotation.
 #[derive(Debug, Serialize)]
 pub struct RotatedView {
     pub key_id: String,
     pub resealed: u32,
-    /// What has to be given anew, a sentence each.
+    /// One message for each secret that must be entered again.
     pub lost: Vec<String>,
 }
 

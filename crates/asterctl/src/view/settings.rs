@@ -1,4 +1,4 @@
-//! What is set for the whole cluster, as it is shown.
+//! The view of the cluster-wide settings.
 
 use asterism_api::v1;
 use serde::Serialize;

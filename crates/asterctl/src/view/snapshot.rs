@@ -1,4 +1,4 @@
-//! A snapshot file as it is shown.
+//! The view of a snapshot file.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ pub struct SnapshotView {
     pub cluster_id: String,
     pub cluster: String,
     pub taken_at: String,
-    /// Whose state it is.
+    /// The replica that took the snapshot.
     pub node: u64,
     pub members: Vec<String>,
     pub index: u64,

@@ -1,4 +1,4 @@
-//! A topology as programs see it. Drawings are made of the message itself.
+//! The view of a topology, for JSON and YAML. Drawings use the gRPC message directly.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -17,12 +17,12 @@ pub struct TopologyView {
     pub detection: String,
     pub revision: u64,
     pub pool_center: Option<ChoiceView>,
-    /// The pool that becomes pool-center, while that is under way.
+    /// The next pool-center, during a move.
     pub next_pool: Option<NextPoolView>,
     pub root: Option<String>,
     pub stars: Vec<StarView>,
     pub links: Vec<LinkView>,
-    /// What moves that are under way wait for.
+    /// What the moves in progress are waiting for.
     pub waiting: Vec<String>,
     #[serde(skip)]
     message: v1::Topology,
@@ -33,7 +33,7 @@ pub struct ChoiceView {
     pub holder: String,
     pub cause: String,
     pub since: String,
-    /// What was seen of the holder before, where that is why it was replaced.
+    /// The evidence that led to replacing the previous holder, if any.
     pub evidence: Option<String>,
 }
 
@@ -41,7 +41,7 @@ pub struct ChoiceView {
 pub struct NextPoolView {
     pub pool: String,
     pub cause: String,
-    /// Traffic is led away from the root and its standby already.
+    /// Whether the root and its standby are already drained.
     pub is_drained: bool,
 }
 
@@ -54,8 +54,8 @@ pub struct NextCenterView {
 #[derive(Debug, Serialize)]
 pub struct DrainView {
     pub host: String,
-    /// From whom: `standby` (its own, alone), `all` (hosts below), `cut` (all, and it has no tunnels to them
-    /// for now).
+    /// Whose traffic is drained: `standby`, `all` (all lower hosts), or `cut` (all, and the tunnels to them
+    /// are temporarily removed).
     pub extent: String,
 }
 
@@ -65,9 +65,9 @@ pub struct StarView {
     pub transport: String,
     pub center: Option<ChoiceView>,
     pub standby: Option<String>,
-    /// Who becomes star-center, while that is under way.
+    /// The next star-center, during a move.
     pub next: Option<NextCenterView>,
-    /// Who traffic is led away from.
+    /// The host that is being drained.
     pub drain: Option<DrainView>,
     pub preferred_host: Option<String>,
     pub members: Vec<MemberView>,
@@ -82,7 +82,7 @@ pub struct MemberView {
     pub health: String,
     /// How many uplinks it can have: `several` or `one`.
     pub uplinks: String,
-    /// The peer that its frames toward the root go to.
+    /// The peer through which the host sends toward the root.
     pub active_uplink: Option<String>,
 }
 
@@ -94,9 +94,9 @@ pub struct LinkView {
     pub state_at_from: String,
     pub state_at_to: String,
     pub is_backup: bool,
-    /// Whether `from` sends its frames over it; null where it is not seen.
+    /// Whether `from` sends through this link; null if unknown.
     pub is_active: Option<bool>,
-    /// Between two packets of its BFD.
+    /// The BFD interval.
     pub interval_ms: u32,
 }
 
@@ -129,8 +129,8 @@ pub fn root_of(topology: &v1::Topology) -> Option<&str> {
     star.center.as_ref().map(|center| center.holder.as_str())
 }
 
-/// Whether no frames go over a link: another uplink of its lower end carries them, as the leader sees it, or
-/// else as that end prefers.
+/// Whether the lower host sends through another uplink. If the leader does not know, backup links count as
+/// inactive.
 pub fn stands_by(link: &v1::Link) -> bool {
     link.is_active.map_or(link.is_backup, |is_active| !is_active)
 }
@@ -212,7 +212,7 @@ impl From<&v1::Link> for LinkView {
 
 impl View for TopologyView {
     const KIND: &'static str = "Topology";
-    // Topologies have no table: their list for people is one tree after the other.
+    // The columns are not used: a list of topologies is printed as a series of trees.
     const COLUMNS: &'static [&'static str] = &["NETWORK", "ROOT"];
 
     fn cells(&self) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! The path between two VMs or hosts, as it is shown.
+//! The view of the path between two VMs or hosts.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -13,13 +13,13 @@ pub struct TraceView {
     pub to: EndView,
     /// `pool/host`, in the order in which frames pass; empty if the two are not connected.
     pub path: Vec<String>,
-    /// Those on the path.
+    /// The problems on the path.
     pub problems: Vec<ProblemView>,
     /// Largest IP packet in bytes that the network carries.
     pub mtu: u32,
 }
 
-/// A VM's interface, or a host, whose port and MAC address are empty.
+/// A VM's interface, or a host. A host has an empty port and MAC address.
 #[derive(Debug, Clone, Serialize)]
 pub struct EndView {
     pub name: String,
@@ -49,7 +49,7 @@ impl From<&v1::VmInterface> for EndView {
     }
 }
 
-/// Why frames of the one port do not reach the other, whatever is between them.
+/// Reports two ports with different VLAN tags, which can't reach each other on any path.
 pub fn other_vlan(from: &EndView, to: &EndView) -> Option<ProblemView> {
     let is_port = !from.port.is_empty() && !to.port.is_empty();
     (is_port && from.vlan != to.vlan).then(|| {

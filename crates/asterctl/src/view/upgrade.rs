@@ -1,4 +1,4 @@
-//! Versions side by side, as they are shown.
+//! The output of `upgrade status` and `upgrade finalize`.
 
 use asterism_api::v1;
 use asterism_model::{FeatureLevel, level::FEATURES};
@@ -9,23 +9,23 @@ use crate::output::table::{NONE, pairs, table};
 
 #[derive(Debug, Serialize)]
 pub struct UpgradeView {
-    /// What came with later levels is closed.
+    /// The cluster's level. Features of higher levels are disabled.
     pub feature_level: u32,
     pub replicas: Vec<VersionView>,
-    /// What `asterctl upgrade finalize` would open, as far as this asterctl knows.
+    /// The features that `asterctl upgrade finalize` would enable, as far as this asterctl knows.
     pub opens: Vec<&'static str>,
-    /// Who has to run a newer version, or to answer, before; empty if nothing stands in the way.
+    /// The replicas that must first be upgraded or become reachable.
     pub waits_for: Vec<String>,
 }
 
-/// What a replica runs.
+/// The version of a replica.
 #[derive(Debug, Serialize)]
 pub struct VersionView {
     pub node: u64,
     pub address: String,
-    /// Null while it can't be asked, as is the next one.
+    /// Null if the replica is unreachable.
     pub version: Option<String>,
-    /// The highest that it knows.
+    /// The highest level that the replica supports; null if it is unreachable.
     pub feature_level: Option<u32>,
 }
 
@@ -45,7 +45,7 @@ impl From<v1::ClusterStatus> for UpgradeView {
     }
 }
 
-/// A version that knows no levels says none.
+/// Versions without feature levels report 0, which means the first level.
 pub fn level(told: u32) -> u32 {
     told.max(FeatureLevel::FIRST.number())
 }
@@ -104,7 +104,7 @@ impl View for UpgradeView {
     }
 }
 
-/// What was opened.
+/// The features that `upgrade finalize` enabled.
 #[derive(Debug, Serialize)]
 pub struct FinalizedView {
     pub feature_level: u32,

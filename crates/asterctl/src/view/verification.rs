@@ -1,4 +1,4 @@
-//! What `verify` found, as it is shown.
+//! The output of `verify`.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -12,7 +12,7 @@ pub struct VerificationView {
     pub is_well: bool,
     pub broken: u32,
     pub degraded: u32,
-    /// Tunnels that were made a moment ago.
+    /// New tunnels that are not up yet.
     pub coming_up: u32,
     pub notes: u32,
     pub networks: u32,
@@ -29,7 +29,7 @@ pub struct ProblemView {
     pub host: Option<String>,
     pub peer: Option<String>,
     pub text: String,
-    /// What to do about it; empty where `doctor` knows more.
+    /// The server's remedy. If it is empty, `doctor` supplies one.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub remedy: String,
 }
@@ -60,7 +60,7 @@ impl From<v1::Problem> for ProblemView {
 }
 
 impl ProblemView {
-    /// Frames don't get through.
+    /// A problem that blocks traffic.
     pub fn broken(text: String, remedy: &str) -> Self {
         let (kind, severity) = (v1::problem::Kind::FramesLost.into(), v1::problem::Severity::Broken.into());
         Self::from(v1::Problem { kind, severity, text, remedy: remedy.into(), ..Default::default() })
@@ -76,7 +76,7 @@ impl ProblemView {
 }
 
 impl VerificationView {
-    /// Something is broken or degraded, and does not come right by itself in a moment.
+    /// Whether anything is broken or degraded. Tunnels that are coming up don't count.
     pub fn is_ill(&self) -> bool {
         self.broken + self.degraded > 0
     }

@@ -1,4 +1,4 @@
-//! The map of interfaces that a VM's migration needs, in the forms that `xe` and Xen Orchestra take.
+//! The VIF map for migrating a VM, in the formats of `xe` and Xen Orchestra.
 
 use std::collections::BTreeMap;
 
@@ -15,9 +15,9 @@ pub struct VifMapView {
     pub pool: String,
     pub to: String,
     pub vifs: Vec<MappedVifView>,
-    /// Networks there by the interfaces that go to them, all by uuid.
+    /// The uuid of the target network, by interface uuid.
     pub map: BTreeMap<String, String>,
-    /// The same as arguments of `xe vm-migrate`.
+    /// The map as arguments for `xe vm-migrate`.
     pub xe: String,
 }
 
@@ -25,10 +25,10 @@ pub struct VifMapView {
 pub struct MappedVifView {
     pub uuid: String,
     pub device: String,
-    /// The snapshot that has it; empty for the VM's own.
+    /// The snapshot that owns the interface; empty if the VM owns it.
     pub snapshot: String,
     pub network: String,
-    /// Its network's uuid there; empty where there is a problem.
+    /// The uuid of the target network; empty if there is a problem.
     pub to_network: String,
     pub problem: String,
 }

@@ -1,5 +1,5 @@
-//! Waits until hosts have agreed on new keys, and tells what that cost. Nothing in their databases says that
-//! they are at it: what shows is that tunnels go down and come up again.
+//! Waits until hosts use their new IPsec keys, and reports the interruption. OVSDB does not show IKE
+//! negotiation, so this watches the tunnels go down and come up again.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,16 +14,16 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::line::ProgressLine;
 use crate::exit::Problem;
 
-/// Between two looks: BFD takes longer to notice.
+/// Shorter than the detection time of BFD.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// How long all tunnels are up before it is over. Daemons begin within seconds of their keys' change, and not
-/// all at once.
+/// How long all tunnels must stay up. The IPsec daemons react to new keys within seconds, but not all at
+/// once.
 const QUIET: Duration = Duration::from_secs(10);
 
-/// Returns when the tunnels of encrypted networks are up for good, with how long they were down.
+/// Waits until the tunnels of encrypted networks stay up. Returns a description of the longest interruption.
 ///
 /// # Errors
-/// [`Problem::NotReached`], whatever the reason: the keys are changed.
+/// Always [`Problem::NotReached`], since the rotation is already committed.
 pub async fn until_agreed(client: &mut Client, timeout: Duration) -> Result<String> {
     let mut line = ProgressLine::default();
     let mut watch = Watch::default();
@@ -52,11 +52,11 @@ impl fmt::Display for Tunnel {
 
 #[derive(Default)]
 struct Watch {
-    /// Those that were up at the first look, and since when they are down.
+    /// The tunnels that were up at the first poll, each with the time since which it is down.
     tunnels: BTreeMap<Tunnel, Option<Instant>>,
-    /// When one went down or came up; none before the first look.
+    /// When a tunnel last went down or came up; `None` before the first poll.
     changed_at: Option<Instant>,
-    /// The one that was down for longest, of those that came up again.
+    /// The longest completed interruption, and its tunnel.
     worst: Option<(Duration, Tunnel)>,
 }
 
@@ -74,7 +74,7 @@ impl Watch {
                         self.changed_at = Some(Instant::now());
                     }
                 }
-                // A leader is being elected: the next look may find one.
+                // An election may be running; retry at the next poll.
                 Err(failure) if matches!(failure.class, Class::Unavailable | Class::OutcomeUnknown) => {}
                 Err(failure) => return Err(failure),
             }
@@ -94,7 +94,7 @@ impl Watch {
             self.changed_at = Some(now);
             return;
         };
-        // Some may have been replaced by others meanwhile.
+        // Tunnels may have been replaced since the last poll.
         self.tunnels.retain(|tunnel, _| states.contains_key(tunnel));
         for (tunnel, down_since) in &mut self.tunnels {
             let state = states[tunnel];
@@ -135,7 +135,7 @@ async fn ask(client: &mut Client) -> Result<(Vec<v1::Topology>, Vec<v1::Host>), 
     Ok((topologies, client.call(v1::ListHostsRequest::default()).await?.hosts))
 }
 
-/// Whether its turn for some of its keys may be still to come.
+/// Whether the host may still have keys to change.
 fn has_more_to_do(host: &v1::Host) -> bool {
     let phase = host.status.as_ref().map_or(v1::LanePhase::Unspecified, v1::HostStatus::phase);
     matches!(phase, v1::LanePhase::Looking | v1::LanePhase::Writing)
@@ -149,7 +149,7 @@ fn tunnels(topology: &v1::Topology) -> impl Iterator<Item = (Tunnel, v1::LinkSta
     })
 }
 
-/// A new leader does not know for a moment, which is neither up nor down.
+/// A new leader briefly reports `Unknown`, which counts as neither up nor down.
 fn is_up(state: v1::LinkState) -> bool {
     matches!(state, v1::LinkState::Up | v1::LinkState::Drained)
 }
@@ -165,7 +165,7 @@ mod tests {
         let mut watch = Watch::default();
         assert!(!watch.is_over(began));
         let mut topology = three_pools();
-        // The one between p2/c and p2/a is down all the time, and not waited for.
+        // The tunnel between p2/c and p2/a is always down, and is not waited for.
         let story = [
             (0, 0, v1::LinkState::Up),
             (1, 0, v1::LinkState::Down),

@@ -1,14 +1,13 @@
-//! What pools behind a XAPI still have of networks that they shall have no more.
+//! Waits until XCP-ng pools have removed the objects of networks that no longer span them.
 //!
-//! It is waited for while the pool takes it away. What VMs or a host that is down keep there is named: it
-//! goes when they let it, which may take days.
+//! A removal that is blocked by VMs or by a host that is down may take days. It is reported, not waited for.
 
 use asterism_api::{Class, Client, Failure, v1};
 use asterism_model::Name;
 
 use super::moves::{Look, Outcome};
 
-/// Whether pools have let go of a network that was deleted.
+/// The progress of removing a network from these pools.
 pub fn of_network<'a>(network: u32, pools: impl Iterator<Item = &'a v1::Pool>) -> Look {
     let mut kept = Vec::new();
     for pool in pools {
@@ -32,9 +31,9 @@ pub fn of_network<'a>(network: u32, pools: impl Iterator<Item = &'a v1::Pool>) -
     ended(kept)
 }
 
-/// Whether a pool that was removed is forgotten.
+/// The progress of removing a pool from the cluster.
 pub async fn of_pool(client: &mut Client, pool: &Name) -> Result<Look, Failure> {
-    // It may go between the two questions.
+    // The pool may disappear between the two requests.
     match look_at_pool(client, pool).await {
         Err(failure) if failure.class == Class::NotFound => Ok(Look::Reached),
         looked => looked,
@@ -44,7 +43,7 @@ pub async fn of_pool(client: &mut Client, pool: &Name) -> Result<Look, Failure> 
 async fn look_at_pool(client: &mut Client, pool: &Name) -> Result<Look, Failure> {
     let request = v1::ListPoolsRequest { pool: Some(pool.to_string()), ..Default::default() };
     let pools = client.call(request).await?.pools;
-    // One that is not leaving was added since.
+    // A pool that is not leaving has been added again since.
     let Some(xapi) = pools.first().and_then(|pool| pool.xapi.as_ref()).filter(|xapi| xapi.is_leaving) else {
         return Ok(Look::Reached);
     };
@@ -52,7 +51,7 @@ async fn look_at_pool(client: &mut Client, pool: &Name) -> Result<Look, Failure>
     Ok(leaving(pool.as_str(), xapi, &client.call(request).await?.hosts))
 }
 
-/// What a pool waits for that was removed, and is not forgotten yet.
+/// What a leaving pool is waiting for.
 fn leaving(pool: &str, xapi: &v1::XapiPool, hosts: &[v1::Host]) -> Look {
     let status = xapi.status.as_ref();
     let leftovers = status.map(|status| status.leftovers.as_slice()).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! A line of progress: rewritten in place on a terminal, else now and then one more. None while it is quick.
+//! A progress line on stderr. A terminal gets updates in place; other outputs get a new line now and then.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -9,15 +9,15 @@ use tokio::time::Instant;
 
 use crate::output;
 
-/// What takes no longer needs no progress.
+/// No progress is shown during this initial time.
 const QUIET: Duration = Duration::from_secs(1);
-/// Between two lines where lines stay: a log is no place for every step.
+/// The minimum interval between lines if stderr is not a terminal, to keep logs short.
 const BETWEEN_LINES: Duration = Duration::from_secs(2);
 
 pub struct ProgressLine {
-    /// What there is to tell.
+    /// The latest text.
     current: Option<String>,
-    /// What was told last.
+    /// The text that was printed last.
     told: Option<String>,
     told_at: Option<Instant>,
     is_terminal: bool,
@@ -32,13 +32,13 @@ impl Default for ProgressLine {
 }
 
 impl ProgressLine {
-    /// When to [`speak`](Self::speak) though nothing is new.
+    /// When to call [`print`](Self::print) even without an update.
     pub fn quiet_until(&self) -> Instant {
         let after_last = self.told_at.filter(|_| !self.is_terminal).map(|told_at| told_at + BETWEEN_LINES);
         after_last.map_or(self.quiet_until, |after_last| after_last.max(self.quiet_until))
     }
 
-    /// How far it is now; told at once after the silence.
+    /// Sets the text, and prints it if the quiet time is over.
     pub fn show(&mut self, line: String) {
         self.current = Some(line);
         if Instant::now() >= self.quiet_until() {
@@ -46,9 +46,9 @@ impl ProgressLine {
         }
     }
 
-    /// Tells how far it is, if that is news.
+    /// Prints the text if it has changed.
     pub fn speak(&mut self) {
-        // Once is enough to end the silence.
+        // The first call ends the initial quiet time.
         self.quiet_until = self.quiet_until.min(Instant::now());
         let Some(line) = self.current.as_ref().filter(|line| self.told.as_ref() != Some(*line)) else {
             return;
@@ -63,7 +63,7 @@ impl ProgressLine {
         self.told_at = Some(Instant::now());
     }
 
-    /// Takes the rewritten line away.
+    /// Erases the line on a terminal.
     pub fn end(&mut self) {
         if self.told.take().is_some() && self.is_terminal {
             let mut err = io::stderr().lock();

@@ -1,4 +1,4 @@
-//! Waits until a change got as far as was asked, and says on stderr how far it is.
+//! Waits until a change has reached the `--wait` stage, and shows the progress on stderr.
 
 pub mod keys;
 mod leftovers;
@@ -14,13 +14,13 @@ use tokio::time::{Instant, timeout_at};
 use crate::{args::WriteArgs, exit::Problem, output};
 use line::ProgressLine;
 
-/// Hosts that are named in a line of progress.
+/// The maximum number of hosts named in a progress line.
 const NAMED: usize = 4;
 
-/// Returns when the revision is reached by all hosts that are waited for. Hosts that do not answer are named.
+/// Waits until the hosts have reached the revision, and warns about unreachable hosts.
 ///
 /// # Errors
-/// [`Problem::NotReached`], whatever the reason: the change itself is made.
+/// Always [`Problem::NotReached`], since the change is already committed.
 pub async fn until(client: &mut Client, revision: u64, deadline: Instant, args: &WriteArgs) -> Result<()> {
     let request = v1::AwaitRequest {
         revision,
@@ -53,7 +53,7 @@ async fn follow(
     let mut stream = client.follow(request).await?;
     loop {
         let mut next = pin!(stream.next());
-        // Taken up again rather than dropped: it may be asking another replica.
+        // Keep the future after a timeout: it may be reconnecting to another replica.
         let progress = match timeout_at(report.line.quiet_until(), &mut next).await {
             Ok(progress) => progress?,
             Err(_) => {
@@ -70,7 +70,7 @@ async fn follow(
     }
 }
 
-/// What was told last.
+/// The latest progress and its display.
 #[derive(Default)]
 struct Report {
     last: Option<v1::Progress>,

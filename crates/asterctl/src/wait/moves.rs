@@ -1,5 +1,5 @@
-//! Waits until an office has passed to where it shall be: a planned move takes a plan for each of its steps,
-//! and waits for hosts in between. Looks again and again, since what is looked at is a few records.
+//! Waits for changes that take several plans, such as moving a center or removing a pool. It polls, since
+//! each poll reads only a few records.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -11,17 +11,17 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{leftovers, line::ProgressLine};
 use crate::{exit::Problem, view::topology::root_of, view::word};
 
-/// Between two looks. A step of a move takes some times BFD's interval.
+/// A step of a move takes a few BFD intervals.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
-/// How long something must seem to stay until that is told: what a leader sees of a pool is seconds old, and
-/// VMs may have gone since.
+/// How long a change must stay blocked before that is reported. The leader's picture of a pool is seconds
+/// old, and the blocking VMs may be gone.
 const STAYS: Duration = Duration::from_secs(3);
 
-/// What a move is to end in.
+/// The condition to wait for.
 #[derive(Debug, Clone)]
 pub enum Goal {
-    /// The host holds no office in any network.
+    /// The host is neither center nor standby in any network.
     Drained { host: HostRef },
     /// The host is star-center of its pool.
     Center { network: Name, host: HostRef },
@@ -29,11 +29,11 @@ pub enum Goal {
     PoolCenter { network: Name, pool: Name },
     /// The pool's XAPI was read: its hosts are known.
     Read { pool: Name },
-    /// The network has hosts that can be looked at.
+    /// The network has hosts to wait for.
     Populated { network: Name },
-    /// These pools have let go of a network that was deleted.
+    /// These pools have removed the network's objects.
     LetGo { network: u32, pools: BTreeSet<String> },
-    /// The pool is forgotten, with its hosts.
+    /// The pool and its hosts are removed from the state.
     Removed { pool: Name },
 }
 
@@ -41,29 +41,28 @@ pub enum Goal {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     Whole,
-    /// But for this, which no wait ends.
+    /// Reached except for this blocked part.
     ButFor(String),
-    /// There is nothing to be programmed or verified yet, and this is why.
+    /// There is nothing to program or verify yet, for this reason.
     Vacuous(String),
 }
 
-/// How far a move is.
+/// The result of one poll.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Look {
     Reached,
-    /// As far as it can be.
+    /// Reached as far as possible.
     ReachedBut(Outcome),
-    /// It goes on; this is what it is at.
+    /// Still running, at this step.
     UnderWay(String),
-    /// It was given up: something befell it.
+    /// Cancelled, for this reason.
     Ended(String),
 }
 
 /// Returns when the goal is reached.
 ///
 /// # Errors
-/// [`Problem::NotReached`], whatever the reason: what was asked for is kept, and the move goes on where it
-/// can.
+/// Always [`Problem::NotReached`], since the change is already committed and continues if it can.
 pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Result<Outcome> {
     let deadline = Instant::now() + timeout;
     let mut line = ProgressLine::default();
@@ -94,14 +93,14 @@ pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Resul
                 last = what;
             }
             Ok(Ok(Look::Ended(why))) => break format!("committed, but cancelled since: {why}"),
-            // A leader is being elected: the next look may find one.
+            // An election may be running; retry at the next poll.
             Ok(Err(failure)) if matches!(failure.class, Class::Unavailable | Class::OutcomeUnknown) => {
                 last = failure.to_string();
             }
             Ok(Err(failure)) => break format!("committed, but the outcome is unknown: {failure}"),
             Err(_) => break format!("committed, but not done within {timeout:?}; it continues: {last}"),
         }
-        // The next look ends the wait when the time is up.
+        // If the deadline has passed, the next poll ends the wait.
         let _ = timeout_at(deadline, sleep(LOOK_AGAIN)).await;
     };
     line.end();
@@ -141,7 +140,7 @@ impl Goal {
     }
 }
 
-/// Where nobody leads it can't be told, and nothing is said.
+/// Reports a network without hosts. Without a leader the count is unknown, and nothing is reported.
 fn look_at_members(networks: &[v1::Network]) -> Look {
     let status = networks.first().and_then(|network| network.status.as_ref());
     match status.is_some_and(|status| status.hosts == 0) {
@@ -150,7 +149,7 @@ fn look_at_members(networks: &[v1::Network]) -> Look {
     }
 }
 
-/// A pool that was read has a master.
+/// The pool's master is known once its XAPI has been read.
 fn look_at_xapi(pool: &v1::Pool) -> Look {
     let Some(xapi) = pool.xapi.as_ref().filter(|xapi| xapi.master.is_empty()) else { return Look::Reached };
     let error = xapi.status.as_ref().map(|status| status.last_error.as_str()).unwrap_or_default();
@@ -159,7 +158,7 @@ fn look_at_xapi(pool: &v1::Pool) -> Look {
 
 async fn topology(client: &mut Client, network: &Name) -> Result<v1::Topology, Failure> {
     let request = v1::GetTopologyRequest { network: Some(network.to_string()), ..Default::default() };
-    // The one that was named: there is NOT_FOUND for none.
+    // The response has exactly one topology; an unknown network gives NOT_FOUND.
     Ok(client.call(request).await?.topologies.pop().unwrap_or_default())
 }
 
@@ -168,7 +167,7 @@ fn offices_left<'a>(offices: impl Iterator<Item = &'a v1::Office>) -> Look {
     if left.is_empty() { Look::Reached } else { Look::UnderWay(left.join("; ")) }
 }
 
-/// `root of blue, on its way to p1/b: waits for ..`
+/// `root of blue, moving to p1/b: waits for ..`
 fn describe(office: &v1::Office) -> String {
     let rank = word!(Rank, "RANK_", office.rank).replace('_', " ");
     let mut text = format!("{rank} of {}", office.network);

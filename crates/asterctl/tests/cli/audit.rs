@@ -1,4 +1,4 @@
-//! Who changed what, as it is shown.
+//! The output of `audit`.
 
 use expect_test::expect;
 

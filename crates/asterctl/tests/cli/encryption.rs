@@ -1,4 +1,4 @@
-//! Encrypted networks: asked for, turned, and refused where something is missing.
+//! Encrypted networks: creation, key rotation and refusals.
 
 use asterism_model::{FeatureLevel, Operation};
 

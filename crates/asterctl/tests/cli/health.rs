@@ -1,4 +1,4 @@
-//! Status, checks and the bundle for support.
+//! Status, health checks and the support bundle.
 
 use std::io::Read as _;
 

@@ -1,6 +1,6 @@
-//! The program itself, against replicas on loopback that speak TLS and fail on request.
+//! Runs the program against fake replicas on loopback, with TLS and injected faults.
 
-// Clippy takes only functions with #[test] for tests; all of this is one.
+// Clippy treats only #[test] functions as tests, not their helpers.
 #![allow(clippy::unwrap_used)]
 
 mod audit;
@@ -16,7 +16,7 @@ use asterism_api::{testing::Fault, v1};
 use expect_test::expect;
 use setup::Setup;
 
-/// Threads, so that the replicas answer while the program runs.
+/// Uses several threads, so that the replicas answer while the program runs.
 macro_rules! test {
     ($name:ident, $replicas:literal, |$setup:ident| $body:block) => {
         #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -288,7 +288,7 @@ test!(an_unknown_outcome_is_learnt_with_the_request_id, 1, |setup| {
     let output = setup.run("pool add p1 --timeout 2s").await;
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(6), "{said}");
-    // Between them stands what the last attempt met, which is a matter of moments.
+    // The text between these parts is the last attempt's error, which depends on timing.
     let parts = [
         "no answer within 2s, and the request may have taken effect (",
         "); run it again with --request-id 1:1 to learn the outcome",

@@ -1,4 +1,4 @@
-//! Drains and moves; the planner is the test.
+//! Drains and moves. The tests play the planner's part.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -36,7 +36,7 @@ async fn lab() -> Setup {
     setup
 }
 
-/// Choices at rest.
+/// Commits a topology with no move in progress.
 fn adopt(cluster: &FakeCluster, center: HostId, standby: Option<HostId>, root: PoolId) {
     let star = StarPlan { standby, ..StarPlan::around(center, Cause::Disabled) };
     let other = StarPlan::around(HostId(3), Cause::First);

@@ -1,4 +1,4 @@
-//! Certificates are made where the authority is, without any cluster.
+//! The `pki` commands, which need no cluster.
 
 use std::{
     path::Path,
@@ -11,7 +11,7 @@ fn pki(dir: &Path, words: &str) -> Output {
     command.current_dir(dir).arg("pki").args(words.split_whitespace()).output().unwrap()
 }
 
-/// What it shows, where it must succeed.
+/// Runs a command that must succeed, and returns its stdout.
 fn shown(dir: &Path, words: &str) -> String {
     let output = pki(dir, words);
     assert!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
@@ -56,8 +56,7 @@ fn what_ends_soon_is_told_and_renewed() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     shown(dir, "init --node 1=10.0.0.1 --days 40");
-    // A third of one day has passed already an hour before it is made, or so: a certificate of a day is never
-    // young.
+    // New certificates need no renewal.
     let soon = pki(dir, "show certificates/ca.pem");
     assert_eq!(soon.status.code(), Some(0), "{}", String::from_utf8_lossy(&soon.stderr));
     assert!(
@@ -80,7 +79,8 @@ fn what_ends_soon_is_told_and_renewed() {
     refused(dir, "renew node1 --days 4000", 2, "expected 1 to");
 }
 
-/// Xen Orchestra's plugin reads a directory with these three, and has hosts trust the third.
+/// Xen Orchestra's plugin reads a certificate, a key and a CA from one directory, and installs that CA on the
+/// hosts.
 #[test]
 fn xen_orchestra_gets_a_certificate_in_its_own_form() {
     let dir = tempfile::tempdir().unwrap();

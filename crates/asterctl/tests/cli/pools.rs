@@ -1,4 +1,4 @@
-//! Pools behind a XAPI, which is scripted.
+//! XCP-ng pools, with scripted XAPI results.
 
 use asterism_api::{
     testing::Fault,
@@ -11,7 +11,7 @@ use crate::setup::Setup;
 
 const ADD: &str = "pool add xcp --xapi https://10.30.0.1 --wait committed";
 
-/// A pool of two hosts, of which something is to be said.
+/// A check of a pool with two hosts and one finding.
 fn pool_check(severity: v1::Severity) -> v1::PoolCheck {
     let host = |name: &str| v1::SurveyedHost { name: name.into(), is_live: true, ..Default::default() };
     let survey = v1::PoolSurvey {

@@ -45,14 +45,14 @@ impl Setup {
         self.run_with(words, &[]).await
     }
 
-    /// The same with further variables in its environment.
+    /// Runs the program with additional environment variables.
     pub async fn run_with(&self, words: &str, variables: &[(&str, &str)]) -> Output {
         let mut command = self.command(words);
         command.envs(variables.iter().copied());
         tokio::task::spawn_blocking(move || command.output().unwrap()).await.unwrap()
     }
 
-    /// The program with these arguments, an operator of the cluster.
+    /// The command with these arguments, and an operator's connection settings.
     pub fn command(&self, words: &str) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_asterctl"));
         command
@@ -64,7 +64,8 @@ impl Setup {
         command
     }
 
-    /// Runs, and shows all that comes of it, with what differs from run to run replaced.
+    /// Runs the program and compares exit code, stdout and stderr, with placeholders for the replicas'
+    /// addresses.
     pub async fn check(&self, words: &str, expected: Expect) {
         let output = self.run(words).await;
         let mut shown = format!("exit {}\n", output.status.code().unwrap());
@@ -83,7 +84,7 @@ impl Setup {
         self.files.path().join(name)
     }
 
-    /// Of a secret; one that others can read is remarked upon.
+    /// Writes a file that only its owner can read, so that the program prints no note about it.
     pub fn write_private(&self, name: &str, content: &str) {
         write_private(&self.path(name), content);
     }

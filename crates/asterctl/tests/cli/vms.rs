@@ -1,4 +1,4 @@
-//! VMs that lose a network: scripts are warned, people are asked.
+//! Commands about VMs: confirmation before they lose a network, VIF maps, listing and tracing.
 
 use std::{
     fs::File,
@@ -29,8 +29,7 @@ async fn setup() -> Setup {
     setup
 }
 
-/// Runs on a terminal of its own, where somebody types `answer`. Gives the exit code, and what the terminal
-/// shows.
+/// Runs the program on a pseudo-terminal and types `answer`. Returns the exit code and the terminal's output.
 async fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String) {
     let terminal = openpty(None, None).unwrap();
     let mut command: Command = setup.command(words);
@@ -40,7 +39,7 @@ async fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String
         let mut screen = File::from(terminal.master);
         screen.write_all(answer.as_bytes()).unwrap();
         let status = command.status().unwrap();
-        // The terminal ends with the last one who has it open.
+        // Reading ends only when all handles of the slave side are closed.
         drop(command);
         let mut shown = Vec::new();
         let _ = screen.read_to_end(&mut shown);

@@ -1,4 +1,4 @@
-//! Our CA, as the pool's hosts look for it.
+//! Installs the cluster's CA under the name that the pool's hosts use for SDN controllers.
 
 use asterism_model::{CertificateFingerprint, ObservedAuthority, pool_objects::AUTHORITY_FILE};
 use serde_json::{Value, json};
@@ -12,23 +12,22 @@ use crate::{
     tls::fingerprint_of_pem,
 };
 
-/// The first is known to all versions up to 26.13, the second to those from 1.290 on.
+/// The first method exists up to version 26.13, the second since 1.290.
 const INSTALL: [&str; 2] = ["pool.certificate_install", "pool.install_ca_certificate"];
 const UNINSTALL: [&str; 2] = ["pool.certificate_uninstall", "pool.uninstall_ca_certificate"];
 
 /// Where a host keeps its CA certificates.
 const DIRECTORY: &str = "/etc/stunnel/certs";
 
-/// What XAPI says to a CA that is to be installed.
+/// The result of an attempt to install a CA.
 enum Installed {
     Done,
-    /// The master has a file of that name, whatever is in it.
+    /// The master already has a file of that name, with unknown content.
     FileExists,
 }
 
 impl Caller {
-    /// Installs our CA, unless there is one of that name, and has it copied to all hosts. Another one is left
-    /// alone: it is another controller's.
+    /// Installs our CA if it is missing, and copies it to all hosts. Another controller's CA is not replaced.
     pub(super) async fn install_authority(&self) -> Result<(), NotDone> {
         let (pem, ours) = self.own_authority()?;
         match self.install(pem).await? {
@@ -46,7 +45,7 @@ impl Caller {
         self.sync_certificates().await
     }
 
-    /// Puts our CA in the place of whichever is there. Hosts keep the sessions that they have.
+    /// Replaces the installed CA with ours. Hosts keep their open sessions.
     pub(super) async fn replace_authority(&self) -> Result<(), NotDone> {
         let (pem, ours) = self.own_authority()?;
         if installed_authority(&self.certificates().await?) != Some(ours) {
@@ -74,7 +73,7 @@ impl Caller {
         }
     }
 
-    /// What the pool knows of by now: another controller may have been faster.
+    /// Reads which CA is installed now: another controller may just have installed one.
     async fn recorded_authority(&self, ours: CertificateFingerprint) -> Result<ObservedAuthority, CallError> {
         let records = self.certificates().await?;
         let installed = Some(self.list_authorities().await?.into_iter().collect());
@@ -82,7 +81,7 @@ impl Caller {
         Ok(observe_authority(&records, &authorities))
     }
 
-    /// The records of certificates as they are now; none in versions without them.
+    /// Reads the current certificate records; empty in versions without this class.
     async fn certificates(&self) -> Result<Records, CallError> {
         let mut records = Records::default();
         match self.call(Class::Certificate.all_records(), vec![]).await {
@@ -93,13 +92,13 @@ impl Caller {
         Ok(records)
     }
 
-    /// Takes away the CA that is there, and installs ours. There may be a file without a record: an upgrade
-    /// from a version without such records leaves one, and so does a master whose database is older than the
-    /// file. It is listed nowhere, and no other one can be installed.
+    /// Uninstalls the current CA and installs ours. This also removes a file without a record, which is not
+    /// listed but blocks the installation. Such a file remains after an upgrade from a version without CA
+    /// records, or when the master's database is older than the file.
     async fn put_in_place(&self, pem: &str) -> Result<(), NotDone> {
         match self.act_by_either(UNINSTALL, &[json!(AUTHORITY_FILE)]).await {
             Ok(_) => {}
-            // The files are gone, and there is no record to take away.
+            // The files are removed, and there was no record.
             Err(CallError::Failed(failure))
                 if failure.is("INVALID_VALUE") || failure.is("CERTIFICATE_DOES_NOT_EXIST") => {}
             Err(error) => return Err(error.into()),
@@ -113,7 +112,7 @@ impl Caller {
         }
     }
 
-    /// By the first of two names that the version knows.
+    /// Calls the first of two methods that this XAPI version supports.
     async fn act_by_either(&self, names: [&'static str; 2], params: &[Value]) -> Result<Value, CallError> {
         match self.act(names[0], params.to_vec()).await {
             Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => {

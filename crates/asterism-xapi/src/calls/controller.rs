@@ -1,4 +1,4 @@
-//! `SDN_controller.introduce`: what makes every host listen on 6640.
+//! `SDN_controller.introduce`, which makes every host listen on port 6640.
 
 use serde_json::json;
 
@@ -9,14 +9,15 @@ use crate::{
 };
 
 impl Caller {
-    /// Has every host listen, unless they do. Never forgets a controller: that resets each host's OVSDB.
+    /// Registers a `pssl` controller if there is none. Never forgets a controller: that resets each host's
+    /// OVSDB.
     pub(super) async fn introduce_controller(&self) -> Result<(), NotDone> {
         if let Some(there) = self.records.sdn_controllers.values().next() {
             return judge(there);
         }
         match self.act("SDN_controller.introduce", vec![json!("pssl")]).await {
             Ok(_) => Ok(()),
-            // There is one already, that came meanwhile, or the version words another reason so.
+            // A controller was registered meanwhile, or this version uses the same code for another reason.
             Err(CallError::Failed(failure)) if failure.is("OPERATION_NOT_ALLOWED") => {
                 let all = self.call(Class::SdnController.all_records(), vec![]).await?;
                 let mut records = Records::default();

@@ -1,9 +1,9 @@
-//! Carries out [`PoolCall`]s: each as one or few XAPI calls, each harmless when carried out twice.
+//! Executes each [`PoolCall`] idempotently, as one or a few XAPI calls.
 //!
-//! XAPI has no transactions, and an answer can be lost. So every call looks before it acts where that saves
-//! work, leans on XAPI's own refusals where two controllers may act at once (a bridge's name, one tunnel per
-//! host and network, one SDN controller per pool), and calls what it finds done *done*. After a deadline the
-//! outcome is unknown: XAPI goes on with what it was told.
+//! XAPI has no transactions, and a response can be lost. A call therefore succeeds if its effect already
+//! exists, and checks that first where it saves work. Races between two controllers are settled by XAPI's own
+//! constraints: unique bridge names, one tunnel per host and network, one SDN controller per pool. After a
+//! timeout the outcome is unknown, since XAPI continues the call.
 
 mod authority;
 mod controller;
@@ -24,7 +24,7 @@ use crate::{
     session::Session,
 };
 
-/// What a call works with: the session, and the records as they were when it was asked for.
+/// The context of a call: the session, and the records at the time of the request.
 pub(crate) struct Caller {
     pub(crate) session: Arc<Session>,
     pub(crate) records: Arc<Records>,
@@ -33,12 +33,12 @@ pub(crate) struct Caller {
     pub(crate) deadlines: Deadlines,
 }
 
-/// Why a call is not done.
+/// Why a call failed.
 #[derive(Debug)]
 pub(crate) enum NotDone {
-    /// XAPI's answer, or that there is none.
+    /// A XAPI call failed or got no response.
     Call(CallError),
-    /// Something that is no matter of one answer.
+    /// A precondition is not met, for this reason.
     Because(String),
 }
 
@@ -48,7 +48,7 @@ impl From<CallError> for NotDone {
     }
 }
 
-/// A call's outcome, and whether it showed that the session is over.
+/// A call's outcome, and the error if it ended the session.
 pub(crate) struct Called {
     pub(crate) outcome: CallOutcome,
     pub(crate) session_error: Option<CallError>,
@@ -94,18 +94,17 @@ impl Caller {
         }
     }
 
-    /// Reads or writes the pool's database.
+    /// Calls a method that only reads or writes the pool's database.
     async fn call(&self, method: &'static str, params: Vec<Value>) -> Result<Value, CallError> {
         self.session.call(method, params, self.deadlines.call).await
     }
 
-    /// Has hosts do something.
+    /// Calls a method that runs on hosts, with the longer deadline.
     async fn act(&self, method: &'static str, params: Vec<Value>) -> Result<Value, CallError> {
         self.session.call(method, params, self.deadlines.plug).await
     }
 
-    /// Has every host write the pool's database to its disk. One that can't be reached keeps no other from
-    /// it.
+    /// Makes every host write the pool's database to disk. An unreachable host does not stop the others.
     async fn sync_database(&self) -> Result<(), NotDone> {
         match self.act("pool.sync_database", vec![]).await {
             Ok(_) => Ok(()),
@@ -118,7 +117,7 @@ impl Caller {
         }
     }
 
-    /// What is gone needs not be destroyed.
+    /// Destroys an object. Succeeds if the object no longer exists.
     async fn destroy(
         &self,
         method: &'static str,
@@ -133,12 +132,12 @@ impl Caller {
     }
 }
 
-/// Whether a failure says that this very object is gone, and not another one that it leads to.
+/// Whether the failure says that `object` itself no longer exists, rather than an object that it refers to.
 fn is_gone(failure: &XapiFailure, object: &ObjectRef) -> bool {
     failure.kind() == FailureKind::Gone && failure.params.get(1) == Some(&object.0)
 }
 
-/// A refused call had no effect, or one that the records show. Of one without an answer nothing is known.
+/// A refused call had no effect, or one that the records show. Without a response, the effect is unknown.
 fn outcome(error: &CallError) -> CallOutcome {
     match error {
         CallError::Failed(failure) => CallOutcome::Refused(failure.to_string()),
@@ -148,7 +147,7 @@ fn outcome(error: &CallError) -> CallOutcome {
     }
 }
 
-/// A result that is not what the method gives.
+/// The error for a result of the wrong form.
 fn wrong(method: &'static str, expected: &'static str) -> NotDone {
     NotDone::Call(CallError::Malformed(Malformed::Result { method, expected }))
 }

@@ -1,4 +1,4 @@
-//! `network`: one object for the whole pool, and a row in its database only.
+//! Calls on `network` objects. A network is pool-wide, and is only a row in the database.
 
 use std::collections::BTreeMap;
 
@@ -16,13 +16,13 @@ use crate::{
     records::{Class, Fields, NetworkRecord, Records},
 };
 
-/// The key in `other_config` of a network that an import has made; its value is the import's task, also when
-/// that has ended.
+/// The `other_config` key of a network created by a VM import. It names the import's task, even after the
+/// task has ended.
 const IMPORT_TASK: &str = "import_task";
 
 impl Caller {
-    /// Makes the network, unless there is one with this key and bridge. XAPI refuses a bridge's name that is
-    /// taken, so of two controllers that don't know of each other one makes it, and the other finds it.
+    /// Creates the network unless one with this key and bridge exists. XAPI refuses duplicate bridge names,
+    /// so if two controllers race, one creates the network and the other finds it.
     pub(super) async fn create_network(
         &self,
         key: PoolNetworkKey,
@@ -39,7 +39,7 @@ impl Caller {
             "name_description": "",
             "MTU": mtu,
             "bridge": bridge,
-            // Not offered to new VMs by itself.
+            // Don't add the network to new VMs automatically.
             "other_config": { "automatic": "false", POOL_NETWORK_KEY: key },
         });
         match self.call("network.create", vec![record]).await {
@@ -61,8 +61,8 @@ impl Caller {
         }
     }
 
-    /// Gives a network that is there our key. XAPI refuses a key that is there already: of two controllers
-    /// one marks it.
+    /// Adds our key to an existing network. XAPI refuses duplicate keys, so only one of two racing
+    /// controllers succeeds.
     pub(super) async fn mark_network(&self, network: &ObjectRef, key: PoolNetworkKey) -> Result<(), NotDone> {
         let key = key.to_string();
         let known = self.records.networks.get(network);
@@ -79,8 +79,8 @@ impl Caller {
         self.add_key(network, POOL_NETWORK_KEY, &key).await
     }
 
-    /// Renames the keys by which Xen Orchestra's plugin knows a network. At no moment is a value under
-    /// neither name.
+    /// Renames the keys by which Xen Orchestra's plugin recognises a network. Each new key is added before
+    /// the old one is removed, so that no value can be lost.
     pub(super) async fn hide_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
         let Some(keys) = self.other_config(network).await? else { return Ok(()) };
         for (key, value) in identifying_keys(&keys) {
@@ -96,8 +96,8 @@ impl Caller {
         Ok(())
     }
 
-    /// Takes our keys off a network, and gives the plugin its own back. One that is gone, or has none of
-    /// ours, needs nothing. The mark goes last: without it nobody would go on with what was left half done.
+    /// Restores the plugin's keys and removes ours. Succeeds if the network is gone or has none of our keys.
+    /// The mark is removed last, so that an interrupted call is retried.
     pub(super) async fn unmark_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
         let Some(keys) = self.other_config(network).await? else { return Ok(()) };
         for (hidden, value) in &keys {
@@ -110,7 +110,7 @@ impl Caller {
         self.remove_key(network, POOL_NETWORK_KEY).await
     }
 
-    /// As it is now; `None` of a network that is gone.
+    /// Reads the current `other_config`; `None` if the network no longer exists.
     async fn other_config(&self, network: &ObjectRef) -> Result<Option<BTreeMap<String, String>>, NotDone> {
         let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
         Ok(record.map(|record| Fields::of(&record).map("other_config")))
@@ -130,9 +130,9 @@ impl Caller {
         }
     }
 
-    /// Destroys a network that no VM has an interface on. XAPI would delete the interfaces that are not
-    /// plugged, so the records may not be old ones; and while the import that made the network goes on, its
-    /// VM's interface may be about to come.
+    /// Destroys a network unless a VM has an interface on it. XAPI would delete unplugged interfaces, so the
+    /// record is read again first. The network is also kept while the import that created it may still add an
+    /// interface.
     pub(super) async fn destroy_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
         let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
         let Some(record) = record else { return Ok(()) };
@@ -148,7 +148,8 @@ impl Caller {
         self.destroy("network.destroy", network, self.deadlines.call).await
     }
 
-    /// Whether an import goes on and has not made all of its objects yet; its disks may take hours more.
+    /// Whether an import is still creating objects. Copying its disks afterwards may take hours, and does not
+    /// count.
     async fn is_importing(&self, task: &ObjectRef) -> Result<bool, NotDone> {
         let record = self.session.record("task.get_record", task, self.deadlines.call).await?;
         let Some(record) = record else { return Ok(false) };
@@ -158,7 +159,7 @@ impl Caller {
         Ok(matches!(fields.text("status"), "pending" | "cancelling") && !has_made_all)
     }
 
-    /// Writes what differs.
+    /// Sets the label and the MTU where they differ.
     pub(super) async fn change_network(
         &self,
         network: &ObjectRef,

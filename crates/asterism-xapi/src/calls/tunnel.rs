@@ -1,4 +1,4 @@
-//! `tunnel` and its access PIF: what makes a network's bridge on one host.
+//! Calls on a `tunnel` and its access PIF, which create a network's bridge on one host.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ use crate::{
 };
 
 impl Caller {
-    /// Makes the host's tunnel and plugs it. XAPI allows one for each host and network: where there is one
-    /// already, or was left by a creation that failed at plugging, that one is plugged.
+    /// Creates and plugs the host's tunnel. XAPI allows one per host and network. If one exists, for example
+    /// from a creation that failed to plug it, that tunnel is plugged.
     pub(super) async fn create_tunnel(
         &self,
         network: &ObjectRef,
@@ -39,7 +39,7 @@ impl Caller {
         }
     }
 
-    /// Versions before 8.2's take no protocol, and mean GRE.
+    /// Versions before XCP-ng 8.2 have no protocol parameter, and always use GRE.
     async fn tunnel_create(
         &self,
         network: &ObjectRef,
@@ -66,8 +66,7 @@ impl Caller {
         }
     }
 
-    /// Plugs an access PIF, unless it is: plugging configures the transport's bridge again, and the host
-    /// works for it.
+    /// Plugs an access PIF unless it is attached: plugging makes the host reconfigure the transport's bridge.
     pub(super) async fn plug(&self, pif: &ObjectRef) -> Result<(), NotDone> {
         let method = "PIF.get_record";
         if let Some(record) = self.session.record(method, pif, self.deadlines.call).await?

@@ -1,4 +1,4 @@
-//! Class `Certificate`: what hosts show on 443 and 6640, and which CAs the pool trusts.
+//! Class `Certificate`: the hosts' certificates, and the CAs that the pool trusts.
 
 use asterism_model::{CertificateFingerprint, ObjectRef};
 
@@ -6,26 +6,27 @@ use super::{Fields, Record};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateRecord {
-    /// The file's name, of a CA.
+    /// The file name, for a CA.
     pub name: String,
     pub kind: CertificateKind,
     pub host: Option<ObjectRef>,
-    /// By SHA-256, where the version tells it.
+    /// The SHA-256 fingerprint, if this version reports it.
     pub fingerprint: Option<CertificateFingerprint>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CertificateKind {
-    /// What a host shows to the world. Versions before 1.294 know no other kind, and don't say so.
+    /// A host's certificate on ports 443 and 6640. Versions before 1.294 have only this kind, and no `type`
+    /// field.
     Host,
     Authority,
-    /// What hosts show to one another, or a kind of later versions.
+    /// A certificate for connections within the pool, or an unknown kind.
     Other,
 }
 
 impl Record for CertificateRecord {
     fn read(fields: &Fields<'_>) -> Self {
-        // Later versions tell SHA-1 and SHA-256 apart; before, there was SHA-256 alone.
+        // Newer versions have separate SHA-1 and SHA-256 fields. In older ones, `fingerprint` is SHA-256.
         let named = Some(fields.text("fingerprint_sha256")).filter(|text| !text.is_empty());
         Self {
             name: fields.text("name").to_owned(),

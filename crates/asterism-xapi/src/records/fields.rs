@@ -1,22 +1,22 @@
-//! Reads a record's fields leniently: what is missing or of another type is the field's default.
+//! Reads a record's fields leniently: a missing or mistyped field gives its default.
 //!
-//! Versions 1.249 to 26.x differ in fields, and a pool in the middle of an upgrade mixes them. A record that
-//! is wrong in a field that concerns nobody must not hide the object.
+//! Fields differ between versions 1.249 and 26.x, and a pool mixes versions during an upgrade. An invalid but
+//! irrelevant field must not hide the object.
 
 use std::collections::BTreeMap;
 
 use asterism_model::{ObjectRef, XapiUuid};
 use serde_json::{Map, Value};
 
-/// How XAPI writes a reference to nothing.
+/// XAPI's null reference.
 const NULL: &str = "OpaqueRef:NULL";
 
-/// The fields of one record, or of nothing.
+/// The fields of one record.
 #[derive(Clone, Copy)]
 pub struct Fields<'a>(Option<&'a Map<String, Value>>);
 
 impl<'a> Fields<'a> {
-    /// Of something that should be an object.
+    /// A value that is not a JSON object has no fields.
     pub fn of(value: &'a Value) -> Self {
         Self(value.as_object())
     }
@@ -30,7 +30,7 @@ impl<'a> Fields<'a> {
         self.get(name).and_then(Value::as_str).unwrap_or_default()
     }
 
-    /// A number, also one written as text.
+    /// An integer, which may be encoded as a string.
     pub fn int(&self, name: &str) -> Option<i64> {
         let value = self.get(name)?;
         value.as_i64().or_else(|| value.as_str()?.parse().ok())
@@ -45,7 +45,7 @@ impl<'a> Fields<'a> {
         self.text("uuid").parse().ok()
     }
 
-    /// A reference, unless it leads nowhere by its own account. It may dangle.
+    /// A reference, which may dangle; `None` if it is empty or null.
     pub fn reference(&self, name: &str) -> Option<ObjectRef> {
         reference(self.text(name))
     }

@@ -11,7 +11,7 @@ pub struct HostRecord {
     pub uuid: Option<XapiUuid>,
     pub label: String,
     pub hostname: String,
-    /// Of the management interface. Absent where it is none that can be dialled.
+    /// The address of the management interface; `None` if it is not a valid IP address.
     pub address: Option<IpAddr>,
     /// False in maintenance, and from joining or booting until its xapi is ready.
     pub is_enabled: bool,
@@ -44,7 +44,7 @@ impl HostRecord {
         }
     }
 
-    /// `openvswitch`, `bridge`, or nothing where the host has not said it yet.
+    /// `openvswitch` or `bridge`; empty until the host reports it.
     pub fn network_backend(&self) -> &str {
         self.software_version.get("network_backend").map(String::as_str).unwrap_or_default()
     }

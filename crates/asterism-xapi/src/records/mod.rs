@@ -1,11 +1,10 @@
-//! The records of one pool, as far as they concern us: by class and reference, in the words of XAPI.
+//! The cached XAPI records of one pool, by class and reference.
 //!
-//! Pure. Filled by `watch`, read by [`crate::inventory`], [`crate::observe`] and `calls`. Only fields
-//! that somebody reads are kept. A reference may lead nowhere at any time: XAPI scrubs them late.
+//! `watch` fills the cache; [`crate::inventory`], [`crate::observe`] and `calls` read it. Only the fields in
+//! use are kept. Any reference may dangle, since XAPI cleans them up late.
 //!
-//! VMs are not watched: their records are the largest and change most often, and what the controller needs of
-//! them stands in VIFs and in each host's OVSDB. For operators those on our networks are looked up
-//! ([`crate::guests`]).
+//! VMs are not watched: their records are the largest and change most often, and the controller finds what it
+//! needs in VIFs and in OVSDB. VMs on our networks are looked up for display ([`crate::guests`]).
 
 mod certificate;
 mod fields;
@@ -69,7 +68,7 @@ pub struct Carrier<'a> {
     pub network: &'a NetworkRecord,
 }
 
-/// Made of a record's fields, whatever they are.
+/// A type that is read from a record's fields. Reading never fails.
 pub trait Record {
     fn read(fields: &Fields<'_>) -> Self;
 }
@@ -87,7 +86,7 @@ impl Class {
         Self::Certificate,
     ];
 
-    /// As `event.from` and `valid_ref_counts` write it.
+    /// The name of the class in `event.from` and `valid_ref_counts`.
     pub fn event_name(self) -> &'static str {
         match self {
             Self::Pool => "pool",
@@ -106,7 +105,7 @@ impl Class {
         Self::ALL.into_iter().find(|class| class.event_name() == name)
     }
 
-    /// The method that gives all of its records.
+    /// The method that returns all records of the class.
     pub fn all_records(self) -> &'static str {
         match self {
             Self::Pool => "pool.get_all_records",
@@ -123,7 +122,7 @@ impl Class {
 }
 
 impl Records {
-    /// Takes in an object's current record.
+    /// Inserts or replaces an object's record.
     pub fn put(&mut self, class: Class, object: ObjectRef, record: &Value) {
         let fields = Fields::of(record);
         match class {
@@ -139,7 +138,7 @@ impl Records {
         }
     }
 
-    /// Forgets an object, known or not.
+    /// Removes an object if it is present.
     pub fn remove(&mut self, class: Class, object: &ObjectRef) {
         match class {
             Class::Pool => drop(self.pools.remove(object)),
@@ -154,8 +153,8 @@ impl Records {
         }
     }
 
-    /// Forgets a class's objects and takes in these, the answer of [`Class::all_records`]. `None` if it is
-    /// none.
+    /// Replaces all objects of a class with the result of [`Class::all_records`]. Returns `None` if that is
+    /// not a map.
     pub fn replace(&mut self, class: Class, all: &Value) -> Option<()> {
         let all = all.as_object()?;
         self.clear(class);
@@ -193,18 +192,18 @@ impl Records {
         }
     }
 
-    /// The pool itself; a database has one.
+    /// The pool's own record. A database has exactly one.
     pub fn pool(&self) -> Option<&PoolRecord> {
         self.pools.values().next()
     }
 
-    /// Whether the pool takes the host for alive. Nothing is made of its silence.
+    /// Whether the pool considers the host alive. A host without metrics counts as alive.
     pub fn is_live(&self, host: &HostRecord) -> bool {
         let metrics = host.metrics.as_ref().and_then(|metrics| self.host_metrics.get(metrics));
         metrics.is_none_or(|metrics| metrics.is_live)
     }
 
-    /// Whether a CA certificate has a record, as all have from version 1.294 on.
+    /// Whether any CA certificate has a record. All have one since version 1.294.
     pub fn tells_authorities(&self) -> bool {
         self.certificates.values().any(|certificate| certificate.kind == CertificateKind::Authority)
     }

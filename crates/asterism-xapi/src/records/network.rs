@@ -1,4 +1,4 @@
-//! Classes `network` and `VIF`: what VMs are plugged into.
+//! Classes `network` and `VIF`: networks, and the interfaces of VMs on them.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Class `PIF`: one host's end of one network.
+//! Class `PIF`: a host's interface on a network.
 
 use std::net::IpAddr;
 
@@ -10,32 +10,32 @@ use super::{Fields, Record};
 pub struct PifRecord {
     pub network: Option<ObjectRef>,
     pub host: Option<ObjectRef>,
-    /// Of its primary kind (IPv4 or IPv6), else of the other, from DHCP too.
+    /// The static or DHCP address of the primary family (IPv4 or IPv6), or else of the other family.
     pub address: Option<IpAddr>,
-    /// It has an IPv6 address and no IPv4 configuration: XAPI takes it for one without an address when a
-    /// tunnel is to use it.
+    /// The PIF has an IPv6 address but no IPv4 configuration. For tunnels, XAPI treats it as having no
+    /// address.
     pub is_ipv6_only: bool,
-    /// Its bridge is on the host.
+    /// Whether the PIF's bridge exists on the host.
     pub is_attached: bool,
     pub role: PifRole,
 }
 
-/// What a PIF is made of.
+/// The kind of a PIF.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PifRole {
     Physical,
     BondMaster,
-    /// Its traffic is the bond's.
+    /// A member of a bond.
     BondSlave,
     Vlan,
     TunnelAccess,
     SriovLogical,
-    /// None of these, or not XAPI's to configure.
+    /// Another kind, or a PIF that XAPI does not manage.
     Other,
 }
 
 impl PifRecord {
-    /// Where tunnels over it can lead.
+    /// The address that tunnels can use.
     pub fn tunnel_address(&self) -> Option<IpAddr> {
         self.address.filter(|_| !self.is_ipv6_only)
     }
@@ -85,7 +85,7 @@ fn role(fields: &Fields<'_>) -> PifRole {
 
 fn address(fields: &Fields<'_>) -> Option<IpAddr> {
     let v4 = fields.text("IP").parse::<IpAddr>().ok();
-    // Written with their prefix length; link-local ones don't leave the segment, and need a scope besides.
+    // IPv6 addresses include a prefix length. Link-local ones are not routed and need a scope, so skip them.
     let v6 = fields.texts("IPv6").find_map(|text| {
         let address = text.split('/').next().unwrap_or_default().parse::<IpAddr>().ok()?;
         let is_local = matches!(address, IpAddr::V6(v6) if v6.is_unicast_link_local());
@@ -119,7 +119,7 @@ mod tests {
         assert!(!may(json!({})));
     }
 
-    /// As seen in XAPI's sources: `PIF.plug` fails with TRANSPORT_PIF_NOT_CONFIGURED there.
+    /// According to XAPI's sources, `PIF.plug` fails with TRANSPORT_PIF_NOT_CONFIGURED in this case.
     #[test]
     fn no_tunnel_is_carried_without_ipv4() {
         let carried = |record: Value| pif(&record).tunnel_address().map(|address| address.to_string());

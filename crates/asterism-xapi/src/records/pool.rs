@@ -1,4 +1,4 @@
-//! Classes `pool` and `SDN_controller`: what there is one of.
+//! Classes `pool` and `SDN_controller`, which have at most one object each.
 
 use std::collections::BTreeMap;
 

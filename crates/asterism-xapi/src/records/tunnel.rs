@@ -1,4 +1,4 @@
-//! Class `tunnel`: what makes a network's bridge on a host, and opens its firewall.
+//! Class `tunnel`, which creates a network's bridge on a host and opens the host's firewall.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,11 @@ use super::{Fields, Record};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TunnelRecord {
-    /// The PIF of the private network; its host is the tunnel's.
+    /// The PIF on the private network. It determines the tunnel's host.
     pub access_pif: Option<ObjectRef>,
     /// Absent after its VLAN was destroyed.
     pub transport_pif: Option<ObjectRef>,
-    /// `None` for one that is none of ours. Versions before 8.2's know GRE only, and don't say so.
+    /// `None` for an unknown protocol. Versions before XCP-ng 8.2 lack the field, and always use GRE.
     pub protocol: Option<Encapsulation>,
     /// Owned by the SDN controller.
     pub status: BTreeMap<String, String>,

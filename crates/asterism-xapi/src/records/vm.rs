@@ -1,4 +1,4 @@
-//! Class `VM`, as far as operators have to be told of one. VMs are looked up one by one, and not watched.
+//! Class `VM`, with the fields that operators see. VMs are looked up one by one, not watched.
 
 use asterism_model::{VmKind, XapiUuid};
 
@@ -8,7 +8,7 @@ use crate::failure::shown;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VmRecord {
     pub uuid: Option<XapiUuid>,
-    /// Short, and in one line.
+    /// Shortened to one line.
     pub label: String,
     pub kind: VmKind,
 }

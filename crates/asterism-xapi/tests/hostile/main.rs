@@ -1,4 +1,4 @@
-//! Against servers that no faithful XAPI is like: garbage, floods and silence end as errors with names.
+//! Tests against misbehaving servers: garbage, endless responses and hangs give specific errors.
 
 #![allow(clippy::unwrap_used)]
 
@@ -34,7 +34,7 @@ fn config(address: XapiAddress) -> XapiConfig {
     config
 }
 
-/// Of the pool that was confirmed.
+/// Adds the expected pool uuid.
 fn known(config: XapiConfig) -> XapiConfig {
     XapiConfig { expected_pool: Some(POOL.parse().unwrap()), ..config }
 }
@@ -47,7 +47,7 @@ async fn survey_of(
     survey(&config(server.address(scheme))).await
 }
 
-/// What a pool with one host answers.
+/// The valid responses of a pool with one host.
 fn good(method: &str) -> Value {
     match method {
         "session.login_with_password" => json!("OpaqueRef:session"),
@@ -146,7 +146,7 @@ async fn records_that_are_no_records_are_refused_one_by_one() {
     assert!(survey_of("http", |method| Reply::Result(good(method))).await.is_ok());
 }
 
-/// A user of a directory, whose rights are listed.
+/// XAPI lists the permissions of a directory user.
 #[tokio::test]
 async fn rights_that_are_missing_are_named_before_anything_is_asked() {
     let script = |rights: Value| {
@@ -181,7 +181,7 @@ async fn rights_that_are_missing_are_named_before_anything_is_asked() {
     assert!(error.to_string().ends_with("missing are pif.plug, tunnel.create"), "{error}");
 }
 
-/// A master whose events turn into garbage, in every other session.
+/// Every second response to `event.from` is garbage.
 #[tokio::test]
 async fn a_session_survives_garbage_by_beginning_anew() {
     let events = Arc::new(AtomicUsize::new(0));

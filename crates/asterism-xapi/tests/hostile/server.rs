@@ -1,4 +1,4 @@
-//! A server that answers as it is told, rightly or not: what no faithful XAPI does.
+//! A scripted server that can send invalid responses.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -12,13 +12,13 @@ use tokio::{
 
 /// What to do with a request.
 pub enum Reply {
-    /// A result, as XAPI answers it.
+    /// A valid JSON-RPC result.
     Result(Value),
-    /// Any body, after the head of a right answer.
+    /// Any body, with valid HTTP headers.
     Body(Vec<u8>),
     /// Any bytes; then the connection is closed.
     Bytes(Vec<u8>),
-    /// A head that promises a gigabyte, and then as much as is taken.
+    /// Announces a gigabyte, and sends data until the client stops reading.
     Endless,
     Hang,
 }
@@ -56,7 +56,7 @@ impl Drop for Server {
     }
 }
 
-/// `None` once the connection is of no use.
+/// Serves requests. Returns `None` when the connection ends.
 async fn serve(mut stream: TcpStream, script: &(dyn Fn(&str) -> Reply + Send + Sync)) -> Option<()> {
     let mut received = Vec::new();
     loop {
@@ -103,7 +103,8 @@ async fn read_request(stream: &mut TcpStream, received: &mut Vec<u8>) -> Option<
     }
 }
 
-/// A whole request at the beginning of `bytes`, and its length. What is no HTTP is a request for nothing.
+/// Parses a complete request at the start of `bytes`, and returns it with its length. Non-HTTP data gives
+/// null.
 fn parse(bytes: &[u8]) -> Option<(Value, usize)> {
     if !bytes.is_empty() && !b"POST".starts_with(&bytes[..bytes.len().min(4)]) {
         return Some((Value::Null, bytes.len()));

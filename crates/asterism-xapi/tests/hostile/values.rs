@@ -1,5 +1,4 @@
-//! Records and batches of any shape: whatever they hold, a picture is made of them or none, and nothing
-//! panics.
+//! Property tests: arbitrary records and event batches cause no panic.
 
 use asterism_model::ObjectRef;
 use asterism_xapi::{
@@ -13,7 +12,7 @@ use asterism_xapi::{
 use proptest::{collection::vec, prelude::*, sample::select};
 use serde_json::{Map, Value, json};
 
-/// Fields that somebody reads.
+/// Fields that the client reads.
 const FIELDS: [&str; 34] = [
     "uuid",
     "name_label",
@@ -51,7 +50,7 @@ const FIELDS: [&str; 34] = [
     "snapshot",
 ];
 
-/// Texts that mean something somewhere, and texts that don't.
+/// A mix of meaningful and random strings.
 fn text() -> impl Strategy<Value = String> {
     let meant = select(vec![
         "",

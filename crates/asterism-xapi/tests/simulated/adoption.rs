@@ -1,5 +1,4 @@
-//! Networks of Xen Orchestra's plugin: seen with their tunnels, taken over and given back; and the plugin
-//! itself.
+//! Observing, adopting and releasing networks of Xen Orchestra's plugin, and detecting the plugin.
 
 use std::{collections::BTreeMap, thread, time::Duration};
 
@@ -86,7 +85,7 @@ async fn a_network_of_the_plugins_is_marked_beside_its_keys_and_unmarked() {
     assert_eq!(keys(&simulator, network), before, "as the plugin left it");
 }
 
-/// Whoever was cut off in the middle has lost nothing.
+/// An interrupted call loses no key.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_that_is_half_hidden_is_hidden_or_given_back_whole() {
     let simulator = start(spec(2));
@@ -123,7 +122,7 @@ fn answer_as_plugin(simulator: &Simulator) {
     });
 }
 
-/// Keys of Xen Orchestra are there while it is connected, and those of its plugin for ever.
+/// Xen Orchestra's keys exist while it is connected, and the plugin's keys are never removed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plugin_is_at_work_where_it_answers_to_a_change() {
     for is_loaded in [false, true] {

@@ -1,4 +1,4 @@
-//! Calls: done once or twice it is the same, refusals have reasons, and no answer is no knowledge.
+//! Calls are idempotent, refusals give reasons, and a lost response gives an unknown outcome.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -198,7 +198,7 @@ async fn a_host_that_hangs_keeps_no_other_waiting() {
     let mut config = config(&simulator, &["h1"]);
     config.deadlines.plug = Duration::from_secs(3);
     let (session, picture) = with_network(&simulator, &config).await;
-    // It stays live for ten minutes more, as far as XAPI knows.
+    // XAPI considers the host live for ten more minutes.
     simulator.crash_host("h2");
     let [h2, h3] = ["h2", "h3"].map(|name| host_uuid(&simulator, name));
     let hanging = session.call(tunnel(&picture, h2, Encapsulation::Gre));
@@ -232,7 +232,7 @@ async fn another_controllers_ca_is_left_alone() {
     );
 }
 
-/// As when the cluster's CA is changed, or another controller has taken its place.
+/// Needed when the cluster's CA changes, or another controller has replaced it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ca_is_replaced_on_all_hosts() {
     for version in [Version::V1_249, Version::V26_1] {
@@ -245,7 +245,7 @@ async fn a_ca_is_replaced_on_all_hosts() {
         assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
         let ours = XapiConfig { authority: Some(ours), ..config(&simulator, &["h1"]) };
         let session = open(&ours);
-        // Old versions tell names only.
+        // Old versions report only names.
         let tells = version != Version::V1_249;
         let before = if tells { ObservedAuthority::Other } else { ObservedAuthority::Installed };
         let picture = picture_where(&session, "the former one", |it| it.observed.authority == before).await;
@@ -264,7 +264,7 @@ async fn a_ca_is_replaced_on_all_hosts() {
     }
 }
 
-/// A CA that is recorded as installed, and whose record is lost then.
+/// Installs a CA, and then deletes its record.
 async fn leave_a_file_without_a_record(simulator: &Simulator) {
     let theirs = XapiConfig { authority: Some(identity().certificate), ..config(simulator, &["h1"]) };
     let session = open(&theirs);
@@ -276,8 +276,8 @@ async fn leave_a_file_without_a_record(simulator: &Simulator) {
     });
 }
 
-/// So does a master whose database is older than the file, and an upgrade from a version without such
-/// records.
+/// Such a file remains when the master's database is older than the file, or after an upgrade from a version
+/// without CA records.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ca_file_without_a_record_is_replaced() {
     let simulator = start(PoolSpec { version: Version::V26_1, ..spec(2) });
@@ -290,7 +290,7 @@ async fn a_ca_file_without_a_record_is_replaced() {
         .await;
     assert_eq!(count(&simulator, "pool.certificate_uninstall"), 1);
 
-    // One that XAPI can't remove either is an administrator's.
+    // If XAPI can't remove the file, an administrator must.
     let simulator = start(PoolSpec { version: Version::V26_1, ..spec(1) });
     leave_a_file_without_a_record(&simulator).await;
     let refusal = Failure::new("INVALID_VALUE", ["certificate:name", AUTHORITY_FILE]);
@@ -328,7 +328,6 @@ async fn a_picture_follows_each_answer_also_of_a_call_that_changed_nothing() {
     }
 }
 
-/// Once it was not told what is installed, it asks again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_of_cas_that_does_not_come_is_asked_for_again() {
     let simulator = start(spec(1));
@@ -337,7 +336,7 @@ async fn a_list_of_cas_that_does_not_come_is_asked_for_again() {
     picture_where(&session, "none", |picture| picture.observed.authority == ObservedAuthority::Absent).await;
 }
 
-/// Versions without records of CAs make no event when one goes.
+/// Versions without CA records send no event when a CA is removed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ca_that_an_old_version_loses_is_missed_in_time() {
     let simulator = start(PoolSpec { version: Version::V1_249, ..spec(1) });

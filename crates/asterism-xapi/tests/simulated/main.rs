@@ -1,4 +1,4 @@
-//! Against simulated pools, which answer as real ones do, in good days and bad ones.
+//! Tests against simulated pools, with and without faults.
 
 #![allow(clippy::unwrap_used)]
 

@@ -1,4 +1,4 @@
-//! Masters move, die, come back with old memories, and others pretend.
+//! Finding the master after a handover, a crash, a database rollback or an ejection.
 
 use asterism_model::{CallOutcome, PoolCall};
 use asterism_xapi::XapiError;
@@ -14,7 +14,7 @@ async fn a_slave_leads_to_its_master() {
     assert_eq!(connected(&session).await.master, address(&simulator, "h1"));
 }
 
-/// Every login costs the pool's hosts, and a new leader looks for the masters of all pools at once.
+/// Logins are expensive for hosts, and a new leader searches for the masters of all pools at once.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_address_is_enough_where_it_leads_to_the_master() {
     for (named, logins) in [("h1", 1), ("h3", 2)] {
@@ -40,7 +40,7 @@ async fn a_planned_change_of_masters_is_followed() {
     assert_eq!(pool.picture.inventory.hosts[&master].name.as_str(), "h3");
 }
 
-/// The operator named one host, which is gone; the others are known from the pool, and name the dead one.
+/// The only configured host has crashed. The others were learned from the pool, and still name it as master.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_master_is_found_among_the_members_and_its_old_memory_is_taken() {
     let simulator = start(spec(3));
@@ -69,7 +69,7 @@ async fn an_ejected_host_is_no_longer_the_pool() {
     let session = open(&alone);
     let error = failed(&session, |error| matches!(error, XapiError::WrongPool { .. })).await;
     assert!(error.to_string().contains(&expected.to_string()), "{error}");
-    // With a member's address beside it, the pool is found.
+    // With a member's address as well, the pool is found.
     let both = asterism_xapi::XapiConfig {
         addresses: alone.addresses.union(&config(&simulator, &["h2"]).addresses).cloned().collect(),
         ..alone
@@ -93,7 +93,7 @@ async fn a_silent_master_does_not_hide_the_new_one() {
     let simulator = start(spec(3));
     let session = open(&config(&simulator, &["h1", "h2", "h3"]));
     connected(&session).await;
-    // Its connections open, and nothing comes: what a hung dom0 looks like.
+    // Like a hung dom0, the host accepts connections but never responds.
     simulator.freeze_host("h1");
     simulator.seize_mastership("h2");
     let new = address(&simulator, "h2");

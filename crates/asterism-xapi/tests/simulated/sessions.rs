@@ -1,4 +1,4 @@
-//! Sessions end in many ways; a new one begins, and nothing is lost but time.
+//! A session that ends for any reason is replaced, and no change is missed.
 
 use std::time::Duration;
 
@@ -84,7 +84,7 @@ async fn slow_answers_are_waited_for() {
     assert_eq!(count(&simulator, "session.login_with_password"), 1);
 }
 
-/// Later than a master that is well may be: how slow it is was seen when the session began.
+/// Responses exceed the normal deadline, which is extended by the latency measured at login.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_master_that_is_always_slow_keeps_its_session() {
     let simulator = start(spec(1));
@@ -102,7 +102,7 @@ fn logins(simulator: &Simulator) -> usize {
     count(simulator, "session.login_with_password")
 }
 
-/// Waits for some searches more, which may have logged in or not.
+/// Waits for three more searches, with or without login attempts.
 async fn search_on(session: &PoolSession) {
     let mut attempts = std::collections::BTreeSet::new();
     crate::support::state_where(session, "three searches more", |state| {
@@ -125,7 +125,7 @@ async fn a_refused_password_is_not_tried_again_at_once() {
     assert_eq!(logins(&simulator), 1);
 }
 
-/// A directory locks an account that fails too often, whoever else uses it.
+/// A directory service locks an account after too many failures, for all of its users.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_account_is_given_up_after_three_attempts() {
     let unauthorized = Failure::new("SESSION_AUTHORIZATION_FAILED", ["lab\\asterism", "no subject"]);
@@ -140,14 +140,14 @@ async fn a_refused_account_is_given_up_after_three_attempts() {
         let error = failed(&session, |error| matches!(error, XapiError::GivenUp { .. })).await;
         assert!(error.to_string().contains(text) && error.to_string().contains("after a day"), "{error}");
         let refused = logins(&simulator);
-        // Both hosts refuse here, as each might be the master; none of them is tried more often than that.
+        // Either host might be the master, so both are tried, and the limit may be exceeded by one.
         assert!((3..=4).contains(&refused), "{refused}");
         search_on(&session).await;
         assert_eq!(logins(&simulator), refused);
     }
 }
 
-/// So that a new leader does not begin anew.
+/// A new leader must continue its predecessor's pause.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_account_that_was_given_up_before_is_left_alone_for_the_rest_of_the_time() {
     let simulator = start(spec(1));

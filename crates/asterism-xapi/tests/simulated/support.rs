@@ -1,4 +1,4 @@
-//! Pools of a few hosts on loopback addresses, short deadlines, and waiting for what shall come.
+//! Test support: small pools on loopback addresses, short deadlines, and wait functions.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -9,10 +9,10 @@ use asterism_xapi::{
 use asterism_xapi_sim::{HostSpec, Listen, PoolSpec, RecordingAgent, Simulator};
 use tokio::time::timeout;
 
-/// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
+/// Ends a test that hangs. Long enough for a busy machine.
 const PATIENCE: Duration = Duration::from_secs(40);
 
-/// The network that all of `eth1` are on.
+/// The network of every host's `eth1`.
 pub const TRANSPORT: &str = "Pool-wide network associated with eth1";
 
 /// Hosts `h1` to `hN`, each with `eth0` for management and `eth1` for tunnels; `h1` is master.
@@ -50,7 +50,7 @@ pub fn host_uuid(simulator: &Simulator, host: &str) -> XapiUuid {
     simulator.database().text("host", &simulator.host(host), "uuid").parse().unwrap()
 }
 
-/// For the pool, knowing the addresses of these hosts.
+/// A configuration with the addresses of these hosts.
 pub fn config(simulator: &Simulator, hosts: &[&str]) -> XapiConfig {
     let addresses: BTreeSet<XapiAddress> = hosts.iter().map(|host| address(simulator, host)).collect();
     let mut config = XapiConfig::new(addresses, "root", Secret::new("secret"), Trust::Observe, "asterism/1");
@@ -69,7 +69,7 @@ pub fn open(config: &XapiConfig) -> PoolSession {
     PoolSession::open(PoolId(1), config.clone()).unwrap()
 }
 
-/// The state that fits, with its name if it does not come.
+/// Waits for a matching state. Panics with `name` on timeout.
 pub async fn state_where(
     session: &PoolSession,
     name: &str,
@@ -108,7 +108,7 @@ pub async fn picture_where(
     connected_where(session, name, |pool| fits(&pool.picture)).await.picture
 }
 
-/// The error of an attempt that failed.
+/// Waits for a failed attempt with a matching error.
 pub async fn failed(session: &PoolSession, fits: impl Fn(&XapiError) -> bool) -> Arc<XapiError> {
     let fits = |state: &PoolSessionState| match state {
         PoolSessionState::Connecting { last_error: Some(error), .. } => fits(error),
@@ -121,7 +121,7 @@ pub async fn failed(session: &PoolSession, fits: impl Fn(&XapiError) -> bool) ->
     error
 }
 
-/// Waits for something that the simulator shows.
+/// Waits until a condition holds.
 pub async fn until(name: &str, mut holds: impl FnMut() -> bool) {
     let looking = async {
         while !holds() {

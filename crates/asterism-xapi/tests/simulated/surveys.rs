@@ -1,4 +1,4 @@
-//! A survey tells what is there, and each thing that may be wrong by its name.
+//! A survey reports a pool's content, and gives a specific error for each failure.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,7 @@ use expect_test::expect;
 
 use crate::support::{address, config, count, spec, start, start_on, until};
 
-/// Of an operator who names one host, and knows nothing else.
+/// A configuration with one address and no expected pool.
 fn first_contact(simulator: &Simulator, host: &str) -> XapiConfig {
     XapiConfig { expected_pool: None, ..config(simulator, &[host]) }
 }

@@ -1,5 +1,4 @@
-//! Who is believed: certificates by fingerprint or authority, and those that the pool tells of its other
-//! hosts.
+//! Trusting certificates by fingerprint, by CA, and because the pool reported them.
 
 use std::{
     io::{Read, Write},
@@ -33,7 +32,7 @@ async fn the_first_contact_shows_the_certificate() {
     assert_eq!(Some(shown), simulator.fingerprint("h1"));
 }
 
-/// The operator confirmed one host's certificate. The pool told the others'.
+/// The operator confirmed one host's certificate, and the pool reported the others.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_master_is_trusted_by_what_the_pool_told() {
     let simulator = start_on(spec(3), Listen::https(0));
@@ -75,7 +74,8 @@ async fn an_authority_vouches_for_what_it_signed_and_nothing_else() {
     assert!(matches!(error, XapiError::Untrusted { .. }), "{error:?}");
 }
 
-/// A real host's 443 is stunnel with TLS 1.2, two suites and one curve. Here nobody is behind it.
+/// A real host serves port 443 with stunnel: TLS 1.2, two cipher suites and one curve. This server has the
+/// same TLS settings, but no XAPI.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_real_hosts_stunnel_offers_is_enough() {
     let shown = identity();
@@ -113,7 +113,7 @@ async fn a_session_believes_nobody_by_default() {
     assert!(refused(config).contains("expected a CA or a fingerprint"));
 }
 
-/// A certificate that signed itself, and may sign.
+/// A self-signed CA certificate.
 pub fn identity() -> Identity {
     let key = PKey::from_rsa(Rsa::generate(2048).unwrap()).unwrap();
     let mut name = X509NameBuilder::new().unwrap();

@@ -1,4 +1,4 @@
-//! What old versions lack and new ones call otherwise, and what XAPI refuses when two ask at once.
+//! Differences between XAPI versions, and calls that XAPI refuses.
 
 use asterism_model::{CallOutcome, Encapsulation, PoolCall};
 use asterism_xapi::XapiConfig;

@@ -1,4 +1,4 @@
-//! What happens in a pool is seen, also what XAPI forgets to tell.
+//! The watch sees every change in a pool, even if XAPI loses the event.
 
 use std::collections::BTreeSet;
 
@@ -57,7 +57,7 @@ async fn lost_deletions_are_found_by_the_counts() {
     });
     picture_where(&session, "600 networks", |picture| picture.observed.foreign_bridges.len() >= 600).await;
     let rereads = count(&simulator, "network.get_all_records");
-    // XAPI remembers the last few hundred of these.
+    // XAPI remembers only the last few hundred deletions.
     simulator.edit(|database| made.iter().for_each(|network| database.destroy("network", network)));
     picture_where(&session, "none of them", |picture| picture.observed.foreign_bridges.len() < 10).await;
     assert_eq!(count(&simulator, "network.get_all_records"), rereads + 1);

@@ -1,4 +1,4 @@
-//! What a real XAPI answered, through the codec, the records, and the pictures made of them.
+//! Runs recorded responses of a real XAPI through the codec, the records and the pictures.
 
 #![allow(clippy::unwrap_used)]
 
@@ -38,7 +38,7 @@ const RECORDINGS: [&str; 15] = [
     "26.1.4/18-life",
 ];
 
-/// A request of version 2.0 is answered in its form, but for the one error that is not.
+/// JSON-RPC 2.0 requests get 2.0 responses, except for one error in the 1.0 format.
 #[test]
 fn every_answer_is_understood_as_what_it_is() {
     let mut counts = BTreeMap::new();
@@ -116,7 +116,7 @@ fn a_network_with_our_key_is_observed_with_its_tunnels() {
     .assert_eq(&render_observed(&records));
 }
 
-/// `06-hosts` watches with one list of classes all along, as we do.
+/// Like the client, `06-hosts` always watches the same classes.
 #[test]
 fn a_watched_pools_story_can_be_told_from_its_events() {
     let mut records = Records::default();
@@ -202,8 +202,8 @@ fn a_watched_pools_story_can_be_told_from_its_events() {
     .assert_eq(&story);
 }
 
-/// The records that a recording of 26.1.4 shows up to an exchange, in calls that answer all of a class. The
-/// pool and its hosts are those of `18-life`, which all of these recordings begin with.
+/// The records from the `get_all_records` calls of a 26.1.4 recording, up to the step `upto`. The pool and
+/// its hosts come from `18-life`, with which all of these recordings begin.
 fn pool_of_26(name: &str, upto: &str) -> Records {
     let mut records = Records::default();
     let life = exchanges("26.1.4/18-life").into_iter();
@@ -220,7 +220,7 @@ fn pool_of_26(name: &str, upto: &str) -> Records {
     records
 }
 
-/// Of XCP-ng 8.3.
+/// Recorded from the XAPI of XCP-ng 8.3.
 #[test]
 fn tunnels_are_observed_where_a_bond_has_them() {
     let before = pool_of_26("26.1.4/12-bond", "network records before the bond");

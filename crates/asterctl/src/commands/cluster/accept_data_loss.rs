@@ -12,20 +12,20 @@ use crate::{
     view::receipt::ReceiptView,
 };
 
-/// Give up acknowledged changes that the controllers have lost.
+/// Continue without acknowledged changes that the controllers have lost.
 ///
-/// If the disks of most controllers were reverted, hosts may be configured from changes that no controller
-/// knows any more. The cluster changes nothing until you decide. This command gives the lost changes up:
-/// hosts are configured as the cluster knows them, and bridges of lost networks are removed, except those
-/// with VMs. Ids and VNIs of lost networks are never reused. Invite members again, under new ids; drained
-/// members may lead again. Without --yes it only lists what is lost.
+/// If the disks of most controllers were reverted, hosts may have changes that no controller knows. The
+/// cluster then changes nothing until you decide. This command discards the lost changes: hosts are
+/// configured from the cluster's state, and bridges of lost networks are removed, except those with VMs. Ids
+/// and VNIs of lost networks are never reused. Pending members must be invited again, under new ids, and
+/// drained members may lead again. Without --yes the command only lists what is lost.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl cluster accept-data-loss
   asterctl cluster accept-data-loss --yes && asterctl verify")]
 pub struct AcceptDataLoss {
-    /// Give the lost changes up
+    /// Discard the lost changes
     #[arg(long)]
     yes: bool,
 

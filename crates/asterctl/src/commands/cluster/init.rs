@@ -39,7 +39,7 @@ pub struct Init {
     #[arg(long, value_name = "32 HEX DIGITS")]
     cluster_id: Option<ClusterId>,
 
-    /// Start from this snapshot file, as the same cluster; members need ids that it never used
+    /// Restore the cluster from this snapshot file; members need ids that the cluster never used
     #[arg(long, value_name = "FILE", conflicts_with_all = ["cluster_id", "name"])]
     restore: Option<PathBuf>,
 
@@ -101,7 +101,7 @@ impl Init {
     }
 }
 
-/// Replicas of the old timeline that live would take new ones under old ids for members of theirs.
+/// Refuses used ids: surviving replicas of the old timeline would treat such nodes as their members.
 fn require_new_ids(request: &v1::InitClusterRequest, backup: &Backup) -> Result<()> {
     let retired = backup.state.membership().retired();
     let is_used = |node: &&NodeId| backup.head.members.contains_key(*node) || retired.contains(*node);

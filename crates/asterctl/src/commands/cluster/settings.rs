@@ -14,8 +14,8 @@ use crate::{
 
 /// Show or change cluster-wide settings.
 ///
-/// In read-only mode the leader compares the hosts and reports differences, but writes nothing and elects
-/// nobody. Networks keep working, and switches still fail over by themselves.
+/// In read-only mode the leader reports differences on hosts, but writes nothing and elects no centers.
+/// Networks keep working, and switches still fail over by themselves.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -58,7 +58,7 @@ impl Settings {
         output::data(&output::item(self.write.output.output, Some(index_of(answer.mark)), &view)?)
     }
 
-    /// `None`: only to be shown.
+    /// The requested change; `None` if the settings are only to be shown.
     pub fn operation(&self) -> Option<Operation> {
         let mode = self.mode.map(|mode| match mode {
             ModeArg::Active => Mode::Active,

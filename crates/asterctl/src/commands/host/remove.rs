@@ -5,7 +5,7 @@ use clap::Args;
 
 use crate::args::WriteArgs;
 
-/// Remove a host with Asterism's bridges and tunnels on it.
+/// Remove a host from the cluster, and Asterism's bridges and tunnels from the host.
 ///
 /// Bridges with VM ports are never deleted: move the VMs away first.
 #[derive(Debug, Args)]

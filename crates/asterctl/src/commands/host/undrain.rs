@@ -7,7 +7,7 @@ use crate::args::WriteArgs;
 
 /// End the maintenance of a host: it can become center or standby again.
 ///
-/// Nothing moves back by itself, unless the host is preferred or a pool has no standby.
+/// Roles don't move back automatically, unless the host is preferred or a pool has no standby.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

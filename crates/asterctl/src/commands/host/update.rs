@@ -11,9 +11,9 @@ use crate::{
 
 /// Change the addresses, the MTU or the OVSDB endpoint of a host in place.
 ///
-/// Settings that are not named stay. Its tunnels follow at both ends, and its VMs stay connected. Add the new
-/// address on the host before you run this command, and remove the old one after it has returned: then few
-/// packets are lost. The MTU of networks does not change: use `asterctl network update NETWORK --mtu`.
+/// Other settings are kept. The host's tunnels are updated at both ends, and its VMs stay connected. To lose
+/// few packets, add the new address on the host before this command, and remove the old one afterwards. The
+/// MTU of networks does not change: use `asterctl network update NETWORK --mtu`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -38,7 +38,7 @@ pub struct Update {
     #[arg(long = "transport", value_name = "NAME[=ADDRESS][,mtu=BYTES]")]
     transports: Vec<TransportChangeArg>,
 
-    /// A transport to take away; no network may use it
+    /// Transport to remove; no network may use it
     #[arg(long = "remove-transport", value_name = "NAME")]
     remove_transports: Vec<TransportName>,
 

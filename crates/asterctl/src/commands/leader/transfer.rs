@@ -20,7 +20,7 @@ Examples:
   asterctl leader transfer
   asterctl leader transfer 2")]
 pub struct Transfer {
-    /// Node to lead
+    /// New leader
     #[arg(value_name = "ID")]
     to: Option<u64>,
 

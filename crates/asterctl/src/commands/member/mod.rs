@@ -51,7 +51,7 @@ impl Verb {
     }
 }
 
-/// A change that is made when it is answered.
+/// Makes a change that is complete when the leader responds.
 async fn change(
     context: &mut Context,
     output: &OutputArgs,
@@ -78,7 +78,7 @@ fn request(change: Change, force: bool) -> v1::ChangeMembersRequest {
     v1::ChangeMembersRequest { change: Some(change), force }
 }
 
-/// How long to wait for what the leader does by itself.
+/// Options of changes that the leader completes in the background.
 #[derive(Debug, Clone, Copy, Args)]
 pub struct WaitArgs {
     /// Wait up to this long for the change to complete; by default the command returns at once, and the
@@ -87,15 +87,14 @@ pub struct WaitArgs {
     wait: Option<Duration>,
 }
 
-/// Between two looks.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// What is waited for.
+/// The condition that `--wait` waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Goal {
-    /// A member, and nobody that it replaces beside it.
+    /// The node is a member, and the node that it replaces has left.
     Joined { node: u64, replaced: Option<u64> },
-    /// It does not lead.
+    /// The node is not the leader.
     NotLeading { node: u64 },
 }
 
@@ -113,7 +112,7 @@ impl WaitArgs {
         show(output, answer, done)
     }
 
-    /// Returns at once where nobody asked to wait.
+    /// Waits for the goal. Returns at once without `--wait`.
     async fn until(self, context: &mut Context, goal: Goal) -> Result<()> {
         let Some(wait) = self.wait else { return Ok(()) };
         let start = Instant::now();
@@ -133,7 +132,7 @@ impl WaitArgs {
 }
 
 impl Goal {
-    /// `None`: it is reached.
+    /// Why the goal is not reached yet; `None` if it is.
     fn lacks(self, status: &v1::ClusterStatus) -> Option<String> {
         let is_member = |node: u64| status.replicas.iter().any(|replica| replica.node == node);
         match self {

@@ -7,10 +7,10 @@ use clap::Args;
 use super::request;
 use crate::{args::ForceArgs, output::OutputArgs};
 
-/// Remove a node from the cluster for good; its id can't be reused.
+/// Remove a node from the cluster permanently; its id can't be reused.
 ///
-/// Refused if the remaining voters that answer have no majority. Stop the node afterwards. For a node that
-/// was only invited, this cancels the invitation.
+/// Refused unless a majority of the remaining voters answers. Stop the node afterwards. For a node that was
+/// only invited, this cancels the invitation.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -10,7 +10,7 @@ use crate::{args::MemberArg, context::Context, output, view::member::node_config
 /// Replace a node, working or failed, by a new one.
 ///
 /// Invites the new node as `member add` does and prints its configuration. When the new node is up to date,
-/// it becomes a voter and the old one leaves for good. The replacement continues if a replica fails, and the
+/// it becomes a voter and the old one is removed. The replacement continues if a replica fails, and the
 /// command can be repeated safely.
 #[derive(Debug, Args)]
 #[command(after_help = "\

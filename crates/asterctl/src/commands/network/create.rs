@@ -34,7 +34,7 @@ pub struct Create {
     #[arg(long, value_enum, default_value_t = EncapsulationArg::Vxlan)]
     encapsulation: EncapsulationArg,
 
-    /// MTU for VMs [default: what every transport carries, 1500 at most]
+    /// MTU for VMs [default: the largest that fits every transport, at most 1500]
     #[arg(long, value_name = "BYTES")]
     mtu: Option<u16>,
 

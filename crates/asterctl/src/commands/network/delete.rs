@@ -15,7 +15,8 @@ use crate::{
 /// Delete a network.
 ///
 /// Removes its tunnels at once, and its bridges except those with VMs. In an XCP-ng pool the network object
-/// is removed when no VM has an interface on it: VMs keep their interfaces, and are listed first.
+/// is removed when no VM has an interface on it. VMs keep their interfaces; the command lists these VMs
+/// first.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -52,7 +53,7 @@ impl Delete {
     }
 }
 
-/// What is known of it now can't be asked for afterwards.
+/// The network's id and pools must be read before the deletion.
 fn goal(network: v1::Network) -> Goal {
     Goal::LetGo { network: network.id, pools: network.pools.into_keys().collect() }
 }

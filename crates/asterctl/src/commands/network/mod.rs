@@ -101,7 +101,7 @@ impl From<ResilienceArg> for Resilience {
 enum DetectionArg {
     /// BFD every 100 ms: a failed tunnel is detected after 300 ms
     Normal,
-    /// BFD every 15 ms: after 45 ms, if the hosts' BFD budget allows it
+    /// BFD every 15 ms if the hosts' BFD budget allows it: a failed tunnel is detected after 45 ms
     Fast,
 }
 
@@ -131,7 +131,7 @@ impl From<AuthenticationArg> for Authentication {
     }
 }
 
-/// 1 to 16777215.
+/// Parses a VNI from 1 to 16777215.
 fn parse_vni(text: &str) -> Result<asterism_model::Vni, String> {
     let number: u32 =
         text.parse().map_err(|_| format!("`{text}` is not a VNI: expected a number, 1 to 16777215"))?;

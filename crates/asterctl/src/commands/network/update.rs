@@ -23,7 +23,7 @@ enum Switch {
     Off,
 }
 
-/// Change a network; settings that are not named stay.
+/// Change a network; other settings are kept.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -38,7 +38,7 @@ pub struct Update {
     #[arg(value_name = "NETWORK")]
     network: Name,
 
-    /// Pool to add, or to attach in another way
+    /// Pool to add, or whose transport or preferred host to change
     #[arg(long = "pool", value_name = "POOL:TRANSPORT[,prefer=HOST]")]
     pools: Vec<AttachmentArg>,
 
@@ -63,7 +63,7 @@ pub struct Update {
     #[arg(long, value_enum, value_name = "ON|OFF")]
     encrypted: Option<Switch>,
 
-    /// How hosts of an encrypted network authenticate each other. Hosts set up for the other way leave the
+    /// How hosts of an encrypted network authenticate each other. Hosts set up for the other method leave the
     /// network
     #[arg(long, value_enum)]
     authentication: Option<AuthenticationArg>,
@@ -114,10 +114,11 @@ impl Update {
         Ok(Operation::UpdateNetwork { network: self.network.clone(), change })
     }
 
-    /// The pools that are taken out let go of the network; VMs that lose it are named before.
+    /// Asks for confirmation if VMs would lose the network. The goal is the network's removal from the pools
+    /// of `--remove-pool`.
     ///
     /// # Errors
-    /// The operator would rather not.
+    /// The operator declines.
     pub async fn goal(&self, client: &mut Client) -> Result<Option<Goal>> {
         if self.remove_pools.is_empty() {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! VMs that lose a network: they are named before it goes.
+//! Lists the VMs that are about to lose a network, and asks for confirmation.
 
 use anyhow::Result;
 use asterism_api::{Client, v1};
@@ -10,23 +10,22 @@ use crate::{
     view::pool_vm::{PoolVmView, listed},
 };
 
-/// Of commands that take a network away from VMs.
+/// Options of commands that disconnect VMs from a network.
 #[derive(Debug, Clone, Args)]
 pub struct ConfirmArgs {
-    /// Continue without a question although VMs have interfaces on the network
+    /// Don't ask for confirmation if VMs have interfaces on the network
     #[arg(long)]
     yes: bool,
 }
 
-/// The network as the leader sees it. `None` for one that is not there, which the change itself says better.
+/// Reads the network from the leader. Any error gives `None`: the change that follows reports it better.
 pub async fn look_at(client: &mut Client, network: &Name) -> Option<v1::Network> {
     let request = v1::ListNetworksRequest { network: Some(network.to_string()), ..Default::default() };
     client.call(request).await.ok()?.networks.pop()
 }
 
 impl ConfirmArgs {
-    /// Names the VMs in these pools that have interfaces on the network, and asks `question` if there are
-    /// any.
+    /// Lists the VMs on the network in the selected pools, and asks `question` if there are any.
     ///
     /// # Errors
     /// The answer is no.

@@ -11,8 +11,7 @@ use super::{DirArgs, now, problem};
 ///
 /// Creates the CA (ca), a certificate for each node, one for an admin, one that controllers present to hosts
 /// (ovsdb), and cluster.key, which encrypts the passwords of pools. Keys are readable by their owner only,
-/// and existing files are never overwritten. Keep ca.key away from the nodes: whoever has it can create admin
-/// certificates.
+/// and existing files are never overwritten. Don't copy ca.key to the nodes: it can issue admin certificates.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -8,8 +8,7 @@ use clap::{ArgGroup, Args};
 use super::{DirArgs, now, problem, show};
 use crate::output;
 
-/// Issue a certificate for a node, a person or program, a host, or for controllers or Xen Orchestra toward
-/// hosts.
+/// Issue a certificate for a node, a user, a host, OVSDB connections or Xen Orchestra.
 ///
 /// Roles: a viewer can read, an operator can change pools, hosts and networks, an admin can change the
 /// cluster itself. The audit log shows the name in the certificate, and the files are named after it.
@@ -46,7 +45,7 @@ pub struct Issue {
     #[arg(long)]
     ovsdb: bool,
 
-    /// Issue it for Xen Orchestra's plugin sdn-controller, as its option `cert-dir` needs it
+    /// Issue it for Xen Orchestra's plugin sdn-controller, as a directory for its option `cert-dir`
     #[arg(long)]
     orchestra: bool,
 
@@ -91,7 +90,7 @@ impl Issue {
             (None, Some(name), ..) => Subject::Host { name: name.clone() },
             (None, None, Some(role), Some(name)) => Subject::Caller { name: name.clone(), role },
             (None, None, ..) if self.orchestra => Subject::Orchestra,
-            // clap lets nothing else through.
+            // clap rejects all other combinations.
             (None, None, ..) => Subject::Ovsdb,
         }
     }

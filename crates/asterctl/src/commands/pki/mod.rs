@@ -1,4 +1,4 @@
-//! `asterctl pki`: the certificates of a cluster, made where its authority is kept. Asks no replica.
+//! `asterctl pki`: manages certificates on the machine that has the CA's key. Contacts no replica.
 
 mod init;
 mod issue;
@@ -42,7 +42,7 @@ impl Verb {
     }
 }
 
-/// Where certificates are, of every verb.
+/// Options of all `pki` commands.
 #[derive(Debug, Clone, Args)]
 struct DirArgs {
     /// Directory of the CA and its certificates
@@ -54,14 +54,14 @@ struct DirArgs {
 }
 
 impl DirArgs {
-    /// What was made.
+    /// Prints the named certificates of the directory.
     fn tell(&self, names: &[String]) -> Result<()> {
         let paths = names.iter().map(|name| files::certificate_path(&self.dir, name));
         show(self.output.output, &paths.collect::<Vec<_>>()).map(drop)
     }
 }
 
-/// Shows certificates, and gives how they stand.
+/// Prints certificates, and returns their views.
 fn show(format: Format, paths: &[PathBuf]) -> Result<Vec<CertificateView>> {
     let now = now();
     let read = paths.iter().map(|path| {
@@ -78,7 +78,7 @@ fn unreadable(path: &std::path::Path, error: &std::io::Error) -> anyhow::Error {
     Problem::Certificate(format!("{} can't be read: {error}", path.display())).into()
 }
 
-/// Whatever is wrong with certificates has one exit code; arguments that make none are wrong usage.
+/// Maps invalid arguments to a usage error, and all other errors to the exit code for certificates.
 fn problem(error: PkiError) -> anyhow::Error {
     let text = asterism_model::chain(&error);
     match error {

@@ -44,7 +44,7 @@ impl Show {
     }
 }
 
-/// The certificates of a directory, by name.
+/// The certificate files of a directory, sorted by name.
 pub fn certificates_in(dir: &Path) -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(dir).map_err(|error| unreadable(dir, &error))?;
     let mut paths = Vec::new();

@@ -17,8 +17,8 @@ use crate::{
 /// Add a pool of hosts.
 ///
 /// Without --xapi it is a static pool, to which you add hosts. With --xapi it is an XCP-ng or XenServer pool,
-/// whose hosts Asterism follows. The leader logs in before anything is stored. `asterctl pool check` shows
-/// beforehand what would prevent a network there.
+/// whose hosts are added and removed automatically. The leader logs in before anything is stored. `asterctl
+/// pool check` shows beforehand what would prevent a network there.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -67,10 +67,10 @@ impl Add {
         context.reach(&self.write, &receipt, Some(goal), done).await
     }
 
-    /// That of a static pool.
+    /// The operation that adds a static pool.
     ///
     /// # Errors
-    /// Options of a XAPI without its address.
+    /// XAPI options are given without `--xapi`.
     pub fn operation(&self) -> Result<Operation> {
         if self.access.is_any_given() {
             return Err(usage("these options are for XCP-ng pools; add --xapi https://HOST"));

@@ -44,7 +44,7 @@ impl Verb {
     }
 }
 
-/// What is trusted from now on, where it was left to the first contact.
+/// The notice that names the certificate accepted by `--trust-on-first-use`.
 fn learnt(access: &AccessArgs, survey: &v1::PoolSurvey) -> Option<String> {
     let is_shown = access.trust_on_first_use() && !survey.fingerprint.is_empty();
     is_shown

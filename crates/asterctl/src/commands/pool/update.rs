@@ -15,8 +15,8 @@ use crate::{
 
 /// Change the address, user, password or certificate for the XAPI of a pool.
 ///
-/// Settings that are not named stay. The leader tries the new ones before they are stored. Networks and hosts
-/// are not affected.
+/// Other settings are kept. The leader tests the new settings before it stores them. Networks and hosts are
+/// not affected.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

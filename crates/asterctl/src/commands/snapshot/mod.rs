@@ -26,7 +26,7 @@ impl Verb {
     pub async fn run(self, connection: &ConnectionArgs) -> Result<()> {
         match self {
             Self::Save(verb) => verb.run(&mut Context::connect(connection)?).await,
-            // These need no cluster to be there.
+            // These commands need no cluster.
             Self::Inspect(verb) => verb.run(),
             Self::Verify(verb) => verb.run(),
             Self::Restore(verb) => verb.run(&mut Context::connect(connection)?).await,
@@ -37,7 +37,7 @@ impl Verb {
 /// Reads and checks a file.
 ///
 /// # Errors
-/// It can't be read, or is not whole.
+/// The file can't be read, or is damaged.
 pub fn read(path: &Path) -> Result<(Vec<u8>, Backup)> {
     let bytes = fs::read(path).with_context(|| format!("reading {}", path.display()))?;
     let backup = Backup::decode(&bytes)

@@ -27,7 +27,7 @@ pub struct Finalize {
 impl Finalize {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let answer = match context.client.call(v1::FinalizeUpgradeRequest {}).await {
-            // What a replica says that does not know the call.
+            // This is how a replica without this call responds.
             Err(failure) if failure.class == Class::Internal && failure.reason.is_empty() => {
                 let problem = "the leader or the contacted replica runs a version without this command: install the \
                     new version on every replica first; `asterctl upgrade status` shows which replicas lack it";

@@ -1,4 +1,4 @@
-//! What is said of pools behind a XAPI.
+//! Tests of the health checks for XCP-ng pools.
 
 use asterism_api::v1;
 use expect_test::expect;

@@ -1,4 +1,4 @@
-//! How a laid-out topology looks: a night sky, pools as soft regions, hosts as dots, centers as stars.
+//! Draws a layout on a night sky: pools as shaded regions, hosts as dots, centers as stars.
 
 use std::fmt::Write as _;
 
@@ -26,13 +26,13 @@ use crate::{
 const HEADER: f64 = 88.0;
 const FOOTER: f64 = 60.0;
 const EDGE: f64 = 36.0;
-/// The drawing that the title's and the legend's size is made for; on a wider one they grow.
+/// Title and legend are scaled up in drawings wider than this.
 const NORMAL_WIDTH: f64 = 1200.0;
-/// Of a pool's name beyond its region.
+/// The space for a pool's name outside its region.
 const NAME_HEIGHT: f64 = 28.0;
-/// How far a link that is second choice bends off the straight way, by its length.
+/// How far a backup link curves, relative to its length.
 const BOW: f64 = 0.22;
-/// Longest names that are drawn, in characters; the whole one is in the title that a pointer shows.
+/// Maximum name lengths in characters. The tooltip shows the full name.
 const POOL_NAME: usize = 28;
 const HOST_NAME: usize = 16;
 
@@ -55,16 +55,16 @@ const STYLE: &str = "\
     .dead .name { fill: #ff9c9c; } .unreachable .name { fill: #ffd798; } .disabled .name { fill: #9fb0e0; }
 ";
 
-/// The drawing as it grows.
+/// The drawing being built.
 pub struct Canvas<'a> {
     topology: &'a v1::Topology,
     layout: &'a Layout,
     root: Option<&'a str>,
     width: f64,
     height: f64,
-    /// Of the title and the legend.
+    /// The scale of the title and the legend.
     scale: f64,
-    /// What turns the layout's places into the drawing's.
+    /// The offset from layout coordinates to drawing coordinates.
     shift: Point,
     legend: String,
     svg: String,
@@ -154,7 +154,7 @@ impl<'a> Canvas<'a> {
 
     /// A few faint dots, the same in every drawing of that size.
     fn background_stars(&mut self) {
-        // Knuth's MMIX generator: any would do, it is only to look scattered.
+        // Knuth's MMIX generator. The dots only need to look random.
         let mut seed: u64 = 0x5eed;
         let mut next = |limit: f64| {
             seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -177,7 +177,7 @@ impl<'a> Canvas<'a> {
         self.svg.push_str("</g>\n");
     }
 
-    /// Pools.
+    /// Draws the pools.
     pub fn regions(&mut self) {
         for (index, region) in self.layout.regions.iter().enumerate() {
             let center = self.shifted(region.center);
@@ -199,7 +199,7 @@ impl<'a> Canvas<'a> {
         }
     }
 
-    /// Tunnels.
+    /// Draws the tunnels.
     pub fn links(&mut self) {
         let (backups, in_use): (Vec<_>, Vec<_>) =
             self.topology.links.iter().partition(|link| stands_by(link));
@@ -242,7 +242,7 @@ impl<'a> Canvas<'a> {
         }
     }
 
-    /// Hosts, on top of everything.
+    /// Draws the hosts. Call it last, so that they are on top.
     pub fn hosts(&mut self) {
         for (index, star) in self.topology.stars.iter().enumerate() {
             for member in &star.members {
@@ -273,7 +273,7 @@ impl<'a> Canvas<'a> {
         );
         self.svg.push_str(&role.shape(place.point, color));
         let label = Point::at(place.point, place.label, role.size() + 11.0);
-        // Beside the host a name begins or ends there, above and below it is centered.
+        // A name beside the host is aligned toward it; a name above or below is centered.
         let anchor = match place.label.cos() {
             right if right > 0.35 => "start",
             left if left < -0.35 => "end",
@@ -288,7 +288,7 @@ impl<'a> Canvas<'a> {
         );
     }
 
-    /// The legend and the end.
+    /// Adds the legend, and returns the complete SVG.
     pub fn finish(mut self) -> String {
         let _ = writeln!(
             self.svg,
@@ -310,15 +310,15 @@ impl<'a> Canvas<'a> {
         Some(Place { point: self.shifted(place.point), ..*place })
     }
 
-    /// The position of a host's star.
+    /// The index of a host's star in the topology.
     fn pool_of(&self, host: &str) -> Option<usize> {
         let stars = &self.topology.stars;
         stars.iter().position(|star| star.members.iter().any(|member| member.host == host))
     }
 }
 
-/// A way that leaves the straight one to first choices: from one end of a star to the other, that leads
-/// through its center.
+/// A curved path for a backup link. A straight line across a star would cover the primary links and the
+/// center.
 fn bow(from: Point, to: Point, away_from: Point) -> String {
     let (along, across) = ((to.x - from.x) / 2.0, (to.y - from.y) / 2.0);
     let bend = |side: f64| Point {
@@ -326,7 +326,7 @@ fn bow(from: Point, to: Point, away_from: Point) -> String {
         y: from.y + across + along * BOW * side,
     };
     let distance = |point: Point| (point.x - away_from.x).hypot(point.y - away_from.y);
-    // Through the middle one side is as good as the other; the last bits of a root don't decide.
+    // If both sides are about equal, rounding errors must not decide.
     let bend = if distance(bend(-1.0)) > distance(bend(1.0)) + 0.5 { bend(-1.0) } else { bend(1.0) };
     let [from, bend, to] = [from, bend, to].map(|point| format!("{} {}", number(point.x), number(point.y)));
     format!("M{from}Q{bend} {to}")

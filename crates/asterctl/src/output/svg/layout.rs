@@ -1,5 +1,5 @@
-//! Where pools and hosts stand: the root's pool in the middle, the others in a ring around it; in each pool
-//! its star-center in the middle, the others on orbits around it.
+//! Positions pools and hosts. The root's pool is in the middle of a ring of the other pools. In each pool,
+//! the star-center is in the middle and the other hosts are on orbits around it.
 
 use std::{collections::BTreeMap, f64::consts::TAU};
 
@@ -10,26 +10,26 @@ use crate::view::topology::root_of;
 /// Distance from a star-center to its first orbit, and from one orbit to the next.
 const FIRST_ORBIT: f64 = 78.0;
 const ORBIT_STEP: f64 = 58.0;
-/// Room along an orbit for a host and its name.
+/// Space along an orbit for a host and its name.
 const HOST_ARC: f64 = 62.0;
-/// From the outermost host to the region's edge: its name, and the pool's.
+/// Space between the outermost host and the region's edge, for the names of host and pool.
 const MARGIN: f64 = 50.0;
-/// Between regions: room for a pool's name.
+/// Space between regions, for a pool's name.
 const GAP: f64 = 64.0;
-/// How far two outer pools stand below the line through the middle, in radians.
+/// With two outer pools, their angle below the horizontal, in radians.
 const PAIR_SLOPE: f64 = TAU / 13.0;
 const UP: f64 = -TAU / 4.0;
 const DOWN: f64 = TAU / 4.0;
-/// Where a pool's name may stand, the first that is clear.
+/// Candidate directions for a pool's name. The first clear one is used.
 const REGION_LABELS: [f64; 4] = [UP, DOWN, UP + TAU / 8.0, UP - TAU / 8.0];
-/// Where a star-center's name may stand.
+/// Candidate directions for a star-center's name.
 const CENTER_LABELS: [f64; 6] =
     [DOWN, UP, DOWN - TAU / 8.0, DOWN + TAU / 8.0, UP + TAU / 8.0, UP - TAU / 8.0];
-/// So far from every way a direction is clear, in radians.
+/// A direction is clear if it is this far from every link, in radians.
 const CLEAR: f64 = TAU / 12.0;
-/// So that the last bits of a sine decide nothing: they differ between machines.
+/// Keeps rounding errors, which differ between machines, from changing the layout.
 const MARGIN_OF_ERROR: f64 = 1e-6;
-/// How many turns of an orbit are tried to keep hosts off the way of links between stars.
+/// How many rotations of an orbit are tried to keep hosts off the links between stars.
 const TURNS: u32 = 48;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -53,21 +53,21 @@ impl Point {
 pub struct Region {
     pub center: Point,
     pub radius: f64,
-    /// The direction in which its name stands, outside.
+    /// The direction of the pool's name, outside the region.
     pub label: f64,
 }
 
-/// A host's place.
+/// A host's position.
 #[derive(Debug, Clone, Copy)]
 pub struct Place {
     pub point: Point,
-    /// The direction in which its name is out of the way of links.
+    /// The direction of the host's name, clear of links.
     pub label: f64,
 }
 
 #[derive(Debug, Default)]
 pub struct Layout {
-    /// By the position of the star in the topology.
+    /// In the order of the topology's stars.
     pub regions: Vec<Region>,
     /// By `pool/host`.
     pub hosts: BTreeMap<String, Place>,
@@ -80,7 +80,7 @@ pub fn of(topology: &v1::Topology) -> Layout {
     let centers = centers(&radii, middle);
     let mut layout = Layout::default();
     for (index, star) in topology.stars.iter().enumerate() {
-        // The ways out of this star: to the middle one, or from it to all others.
+        // The directions of this star's links to other stars.
         let ways: Vec<f64> = centers
             .iter()
             .enumerate()
@@ -116,7 +116,7 @@ fn centers(radii: &[f64], middle: usize) -> Vec<Point> {
     let is_pair = outer.len() == 2;
     for (position, index) in outer.into_iter().enumerate() {
         let angle = match (is_pair, position) {
-            // Two lie below the middle to its right and left: screens are wide.
+            // Two outer pools go to the lower right and left, because screens are wide.
             (true, 0) => PAIR_SLOPE,
             (true, _) => TAU / 2.0 - PAIR_SLOPE,
             (false, _) => UP + TAU * real(position) / count,
@@ -129,7 +129,7 @@ fn centers(radii: &[f64], middle: usize) -> Vec<Point> {
 /// How many hosts an orbit holds.
 fn capacity(orbit: usize) -> usize {
     let room = TAU * orbit_radius(orbit) / HOST_ARC;
-    // Positive and small.
+    // The value is small and positive, so the cast is safe.
     room as usize
 }
 
@@ -137,7 +137,7 @@ fn orbit_radius(orbit: usize) -> f64 {
     FIRST_ORBIT + ORBIT_STEP * real(orbit)
 }
 
-/// How many hosts stand on each orbit.
+/// The number of hosts on each orbit.
 fn orbits(mut hosts: usize) -> Vec<usize> {
     let mut orbits = Vec::new();
     while hosts > 0 {
@@ -173,7 +173,7 @@ fn place_hosts(hosts: &mut BTreeMap<String, Place>, star: &v1::Star, middle: Poi
             let angle = first + step * real(position);
             ways_of_center.push(angle);
             let point = Point::at(middle, angle, orbit_radius(orbit));
-            // Outward, away from its link; among many that would meet the next orbit.
+            // Names point away from the link, unless they would overlap the next orbit.
             let label = if is_crowded { DOWN } else { angle };
             hosts.insert(member.host.clone(), Place { point, label });
         }
@@ -184,7 +184,7 @@ fn place_hosts(hosts: &mut BTreeMap<String, Place>, star: &v1::Star, middle: Poi
     }
 }
 
-/// The first of these directions that is clear of all ways, or the clearest.
+/// The first direction that is clear of all links, or else the clearest.
 fn clearest(directions: &[f64], ways: &[f64]) -> f64 {
     let clearance = |direction: f64| ways.iter().map(|way| between(direction, *way)).fold(TAU, f64::min);
     let mut best = (f64::MIN, DOWN);
@@ -197,8 +197,8 @@ fn clearest(directions: &[f64], ways: &[f64]) -> f64 {
     best.1
 }
 
-/// The turn of an orbit that keeps its hosts farthest from the ways. Beginning above the middle if nothing is
-/// in the way.
+/// The rotation of an orbit that keeps its hosts farthest from the links. Without links, the first host is at
+/// the top.
 fn clearest_turn(step: f64, count: usize, ways: &[f64]) -> f64 {
     let clearance = |first: f64| {
         let hosts = (0..count).map(|position| first + step * real(position));

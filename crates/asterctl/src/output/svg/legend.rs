@@ -1,4 +1,4 @@
-//! What the marks of a drawing mean; only those that occur in it.
+//! The legend. It lists only the marks that the drawing uses.
 
 use std::{collections::BTreeSet, fmt::Write as _};
 
@@ -12,15 +12,15 @@ use super::{
     text::number,
 };
 
-/// Of marks that stand for any pool's.
+/// A neutral color for marks that otherwise have their pool's color.
 const COLOR: &str = "#a9b8e8";
-/// Of a letter, about, and of what surrounds a text.
+/// The approximate width of a letter.
 const LETTER: f64 = 6.4;
 const SPACE: f64 = 8.0;
 const GAP: f64 = 26.0;
 const LINE: f64 = 26.0;
 
-/// A line of marks and words that begins at (0, 0), and its length.
+/// Draws the legend as one line from (0, 0). Returns the SVG and its width.
 pub fn draw(topology: &v1::Topology) -> (String, f64) {
     let mut text = String::from("<style>.key .glow { display: none; }</style>\n");
     let mut at = Point { x: 0.0, y: 0.0 };
@@ -86,6 +86,6 @@ fn links(topology: &v1::Topology) -> Vec<(&'static str, &'static str)> {
 }
 
 fn width(word: &str) -> f64 {
-    // Words of this file: short.
+    // The labels are short constants, so the conversion can't fail.
     LETTER * f64::from(u32::try_from(word.len()).unwrap_or(0))
 }

@@ -7,7 +7,7 @@ use asterism_api::v1;
 
 use super::{layout::Point, text::number};
 
-/// What a host is, as far as it is drawn.
+/// The role that determines a host's mark.
 #[derive(Clone, Copy)]
 pub enum Role {
     Root,
@@ -17,7 +17,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Its radius.
+    /// The radius of the mark.
     pub fn size(self) -> f64 {
         match self {
             Self::Root => 15.0,

@@ -1,7 +1,6 @@
-//! A topology as a drawing: the star of stars as a constellation, one soft region for each pool.
+//! Draws a topology as SVG, with one region per pool.
 //!
-//! A pure function of the topology: the same one gives the same bytes. [`layout`] says where everything
-//! stands, `draw` how it looks.
+//! The same topology always gives the same bytes. [`layout`] computes the positions, and `draw` renders them.
 
 mod draw;
 mod layout;
@@ -23,7 +22,7 @@ pub fn palette(index: usize) -> &'static str {
     PALETTE[index % PALETTE_SIZE]
 }
 
-/// One network.
+/// Draws one network.
 pub fn render(topology: &v1::Topology) -> String {
     let layout = layout::of(topology);
     let mut canvas = Canvas::new(topology, &layout);

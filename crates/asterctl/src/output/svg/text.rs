@@ -1,9 +1,9 @@
-//! Numbers and names as they stand in a drawing.
+//! Formats numbers and names for SVG.
 
-/// Rounded to a tenth: what differs less is the same on every screen and every machine.
+/// Rounds to a tenth, so that all machines give the same output. Smaller differences are invisible.
 pub fn number(value: f64) -> String {
     let rounded = (value * 10.0).round() / 10.0;
-    // No `-0`.
+    // Adding zero turns `-0` into `0`.
     format!("{}", rounded + 0.0)
 }
 
@@ -22,7 +22,7 @@ pub fn escape(text: &str) -> String {
             '>' => escaped.push_str("&gt;"),
             '&' => escaped.push_str("&amp;"),
             '"' => escaped.push_str("&quot;"),
-            // XML 1.0 knows no other control characters.
+            // XML 1.0 forbids most control characters.
             char if char.is_control() => escaped.push(' '),
             char => escaped.push(char),
         }

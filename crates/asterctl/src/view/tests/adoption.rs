@@ -1,4 +1,4 @@
-//! What would be adopted, as text.
+//! Adoptable networks as text.
 
 use asterism_api::v1;
 use expect_test::expect;

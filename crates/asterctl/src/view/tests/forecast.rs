@@ -1,4 +1,4 @@
-//! What would come of a failure, for people and for programs.
+//! Forecasts as text and YAML.
 
 use asterism_api::v1;
 use expect_test::expect;

@@ -63,7 +63,7 @@ fn pool() -> v1::Pool {
     }
 }
 
-/// A document's own keys are not hidden by those of what it shows.
+/// The view's fields must not collide with the document's `api`, `kind` and `index`.
 #[test]
 fn a_document_says_each_thing_once() {
     let json = crate::output::item(Format::Json, Some(40), &PoolView::from(pool())).unwrap();

@@ -1,9 +1,9 @@
-//! Versions side by side, and the cluster's keys.
+//! Upgrade status and cluster keys as text.
 
 use super::*;
 use crate::view::{secrets::SecretsView, upgrade::UpgradeView};
 
-/// Node 2 runs a version that knows no levels, node 3 does not answer.
+/// Node 2 runs a version without feature levels, and node 3 is unreachable.
 fn status() -> v1::ClusterStatus {
     let replica = |node: u64, status| v1::Replica {
         node,

@@ -1,4 +1,4 @@
-//! What `verify` found, for people and for programs.
+//! The results of `verify` as text and YAML.
 
 use asterism_api::v1;
 use expect_test::expect;

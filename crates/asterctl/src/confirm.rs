@@ -31,7 +31,7 @@ mod tests {
     use super::is_yes;
 
     #[test]
-    fn only_a_yes_is_one() {
+    fn only_y_and_yes_confirm() {
         assert!(["y\n", "Yes\n", " y "].into_iter().all(is_yes));
         assert!(!["", "\n", "n\n", "yea", "delete"].into_iter().any(is_yes));
     }

@@ -10,13 +10,17 @@ use crate::output;
 /// Prints notes about a new pool.
 pub async fn on_pool(client: &mut Client, pool: &Name) {
     let Ok(answer) = client.call(v1::ListPoolsRequest::default()).await else { return };
-    tell(twin("pool", pool, answer.pools.iter().map(|pool| pool.name.as_str())));
+    print_note(similar_name("pool", pool, answer.pools.iter().map(|pool| pool.name.as_str())));
 }
 
 /// Prints notes about a new or changed network.
 pub async fn on_network(client: &mut Client, network: &Name) {
     let Ok(networks) = client.call(v1::ListNetworksRequest::default()).await else { return };
-    tell(twin("network", network, networks.networks.iter().map(|network| network.name.as_str())));
+    print_note(similar_name(
+        "network",
+        network,
+        networks.networks.iter().map(|network| network.name.as_str()),
+    ));
     let Ok(pools) = client.call(v1::ListPoolsRequest::default()).await else { return };
     let Ok(hosts) = client.call(v1::ListHostsRequest::default()).await else { return };
     let with_hosts: BTreeSet<&str> =
@@ -29,7 +33,7 @@ pub async fn on_network(client: &mut Client, network: &Name) {
     }
     for pool in own.iter().flat_map(|network| network.pools.keys()) {
         if is_static(pool) && !with_hosts.contains(pool.as_str()) {
-            tell(Some(format!(
+            print_note(Some(format!(
                 "pool {pool} has no hosts yet, so the network does not reach it; add one with `asterctl host add \
                 {pool}/NAME ...`"
             )));
@@ -40,29 +44,29 @@ pub async fn on_network(client: &mut Client, network: &Name) {
 /// Reports hosts that are left out of the network, and VM ports whose frames are too large for it.
 async fn on_hosts(client: &mut Client, network: &v1::Network) {
     let left_out = network.left_out.iter().map(|it| format!("{} is left out: {}", it.host, it.why));
-    tell_some(left_out.collect());
+    print_first_notes(left_out.collect());
     let request = v1::VerifyRequest { network: Some(network.name.clone()) };
     let Ok(found) = client.call(request).await else { return };
     let lost = found.problems.into_iter().filter(|problem| problem.kind() == v1::problem::Kind::FramesLost);
-    tell_some(lost.map(|problem| problem.text).collect());
+    print_first_notes(lost.map(|problem| problem.text).collect());
 }
 
 /// Prints the first few notes, and counts the rest.
-fn tell_some(remarks: Vec<String>) {
-    const TOLD: usize = 5;
-    let more = remarks.len().saturating_sub(TOLD);
-    remarks.into_iter().take(TOLD).for_each(|remark| tell(Some(remark)));
-    tell((more > 0).then(|| format!("and {more} more: see `asterctl verify`")));
+fn print_first_notes(remarks: Vec<String>) {
+    const MAX_NOTES: usize = 5;
+    let more = remarks.len().saturating_sub(MAX_NOTES);
+    remarks.into_iter().take(MAX_NOTES).for_each(|remark| print_note(Some(remark)));
+    print_note((more > 0).then(|| format!("and {more} more: see `asterctl verify`")));
 }
 
 /// A note about another object whose name differs only in case, since the two are easily confused.
-fn twin<'a>(kind: &str, name: &Name, mut known: impl Iterator<Item = &'a str>) -> Option<String> {
+fn similar_name<'a>(kind: &str, name: &Name, mut known: impl Iterator<Item = &'a str>) -> Option<String> {
     let name = name.as_str();
-    let twin = known.find(|other| *other != name && other.eq_ignore_ascii_case(name))?;
-    Some(format!("there is also a {kind} `{twin}`"))
+    let similar_name = known.find(|other| *other != name && other.eq_ignore_ascii_case(name))?;
+    Some(format!("there is also a {kind} `{similar_name}`"))
 }
 
-fn tell(remark: Option<String>) {
+fn print_note(remark: Option<String>) {
     if let Some(remark) = remark {
         output::notice(&format!("note: {remark}"));
     }
@@ -73,10 +77,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_differ_in_case_alone_are_told() {
+    fn names_that_differ_only_in_case_get_a_note() {
         let name: Name = "P1".parse().unwrap();
-        let told = twin("pool", &name, ["P1", "p2", "p1"].into_iter());
-        assert_eq!(told.unwrap(), "there is also a pool `p1`");
-        assert_eq!(twin("pool", &name, ["P1", "p2"].into_iter()), None);
+        let note = similar_name("pool", &name, ["P1", "p2", "p1"].into_iter());
+        assert_eq!(note.unwrap(), "there is also a pool `p1`");
+        assert_eq!(similar_name("pool", &name, ["P1", "p2"].into_iter()), None);
     }
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, iter};
 
 use asterism_api::v1;
 
-use crate::view::topology::stands_by;
+use crate::view::topology::is_inactive;
 
 pub enum Path<'a> {
     /// The hosts from source to destination.
@@ -16,7 +16,7 @@ pub enum Path<'a> {
 impl<'a> Path<'a> {
     /// Frames go up toward the root until a host is above both.
     pub fn between(topology: &'a v1::Topology, from: &'a str, to: &'a str) -> Self {
-        let (up, down) = (way_up(topology, from), way_up(topology, to));
+        let (up, down) = (path_to_root(topology, from), path_to_root(topology, to));
         let Some(turn) = up.iter().find_map(|host| down.iter().position(|other| other == host)) else {
             let ends = [up.last(), down.last()];
             let is_beyond = |link: &&v1::Link| ends.into_iter().flatten().any(|host| link.from == **host);
@@ -50,10 +50,10 @@ impl<'a> Path<'a> {
 }
 
 /// The path from a host toward the root, as far as the tunnels are up.
-fn way_up<'a>(topology: &'a v1::Topology, from: &'a str) -> Vec<&'a str> {
+fn path_to_root<'a>(topology: &'a v1::Topology, from: &'a str) -> Vec<&'a str> {
     let next = |host: &&str| {
         let mut uplinks = topology.links.iter().filter(|link| link.from == **host);
-        let used = uplinks.find(|link| !stands_by(link) && link.state() != v1::LinkState::Down)?;
+        let used = uplinks.find(|link| !is_inactive(link) && link.state() != v1::LinkState::Down)?;
         Some(used.to.as_str())
     };
     // Links may form a cycle while centers change, so limit the length to the number of links.

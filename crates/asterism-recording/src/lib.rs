@@ -51,14 +51,14 @@ enum Line {
 /// Writes a recording.
 pub struct Recorder<W> {
     out: W,
-    known: Known,
+    last_events: LastEvents,
 }
 
 impl<W: Write> Recorder<W> {
     /// # Errors
     /// Writing fails.
     pub fn begin(out: W, head: &Head) -> io::Result<Self> {
-        let mut recorder = Self { out, known: Known::of(head)? };
+        let mut recorder = Self { out, last_events: LastEvents::of(head)? };
         recorder.write(head)?;
         Ok(recorder)
     }
@@ -70,7 +70,7 @@ impl<W: Write> Recorder<W> {
     pub fn told(&mut self, at: Tick, event: &Event) -> io::Result<()> {
         let event_now = serde_json::to_value(event)?;
         let subject = subject(event);
-        let last = subject.as_ref().and_then(|of| self.known.0.get(of));
+        let last = subject.as_ref().and_then(|of| self.last_events.0.get(of));
         let line = match (last, &subject) {
             (Some(last), Some(of)) => {
                 Line::Changed { at, of: of.clone(), by: json_patch::diff(last, &event_now) }
@@ -79,7 +79,7 @@ impl<W: Write> Recorder<W> {
         };
         self.write(&line)?;
         if let Some(of) = subject {
-            self.known.0.insert(of, event_now);
+            self.last_events.0.insert(of, event_now);
         }
         Ok(())
     }
@@ -115,9 +115,9 @@ pub fn in_words(action: &Action) -> String {
 }
 
 /// The last event about each subject.
-struct Known(BTreeMap<String, Value>);
+struct LastEvents(BTreeMap<String, Value>);
 
-impl Known {
+impl LastEvents {
     fn of(head: &Head) -> serde_json::Result<Self> {
         let event = Event::State(Arc::clone(&head.state));
         let value = serde_json::to_value(&event)?;

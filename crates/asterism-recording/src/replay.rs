@@ -7,7 +7,7 @@ use std::{
 
 use asterism_planner::{Event, Reconciler, Tick};
 
-use super::{Head, Known, Line, in_words, subject};
+use super::{Head, LastEvents, Line, in_words, subject};
 
 /// The result of a replay.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
     let head: Head = serde_json::from_str(&first?).map_err(|error| malformed(0, &error))?;
     let state = Arc::clone(&head.state);
     let mut reconciler = Reconciler::new(head.settings.clone(), head.cluster, head.epoch, state, head.at);
-    let mut known = Known::of(&head).map_err(|error| malformed(0, &error))?;
+    let mut last_events = LastEvents::of(&head).map_err(|error| malformed(0, &error))?;
     let mut now = head.at;
     let mut replayed = Replayed { head, events: 0, actions: 0, difference: None };
     while let Some((number, text)) = lines.next() {
@@ -66,7 +66,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
         let (at, event) = match line {
             Line::Told { at, event } => (at, event),
             Line::Changed { at, of, by } => {
-                let mut event = known.0.remove(&of).unwrap_or_default();
+                let mut event = last_events.0.remove(&of).unwrap_or_default();
                 json_patch::patch(&mut event, &by).map_err(|error| malformed(number, &error))?;
                 (at, event)
             }
@@ -85,7 +85,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
         now = at;
         let told: Event = serde_json::from_value(event.clone()).map_err(|error| malformed(number, &error))?;
         if let Some(of) = subject(&told) {
-            known.0.insert(of, event);
+            last_events.0.insert(of, event);
         }
         reconciler.handle(told, at);
         replayed.events += 1;
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_may_end_in_the_middle_of_a_line_and_of_nothing_else() {
+    fn only_a_truncated_last_line_is_tolerated() {
         let text = record(Settings::default());
         let cut = &text[..text.len() - 5];
         assert_eq!(replay(cut.as_bytes()).unwrap().events, 4);

@@ -113,9 +113,9 @@ impl Dialer {
         match &self.tls {
             Some(tls) => {
                 let (stream, certificate) = self.handshake(tls, stream).await?;
-                self.speak(Box::pin(stream), Some(certificate)).await
+                self.start_http(Box::pin(stream), Some(certificate)).await
             }
-            None => self.speak(Box::pin(stream), None).await,
+            None => self.start_http(Box::pin(stream), None).await,
         }
     }
 
@@ -140,7 +140,7 @@ impl Dialer {
         }
     }
 
-    async fn speak(
+    async fn start_http(
         &self,
         stream: Pin<Box<dyn Stream>>,
         certificate: Option<CertificateFingerprint>,

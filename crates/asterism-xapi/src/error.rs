@@ -121,9 +121,9 @@ impl XapiError {
             | Self::GivenUp { .. } => true,
             // A slave only redirects to the master, which refused the account.
             Self::NoMaster { attempts } => {
-                let says_nothing = |it: &Self| matches!(it, Self::Slave { .. });
+                let is_redirect = |it: &Self| matches!(it, Self::Slave { .. });
                 attempts.iter().any(Self::is_refusal)
-                    && attempts.iter().all(|it| it.is_refusal() || says_nothing(it))
+                    && attempts.iter().all(|it| it.is_refusal() || is_redirect(it))
             }
             Self::Trust(_)
             | Self::NoAddress
@@ -184,16 +184,16 @@ impl CallError {
             Self::Malformed(error) => XapiError::NotXapi { address, source: NotXapi::Answer(error) },
             Self::Failed(failure) => match failure.kind() {
                 FailureKind::SessionInvalid => XapiError::Expired { address },
-                FailureKind::Slave { master } => match hint(&address, &master) {
+                FailureKind::Slave { master } => match host_address(&address, &master) {
                     Some(master) => XapiError::Slave { address, master },
-                    None => XapiError::MasterUnknown { address, named: crate::failure::shown(&master) },
+                    None => XapiError::MasterUnknown { address, named: crate::failure::sanitized(&master) },
                 },
                 FailureKind::Authentication => XapiError::Authentication { address, user: user.to_owned() },
                 FailureKind::Authorization => XapiError::Authorization { address, user: user.to_owned() },
                 FailureKind::Emergency => XapiError::Emergency { address, failure },
                 FailureKind::Denied { permission } => XapiError::Rights {
                     user: user.to_owned(),
-                    missing: vec![crate::failure::shown(&permission)],
+                    missing: vec![crate::failure::sanitized(&permission)],
                 },
                 FailureKind::Gone
                 | FailureKind::Unknown
@@ -248,7 +248,7 @@ fn is_lost(error: &openssl::ssl::Error) -> bool {
 }
 
 /// Builds the XAPI address of `host`, a bare IP address, with the scheme and port of `address`.
-pub(crate) fn hint(address: &XapiAddress, host: &str) -> Option<XapiAddress> {
+pub(crate) fn host_address(address: &XapiAddress, host: &str) -> Option<XapiAddress> {
     let scheme = if address.is_https() { "https" } else { "http" };
     let default_port = if address.is_https() { 443 } else { 80 };
     let (_, port) = crate::connection::split_authority(address.authority(), default_port);
@@ -292,9 +292,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hint_keeps_scheme_and_port() {
+    fn a_host_address_keeps_scheme_and_port() {
         let follow = |address: &str, host: &str| {
-            hint(&address.parse().unwrap(), host).map(|address| address.to_string())
+            host_address(&address.parse().unwrap(), host).map(|address| address.to_string())
         };
         assert_eq!(follow("https://10.0.0.2", "10.0.0.1").as_deref(), Some("https://10.0.0.1"));
         assert_eq!(follow("http://10.0.0.2:8080", "10.0.0.1").as_deref(), Some("http://10.0.0.1:8080"));

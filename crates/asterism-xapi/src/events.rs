@@ -37,7 +37,7 @@ pub enum Change {
     /// The object was created or changed, and has this record.
     Put(Value),
     /// The object was created or changed, but the event has no record.
-    Unshown,
+    MissingRecord,
     Gone,
 }
 
@@ -68,7 +68,7 @@ fn event(mut event: Value) -> Option<Event> {
         "del" => Change::Gone,
         _ => match event.get_mut("snapshot").map(Value::take) {
             Some(record @ Value::Object(_)) => Change::Put(record),
-            Some(_) | None => Change::Unshown,
+            Some(_) | None => Change::MissingRecord,
         },
     };
     Some(Event { class, object, change })
@@ -101,7 +101,7 @@ mod tests {
             batch.events,
             [
                 Event { class: Class::Network, object: object("OpaqueRef:1"), change: Change::Put(record) },
-                Event { class: Class::Pif, object: object("OpaqueRef:2"), change: Change::Unshown },
+                Event { class: Class::Pif, object: object("OpaqueRef:2"), change: Change::MissingRecord },
                 Event { class: Class::Vif, object: object("OpaqueRef:4"), change: Change::Gone },
             ]
         );
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_without_events_or_token_is_none() {
+    fn an_answer_without_events_or_token_is_malformed() {
         assert!(Batch::read(json!([])).is_err());
         assert!(Batch::read(json!({ "events": [] })).is_err());
         assert!(Batch::read(json!({ "events": {}, "token": "" })).is_err());

@@ -47,7 +47,7 @@ const EMERGENCY: &[&str] = &[
 ];
 
 /// Longest parameter that is shown.
-const SHOWN: usize = 200;
+const MAX_CHARS: usize = 200;
 
 impl XapiFailure {
     pub fn kind(&self) -> FailureKind {
@@ -78,12 +78,12 @@ impl XapiFailure {
 
 impl fmt::Display for XapiFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", shown(&self.code))?;
+        write!(f, "{}", sanitized(&self.code))?;
         // The parameter of SESSION_INVALID is the session reference, which is a credential.
         if self.kind() == FailureKind::SessionInvalid || self.params.is_empty() {
             return Ok(());
         }
-        let params: Vec<String> = self.params.iter().map(|param| shown(param)).collect();
+        let params: Vec<String> = self.params.iter().map(|param| sanitized(param)).collect();
         write!(f, " ({})", params.join(", "))
     }
 }
@@ -97,8 +97,9 @@ impl fmt::Debug for XapiFailure {
 impl std::error::Error for XapiFailure {}
 
 /// Shortens untrusted text and replaces its control characters, for logs and messages.
-pub(crate) fn shown(text: &str) -> String {
-    let mut short: String = text.chars().take(SHOWN).map(|c| if c.is_control() { ' ' } else { c }).collect();
+pub(crate) fn sanitized(text: &str) -> String {
+    let mut short: String =
+        text.chars().take(MAX_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect();
     if short.len() < text.len() {
         short.push('…');
     }

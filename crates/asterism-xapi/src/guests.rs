@@ -20,7 +20,7 @@ const NEW_FOR: Duration = Duration::from_secs(10);
 /// The maximum number of VMs per network that are looked up and shown by name.
 const NAMED: usize = 100;
 /// How long a VM's record is cached, since the VM may be renamed.
-const KNOWN_FOR: Duration = Duration::from_secs(600);
+const CACHED_FOR: Duration = Duration::from_secs(600);
 
 /// Data that supplements the watched records.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -33,15 +33,15 @@ pub struct Guests {
 
 /// Maintains [`Guests`] during a session.
 #[derive(Debug, Default)]
-pub(crate) struct GuestBook {
+pub(crate) struct GuestTracker {
     known: Guests,
     /// When each network with our key was seen for the first time in this session.
     appeared: BTreeMap<ObjectRef, Instant>,
     /// The VMs to look up, each with the time of the last attempt.
-    asked: BTreeMap<ObjectRef, Option<Instant>>,
+    looked_up: BTreeMap<ObjectRef, Option<Instant>>,
 }
 
-impl GuestBook {
+impl GuestTracker {
     /// Updates the networks and VMs from the current records.
     pub(crate) fn update(&mut self, records: &Records, now: Instant) -> &Guests {
         let ours = records.networks.iter().filter(|(_, it)| it.other_config.contains_key(POOL_NETWORK_KEY));
@@ -62,25 +62,25 @@ impl GuestBook {
         }
         let vms: BTreeSet<&ObjectRef> = vms.into_values().flatten().collect();
         self.known.vms.retain(|vm, _| vms.contains(vm));
-        self.asked.retain(|vm, _| vms.contains(vm));
+        self.looked_up.retain(|vm, _| vms.contains(vm));
         for vm in vms {
-            self.asked.entry(vm.clone()).or_default();
+            self.looked_up.entry(vm.clone()).or_default();
         }
         &self.known
     }
 
     /// Returns the next VM that is due for a lookup, and records the attempt.
     pub(crate) fn next(&mut self, now: Instant) -> Option<ObjectRef> {
-        let is_due = |asked: &Option<Instant>| asked.is_none_or(|at| at + KNOWN_FOR <= now);
-        let (vm, asked) = self.asked.iter_mut().find(|(_, asked)| is_due(asked))?;
-        *asked = Some(now);
+        let is_due = |looked_up: &Option<Instant>| looked_up.is_none_or(|at| at + CACHED_FOR <= now);
+        let (vm, looked_up) = self.looked_up.iter_mut().find(|(_, looked_up)| is_due(looked_up))?;
+        *looked_up = Some(now);
         Some(vm.clone())
     }
 
     /// Stores the result of a lookup; `None` if the VM no longer exists.
     pub(crate) fn learn(&mut self, vm: ObjectRef, record: Option<VmRecord>) {
         match record {
-            Some(record) if self.asked.contains_key(&vm) => drop(self.known.vms.insert(vm, record)),
+            Some(record) if self.looked_up.contains_key(&vm) => drop(self.known.vms.insert(vm, record)),
             Some(_) | None => drop(self.known.vms.remove(&vm)),
         }
     }
@@ -121,38 +121,38 @@ mod tests {
 
     #[test]
     fn a_vm_on_a_network_of_ours_is_looked_up_once_in_a_while() {
-        let (mut book, now) = (GuestBook::default(), Instant::now());
+        let (mut tracker, now) = (GuestTracker::default(), Instant::now());
         let both = records(&[("web", "ours"), ("web", "ours"), ("db", "theirs")]);
-        book.update(&both, now);
-        assert_eq!(book.next(now), Some(reference("web")));
-        assert_eq!(book.next(now), None);
+        tracker.update(&both, now);
+        assert_eq!(tracker.next(now), Some(reference("web")));
+        assert_eq!(tracker.next(now), None);
         let record = VmRecord { uuid: None, label: "web".into(), kind: VmKind::Vm };
-        book.learn(reference("web"), Some(record.clone()));
-        assert_eq!(book.update(&both, now).vms, BTreeMap::from([(reference("web"), record.clone())]));
-        assert_eq!(book.next(now + KNOWN_FOR), Some(reference("web")), "it may have another name");
+        tracker.learn(reference("web"), Some(record.clone()));
+        assert_eq!(tracker.update(&both, now).vms, BTreeMap::from([(reference("web"), record.clone())]));
+        assert_eq!(tracker.next(now + CACHED_FOR), Some(reference("web")), "it may have another name");
 
-        assert!(book.update(&records(&[("db", "ours")]), now).vms.is_empty());
-        book.learn(reference("web"), Some(record));
-        assert!(book.known.vms.is_empty(), "it has left meanwhile");
+        assert!(tracker.update(&records(&[("db", "ours")]), now).vms.is_empty());
+        tracker.learn(reference("web"), Some(record));
+        assert!(tracker.known.vms.is_empty(), "it has left meanwhile");
     }
 
     #[test]
     fn as_many_vms_are_looked_up_as_are_named() {
-        let (mut book, now) = (GuestBook::default(), Instant::now());
+        let (mut tracker, now) = (GuestTracker::default(), Instant::now());
         let names: Vec<String> = (0..2 * NAMED).map(|number| format!("vm{number}")).collect();
         let vifs: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "ours")).collect();
-        book.update(&records(&vifs), now);
-        assert_eq!(std::iter::from_fn(|| book.next(now)).count(), NAMED);
+        tracker.update(&records(&vifs), now);
+        assert_eq!(std::iter::from_fn(|| tracker.next(now)).count(), NAMED);
     }
 
     #[test]
     fn a_network_is_new_for_a_while() {
-        let (mut book, now) = (GuestBook::default(), Instant::now());
+        let (mut tracker, now) = (GuestTracker::default(), Instant::now());
         let new = BTreeSet::from([reference("ours")]);
-        assert_eq!(book.update(&records(&[]), now).new_networks, new);
-        assert_eq!(book.changes_at(), Some(now + NEW_FOR));
-        assert_eq!(book.update(&records(&[]), now + NEW_FOR / 2).new_networks, new);
-        assert!(book.update(&records(&[]), now + NEW_FOR).new_networks.is_empty());
-        assert_eq!(book.changes_at(), None);
+        assert_eq!(tracker.update(&records(&[]), now).new_networks, new);
+        assert_eq!(tracker.changes_at(), Some(now + NEW_FOR));
+        assert_eq!(tracker.update(&records(&[]), now + NEW_FOR / 2).new_networks, new);
+        assert!(tracker.update(&records(&[]), now + NEW_FOR).new_networks.is_empty());
+        assert_eq!(tracker.changes_at(), None);
     }
 }

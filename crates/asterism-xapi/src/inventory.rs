@@ -11,7 +11,7 @@ use asterism_model::{
 
 use crate::{
     pool_session::NetworkLabel,
-    records::{Carrier, CertificateKind, HostRecord, NetworkRecord, Records},
+    records::{CertificateKind, HostRecord, NetworkRecord, Records, TransportPif},
 };
 
 /// Longest [`Name`], in bytes.
@@ -35,7 +35,7 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
     let master = pool.master.as_ref().and_then(|master| records.hosts.get(master));
     let master = master.and_then(|host| host.uuid).ok_or(Incomplete::Master)?;
     let names = names(records);
-    let carriers = records.transports();
+    let pifs = records.transports();
     let hosts = records.hosts.iter().filter_map(|(reference, host)| {
         let uuid = host.uuid?;
         let host = HostInventory {
@@ -43,7 +43,7 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
             address: host.address?,
             is_enabled: host.is_enabled,
             is_live: records.is_live(host),
-            transports: carriers.get(reference).map(|carriers| transports(carriers)).unwrap_or_default(),
+            transports: pifs.get(reference).map(|pifs| transports(pifs)).unwrap_or_default(),
             version: host.version(),
             fingerprint: fingerprint(records, reference),
         };
@@ -54,10 +54,10 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
 
 /// A PIF counts whether it is attached or not: XAPI attaches it before the tunnel, and shows it detached for
 /// a moment while a host boots.
-fn transports(carriers: &[Carrier<'_>]) -> BTreeMap<TransportName, Transport> {
-    let transports = carriers.iter().filter_map(|carrier| {
-        let transport = Transport { address: carrier.pif.tunnel_address()?, mtu: mtu(carrier.network) };
-        Some((carrier.network.bridge.parse().ok()?, transport))
+fn transports(pifs: &[TransportPif<'_>]) -> BTreeMap<TransportName, Transport> {
+    let transports = pifs.iter().filter_map(|candidate| {
+        let transport = Transport { address: candidate.pif.tunnel_address()?, mtu: mtu(candidate.network) };
+        Some((candidate.network.bridge.parse().ok()?, transport))
     });
     transports.collect()
 }
@@ -94,12 +94,12 @@ pub(crate) fn names(records: &Records) -> BTreeMap<XapiUuid, Name> {
 }
 
 fn rename_shared(names: &mut BTreeMap<XapiUuid, String>, rename: impl Fn(XapiUuid, &str) -> String) {
-    let mut bearers: BTreeMap<String, usize> = BTreeMap::new();
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for name in names.values() {
-        *bearers.entry(name.clone()).or_default() += 1;
+        *counts.entry(name.clone()).or_default() += 1;
     }
     for (uuid, name) in names {
-        if bearers.get(name).is_some_and(|&bearers| bearers > 1) {
+        if counts.get(name).is_some_and(|&counts| counts > 1) {
             *name = rename(*uuid, name);
         }
     }
@@ -108,8 +108,8 @@ fn rename_shared(names: &mut BTreeMap<XapiUuid, String>, rename: impl Fn(XapiUui
 /// Converts a host's label, or else its hostname, to a valid ASCII name.
 fn label(host: &HostRecord) -> Option<String> {
     [&host.label, &host.hostname].into_iter().find_map(|text| {
-        let spelt = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '-' };
-        let text: String = text.chars().map(spelt).collect();
+        let valid_char = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '-' };
+        let text: String = text.chars().map(valid_char).collect();
         let text = text.trim_start_matches(['.', '_', '-']);
         let text = text[..text.len().min(NAME_BYTES)].trim_end_matches('-');
         // Uuids are reserved as names of hosts without a label.
@@ -120,9 +120,9 @@ fn label(host: &HostRecord) -> Option<String> {
 
 /// The labels of the networks that may carry tunnels.
 pub(crate) fn labels(records: &Records) -> BTreeMap<TransportName, NetworkLabel> {
-    let carriers = records.transports().into_values().flatten();
-    let labels = carriers.filter_map(|carrier| {
-        let NetworkRecord { uuid, label, bridge, .. } = carrier.network;
+    let pifs = records.transports().into_values().flatten();
+    let labels = pifs.filter_map(|candidate| {
+        let NetworkRecord { uuid, label, bridge, .. } = candidate.network;
         Some((bridge.parse().ok()?, NetworkLabel { uuid: *uuid, label: label.clone() }))
     });
     labels.collect()
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unwilling_label_never_hides_a_host() {
+    fn a_label_that_equals_a_generated_name_hides_no_host() {
         // The third label equals the name generated for the first host.
         let named = names_of(&[("xcp", ""), ("xcp", ""), ("xcp-00000000", "")]);
         assert_eq!(named.len(), 3);
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_could_dial_is_left_out() {
+    fn hosts_without_address_or_uuid_are_omitted() {
         let mut records = pool(&[("a", ""), ("b", "")]);
         put(&mut records, Class::Host, "h1", json!({ "uuid": uuid(1), "name_label": "b", "address": "" }));
         put(&mut records, Class::Host, "h2", json!({ "uuid": "no uuid", "address": "10.0.0.2" }));
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_is_whole_or_none() {
+    fn an_inventory_needs_a_pool_and_its_master() {
         let mut records = pool(&[("a", "")]);
         assert!(inventory(&records).is_ok());
         put(&mut records, Class::Pool, "p", json!({ "uuid": uuid(99), "master": "gone" }));

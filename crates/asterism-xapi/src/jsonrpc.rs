@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
-use crate::failure::{XapiFailure, shown};
+use crate::failure::{XapiFailure, sanitized};
 
 /// Why a response is not a valid XAPI response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -30,7 +30,7 @@ pub fn encode(method: &str, params: &[Value], id: u64) -> Bytes {
 /// Decodes the response to request `id`: a result, or XAPI's error.
 pub fn decode(body: &[u8], id: u64) -> Result<Result<Value, XapiFailure>, Malformed> {
     let answer: Value = serde_json::from_slice(body)
-        .map_err(|_| Malformed::NotJson(shown(&String::from_utf8_lossy(&body[..body.len().min(60)]))))?;
+        .map_err(|_| Malformed::NotJson(sanitized(&String::from_utf8_lossy(&body[..body.len().min(60)]))))?;
     let Value::Object(mut answer) = answer else { return Err(Malformed::NotAnAnswer) };
     let is_current = answer.get("jsonrpc").is_some_and(|version| version == "2.0");
     match answer.remove("error") {
@@ -56,7 +56,7 @@ fn check_id(answer: &Map<String, Value>, expected: u64) -> Result<(), Malformed>
     match answer.get("id") {
         Some(id) if id.as_u64() == Some(expected) => Ok(()),
         found => {
-            let found = found.map_or_else(|| "none".to_owned(), |id| shown(&id.to_string()));
+            let found = found.map_or_else(|| "none".to_owned(), |id| sanitized(&id.to_string()));
             Err(Malformed::WrongId { expected, found })
         }
     }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_arrives_is_taken_for_an_answer_unless_it_is_one() {
+    fn malformed_answers_are_rejected() {
         let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
         for body in [
             "",
@@ -129,7 +129,7 @@ mod tests {
             r#"{"error":"X","id":7}"#,
             &deep,
         ] {
-            assert!(decode(body.as_bytes(), 7).is_err(), "{}", shown(body));
+            assert!(decode(body.as_bytes(), 7).is_err(), "{}", sanitized(body));
         }
         assert!(decode(&[0xff, 0xfe, 0x00], 7).is_err());
     }

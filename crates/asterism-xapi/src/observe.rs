@@ -13,7 +13,7 @@ use asterism_model::{
 use crate::{
     guests::Guests,
     plugin::{identifying_keys, plugin_networks},
-    records::{Carrier, CertificateKind, NetworkRecord, PifRecord, Records},
+    records::{CertificateKind, NetworkRecord, PifRecord, Records, TransportPif},
 };
 
 /// Data about CA certificates that supplements the records.
@@ -32,7 +32,7 @@ pub fn observe(records: &Records, authorities: &Authorities, guests: &Guests) ->
     let mut tunnels = tunnels(records);
     let plugin_networks = plugin_networks(records, &tunnels);
     let mut vms = vms(records, guests);
-    let carriers = records.transports();
+    let pifs = records.transports();
     let networks = ours.into_iter().filter_map(|(reference, network)| {
         let observed = ObservedPoolNetwork {
             uuid: network.uuid?,
@@ -52,7 +52,7 @@ pub fn observe(records: &Records, authorities: &Authorities, guests: &Guests) ->
             host: reference.clone(),
             is_enabled: host.is_enabled,
             is_live: records.is_live(host),
-            transports: carriers.get(reference).map(|carriers| transports(carriers)).unwrap_or_default(),
+            transports: pifs.get(reference).map(|pifs| transports(pifs)).unwrap_or_default(),
         };
         Some((host.uuid?, observed))
     });
@@ -128,14 +128,14 @@ fn vms<'a>(
     by_network
 }
 
-fn transports(carriers: &[Carrier<'_>]) -> BTreeMap<TransportName, ObservedTransport> {
-    let transports = carriers.iter().filter_map(|carrier| {
+fn transports(pifs: &[TransportPif<'_>]) -> BTreeMap<TransportName, ObservedTransport> {
+    let transports = pifs.iter().filter_map(|candidate| {
         let transport = ObservedTransport {
-            pif: carrier.reference.clone(),
-            has_address: carrier.pif.tunnel_address().is_some(),
-            is_attached: carrier.pif.is_attached,
+            pif: candidate.reference.clone(),
+            has_address: candidate.pif.tunnel_address().is_some(),
+            is_attached: candidate.pif.is_attached,
         };
-        Some((carrier.network.bridge.parse().ok()?, transport))
+        Some((candidate.network.bridge.parse().ok()?, transport))
     });
     transports.collect()
 }
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_hangs_on_a_dangling_reference_is_hidden_and_nothing_else() {
+    fn a_dangling_reference_hides_only_dependent_objects() {
         let access = |host: &str| json!({ "network": "n", "host": host, "tunnel_access_PIF_of": ["t"], "currently_attached": true });
         let observed = observe(
             &records(vec![

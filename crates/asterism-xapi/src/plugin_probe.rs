@@ -18,7 +18,7 @@ use crate::{
 
 /// The key set in `tunnel.status` and `PIF.other_config` during the probe.
 const MARK: &str = "asterism-probe";
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// One of the plugin's tunnels, with its access PIF.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,10 +41,10 @@ impl PluginTunnel {
 ///
 /// # Errors
 /// The pool is unreachable or refuses a call.
-pub async fn is_plugin_at_work(config: &XapiConfig, asked: &PluginTunnel) -> Result<bool, XapiError> {
+pub async fn is_plugin_at_work(config: &XapiConfig, tunnel: &PluginTunnel) -> Result<bool, XapiError> {
     let session = find_master(config, None, &BTreeSet::new(), &mut Refusals::default()).await?;
-    let probe = Probe { session, config, asked };
-    let found = probe.ask().await;
+    let probe = Probe { session, config, tunnel };
+    let found = probe.run().await;
     // Remove the marks even if the probe failed.
     probe.clean().await?;
     found
@@ -53,12 +53,12 @@ pub async fn is_plugin_at_work(config: &XapiConfig, asked: &PluginTunnel) -> Res
 struct Probe<'a> {
     session: Session,
     config: &'a XapiConfig,
-    asked: &'a PluginTunnel,
+    tunnel: &'a PluginTunnel,
 }
 
 impl Probe<'_> {
-    async fn ask(&self) -> Result<bool, XapiError> {
-        let PluginTunnel { tunnel, access_pif } = self.asked;
+    async fn run(&self) -> Result<bool, XapiError> {
+        let PluginTunnel { tunnel, access_pif } = self.tunnel;
         // An interrupted probe may have left its marks.
         self.clean().await?;
         self.call("tunnel.add_to_status", tunnel, &[MARK, "true"]).await?;
@@ -76,13 +76,13 @@ impl Probe<'_> {
             if Instant::now() >= deadline {
                 return Ok(false);
             }
-            sleep(LOOK_AGAIN).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     async fn clean(&self) -> Result<(), XapiError> {
-        self.call("PIF.remove_from_other_config", &self.asked.access_pif, &[MARK]).await?;
-        self.call("tunnel.remove_from_status", &self.asked.tunnel, &[MARK]).await
+        self.call("PIF.remove_from_other_config", &self.tunnel.access_pif, &[MARK]).await?;
+        self.call("tunnel.remove_from_status", &self.tunnel.tunnel, &[MARK]).await
     }
 
     /// Calls a method on an object. Succeeds if the object no longer exists.

@@ -31,7 +31,7 @@ impl Refusals {
     }
 
     /// Whether the address may be tried now. If so, the attempt counts as made.
-    pub(crate) fn may_ask(&mut self, address: &XapiAddress) -> bool {
+    pub(crate) fn may_try(&mut self, address: &XapiAddress) -> bool {
         let Some(until) = self.until.get(address) else { return true };
         let may = *until <= Instant::now() && !self.has_tried_again;
         self.has_tried_again |= may;

@@ -30,18 +30,18 @@ pub(crate) async fn find_master(
     let mut search = Search {
         config: Arc::new(config.clone()),
         running: JoinSet::new(),
-        asked: BTreeMap::new(),
+        tried: BTreeMap::new(),
         errors: vec![],
     };
     if let Some(first) = last_master.or(config.addresses.first()) {
-        search.ask(first.clone(), 0, refusals);
+        search.try_address(first.clone(), 0, refusals);
         let head_start = search.run(refusals);
         if let Ok(Ok(session)) = timeout(config.deadlines.head_start, head_start).await {
             return Ok(session);
         }
     }
     for address in [&config.addresses, &config.members, members].into_iter().flatten() {
-        search.ask(address.clone(), 0, refusals);
+        search.try_address(address.clone(), 0, refusals);
     }
     match search.run(refusals).await {
         Ok(session) => Ok(session),
@@ -53,7 +53,7 @@ struct Search {
     config: Arc<XapiConfig>,
     running: JoinSet<Attempt>,
     /// The addresses tried, each with the number of redirects that led to it.
-    asked: BTreeMap<XapiAddress, usize>,
+    tried: BTreeMap<XapiAddress, usize>,
     errors: Vec<XapiError>,
 }
 
@@ -61,12 +61,12 @@ struct Search {
 struct NoneLeft;
 
 impl Search {
-    fn ask(&mut self, address: XapiAddress, hints: usize, refusals: &mut Refusals) {
-        if self.asked.contains_key(&address) {
+    fn try_address(&mut self, address: XapiAddress, hints: usize, refusals: &mut Refusals) {
+        if self.tried.contains_key(&address) {
             return;
         }
-        self.asked.insert(address.clone(), hints);
-        if !refusals.may_ask(&address) {
+        self.tried.insert(address.clone(), hints);
+        if !refusals.may_try(&address) {
             let user = self.config.user.clone();
             self.errors.push(XapiError::LeftAlone { address, user });
             return;
@@ -90,18 +90,18 @@ impl Search {
             let Ok((address, result)) = attempt else { continue };
             match result {
                 Ok(session) => return Ok(session),
-                Err(error) => self.learn(&address, error, refusals),
+                Err(error) => self.handle_error(&address, error, refusals),
             }
         }
         Err(NoneLeft)
     }
 
-    fn learn(&mut self, address: &XapiAddress, error: XapiError, refusals: &mut Refusals) {
-        let hints = self.asked.get(address).copied().unwrap_or_default();
+    fn handle_error(&mut self, address: &XapiAddress, error: XapiError, refusals: &mut Refusals) {
+        let hints = self.tried.get(address).copied().unwrap_or_default();
         if let XapiError::Slave { master, .. } = &error
             && hints < self.config.limits.hints
         {
-            self.ask(master.clone(), hints + 1, refusals);
+            self.try_address(master.clone(), hints + 1, refusals);
         }
         if let XapiError::Authentication { .. } | XapiError::Authorization { .. } = &error {
             refusals.note(address, &error, &self.config);

@@ -14,10 +14,10 @@ use tokio::{
 use tracing::{debug, warn};
 
 use crate::{
-    calls::{Called, Caller},
+    calls::{CallResult, Caller},
     config::XapiConfig,
-    error::{CallError, XapiError, hint},
-    guests::GuestBook,
+    error::{CallError, XapiError, host_address},
+    guests::GuestTracker,
     inventory::{Incomplete, fingerprint, inventory, labels},
     observe::{Authorities, observe},
     pool_session::{Command, ConnectedPool, PoolPicture, PoolSessionState},
@@ -25,7 +25,7 @@ use crate::{
     records::{Class, Fields, HostRecord, Record, Records, VmRecord},
     session::Session,
     tls::fingerprint_of_pem,
-    watch::{Turn, Watch},
+    watch::{Watch, WatchUpdate},
 };
 
 /// How long to wait for the events of a completed call. XAPI sends them about 50 ms after the change.
@@ -42,9 +42,9 @@ pub(crate) struct Serving<'a> {
     authorities: Authorities,
     /// Whether a request for the list of CA certificates is pending.
     is_listing: bool,
-    guests: GuestBook,
+    guests: GuestTracker,
     /// Whether a VM is being looked up.
-    is_looking: bool,
+    is_looking_up_vm: bool,
     /// `None` before the first update from the watch.
     records: Option<Arc<Records>>,
     picture: Option<Arc<PoolPicture>>,
@@ -55,7 +55,7 @@ pub(crate) struct Serving<'a> {
 
 /// The result of a spawned task.
 enum Finished {
-    Call { call: PoolCall, called: Called, answer: oneshot::Sender<CallOutcome> },
+    Call { call: PoolCall, called: CallResult, answer: oneshot::Sender<CallOutcome> },
     Authorities(Result<Vec<String>, CallError>),
     Vm(ObjectRef, Result<Option<serde_json::Value>, CallError>),
 }
@@ -80,8 +80,8 @@ impl<'a> Serving<'a> {
             authority,
             authorities: Authorities { installed: None, ours },
             is_listing: false,
-            guests: GuestBook::default(),
-            is_looking: false,
+            guests: GuestTracker::default(),
+            is_looking_up_vm: false,
             records: None,
             picture: None,
             work: JoinSet::new(),
@@ -91,12 +91,13 @@ impl<'a> Serving<'a> {
 
     /// Runs until the session ends, and returns the reason.
     pub(crate) async fn run(mut self, commands: &mut mpsc::Receiver<Command>) -> Result<XapiError, Dropped> {
-        let mut turn = Box::pin(Watch::new(Arc::clone(&self.session), self.config.deadlines).turn());
+        let mut next_update =
+            Box::pin(Watch::new(Arc::clone(&self.session), self.config.deadlines).next_update());
         loop {
             let ended = tokio::select! {
-                (watch, result) = &mut turn => {
-                    turn = Box::pin(watch.turn());
-                    self.turned(result)
+                (watch, result) = &mut next_update => {
+                    next_update = Box::pin(watch.next_update());
+                    self.apply_update(result)
                 }
                 command = commands.recv() => {
                     self.begin(command.ok_or(Dropped)?);
@@ -109,11 +110,11 @@ impl<'a> Serving<'a> {
                 },
                 () = passed(self.settled_at) => {
                     self.settled_at = None;
-                    self.show_again();
+                    self.republish();
                     Ok(())
                 }
                 () = passed(self.guests.changes_at()) => {
-                    self.show();
+                    self.publish_if_changed();
                     Ok(())
                 }
             };
@@ -123,18 +124,18 @@ impl<'a> Serving<'a> {
         }
     }
 
-    fn turned(&mut self, turn: Result<Turn, CallError>) -> Result<(), XapiError> {
-        let turn = turn.map_err(|error| self.session.explain("event.from", error))?;
+    fn apply_update(&mut self, next_update: Result<WatchUpdate, CallError>) -> Result<(), XapiError> {
+        let next_update = next_update.map_err(|error| self.session.explain("event.from", error))?;
         self.heard.send_replace(Some(Instant::now()));
-        let is_first = self.records.replace(turn.records).is_none();
-        if self.is_list_due(&turn.changed) {
+        let is_first = self.records.replace(next_update.records).is_none();
+        if self.is_list_due(&next_update.changed) {
             self.list_authorities();
         }
-        if is_first || !turn.changed.is_empty() {
+        if is_first || !next_update.changed.is_empty() {
             self.learn();
-            self.show();
+            self.publish_if_changed();
         }
-        self.look_at_vms();
+        self.look_up_next_vm();
         Ok(())
     }
 
@@ -144,7 +145,7 @@ impl<'a> Serving<'a> {
         let (Some(records), Some(installed)) = (&self.records, &self.authorities.installed) else {
             return true;
         };
-        let may_go_unseen = installed.contains(AUTHORITY_FILE) && !records.tells_authorities();
+        let may_go_unseen = installed.contains(AUTHORITY_FILE) && !records.has_authority_records();
         changed.contains(&Class::Certificate) || (changed.is_empty() && may_go_unseen)
     }
 
@@ -152,14 +153,15 @@ impl<'a> Serving<'a> {
     fn learn(&mut self) {
         let Some(records) = &self.records else { return };
         let members = records.hosts.values().filter_map(|host| host.address);
-        self.known.members =
-            members.filter_map(|address| hint(self.session.address(), &address.to_string())).collect();
+        self.known.members = members
+            .filter_map(|address| host_address(self.session.address(), &address.to_string()))
+            .collect();
         let shown = records.hosts.keys().filter_map(|host| fingerprint(records, host));
         self.known.certificates = shown.collect::<BTreeSet<_>>();
     }
 
     /// Builds a picture, and publishes it if it has changed.
-    fn show(&mut self) {
+    fn publish_if_changed(&mut self) {
         let Some(records) = self.records.clone() else { return };
         // Update the tracker before any early return, so that its next deadline advances.
         let guests = self.guests.update(&records, Instant::now()).clone();
@@ -178,7 +180,7 @@ impl<'a> Serving<'a> {
 
     /// Publishes the same picture with a new number. Callers wait for a picture after a call's result, and
     /// the call's events may have arrived before that result.
-    fn show_again(&mut self) {
+    fn republish(&mut self) {
         if let Some(picture) = self.picture.as_deref().cloned() {
             self.publish(picture);
         }
@@ -250,20 +252,20 @@ impl<'a> Serving<'a> {
                     debug!(error = chain(error), "no list of CA certificates");
                 }
                 self.authorities.installed = names.ok().map(|names| names.into_iter().collect());
-                self.show();
+                self.publish_if_changed();
                 Ok(())
             }
             Finished::Vm(vm, record) => {
-                self.is_looking = false;
+                self.is_looking_up_vm = false;
                 if let Err(error) = &record {
                     debug!(error = chain(error), %vm, "a VM can't be looked up");
                 }
                 let record = record.ok().flatten();
                 self.guests.learn(vm, record.map(|record| VmRecord::read(&Fields::of(&record))));
-                self.look_at_vms();
+                self.look_up_next_vm();
                 // Publish only after the last lookup, since each picture causes work for the reconciler.
-                if !self.is_looking {
-                    self.show();
+                if !self.is_looking_up_vm {
+                    self.publish_if_changed();
                 }
                 Ok(())
             }
@@ -278,12 +280,12 @@ impl<'a> Serving<'a> {
     }
 
     /// Starts the next VM lookup, unless one is running.
-    fn look_at_vms(&mut self) {
-        if self.is_looking {
+    fn look_up_next_vm(&mut self) {
+        if self.is_looking_up_vm {
             return;
         }
         let Some(vm) = self.guests.next(Instant::now()) else { return };
-        self.is_looking = true;
+        self.is_looking_up_vm = true;
         let (session, deadline) = (Arc::clone(&self.session), self.config.deadlines.call);
         self.work.spawn(async move {
             let record = session.record("VM.get_record", &vm, deadline).await;

@@ -17,7 +17,7 @@ use crate::{
     inventory::{fingerprint, names},
     jsonrpc::Malformed,
     plugin::count_plugin_networks,
-    records::{Carrier, CertificateKind, Class, Fields, Records},
+    records::{CertificateKind, Class, Fields, Records, TransportPif},
     refusals::Refusals,
     search::find_master,
     session::Session,
@@ -216,10 +216,10 @@ fn describe(session: &Session, records: &Records, certificates: &Value) -> PoolS
 
 fn networks(records: &Records, names: &BTreeMap<XapiUuid, Name>) -> Vec<SurveyedNetwork> {
     let mut networks: BTreeMap<&str, SurveyedNetwork> = BTreeMap::new();
-    for (host, carriers) in records.transports() {
+    for (host, pifs) in records.transports() {
         let uuid = records.hosts.get(host).and_then(|host| host.uuid);
         let Some(name) = uuid.and_then(|uuid| names.get(&uuid)) else { continue };
-        for Carrier { pif, network, .. } in carriers {
+        for TransportPif { pif, network, .. } in pifs {
             let surveyed = networks.entry(&network.bridge).or_insert_with(|| SurveyedNetwork {
                 bridge: network.bridge.clone(),
                 label: network.label.clone(),

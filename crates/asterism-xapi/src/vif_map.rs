@@ -57,7 +57,7 @@ pub enum NoPlace {
 
 /// The VMs of a pool with this name or uuid, excluding templates and snapshots.
 pub async fn find_vms(config: &XapiConfig, vm: &str) -> Result<Vec<MigratingVm>, XapiError> {
-    let pool = Look::at(config).await?;
+    let pool = PoolReader::connect(config).await?;
     let networks = pool.records(Class::Network).await?.networks;
     let mut found = Vec::new();
     for reference in pool.vms(vm).await? {
@@ -78,7 +78,7 @@ pub async fn find_vms(config: &XapiConfig, vm: &str) -> Result<Vec<MigratingVm>,
 
 /// All networks of a pool.
 pub async fn list_networks(config: &XapiConfig) -> Result<Vec<PoolNetwork>, XapiError> {
-    let networks = Look::at(config).await?.records(Class::Network).await?.networks;
+    let networks = PoolReader::connect(config).await?.records(Class::Network).await?.networks;
     Ok(networks.values().map(PoolNetwork::of).collect())
 }
 
@@ -105,13 +105,13 @@ impl PoolNetwork {
 }
 
 /// A short-lived session for reading a pool.
-struct Look<'a> {
+struct PoolReader<'a> {
     session: Session,
     config: &'a XapiConfig,
 }
 
-impl<'a> Look<'a> {
-    async fn at(config: &'a XapiConfig) -> Result<Self, XapiError> {
+impl<'a> PoolReader<'a> {
+    async fn connect(config: &'a XapiConfig) -> Result<Self, XapiError> {
         let session = find_master(config, None, &config.members, &mut Refusals::default()).await?;
         Ok(Self { session, config })
     }

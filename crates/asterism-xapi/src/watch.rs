@@ -38,7 +38,7 @@ pub(crate) struct Watch {
 
 /// The records after one batch of events.
 #[derive(Debug)]
-pub(crate) struct Turn {
+pub(crate) struct WatchUpdate {
     pub(crate) records: Arc<Records>,
     /// Classes that changed, or may have.
     pub(crate) changed: BTreeSet<Class>,
@@ -57,12 +57,12 @@ impl Watch {
     }
 
     /// Waits for events until the configured timeout, and applies them. The first call reads all objects.
-    pub(crate) async fn turn(mut self) -> (Self, Result<Turn, CallError>) {
-        let turn = self.take_turn().await;
-        (self, turn)
+    pub(crate) async fn next_update(mut self) -> (Self, Result<WatchUpdate, CallError>) {
+        let next_update = self.read_update().await;
+        (self, next_update)
     }
 
-    async fn take_turn(&mut self) -> Result<Turn, CallError> {
+    async fn read_update(&mut self) -> Result<WatchUpdate, CallError> {
         let batch = self.batch().await?;
         let mut changed: BTreeSet<Class> = batch.events.iter().map(|event| event.class).collect();
         let mut stale = self.apply(batch.events);
@@ -81,7 +81,7 @@ impl Watch {
         }
         // Advance the token only after the whole batch is applied.
         self.token = batch.token;
-        Ok(Turn { records: Arc::clone(&self.records), changed })
+        Ok(WatchUpdate { records: Arc::clone(&self.records), changed })
     }
 
     async fn batch(&self) -> Result<Batch, CallError> {
@@ -109,7 +109,7 @@ impl Watch {
             match event.change {
                 Change::Put(record) => records.put(event.class, event.object, &record),
                 Change::Gone => records.remove(event.class, &event.object),
-                Change::Unshown => drop(stale.insert(event.class)),
+                Change::MissingRecord => drop(stale.insert(event.class)),
             }
         }
         stale

@@ -12,7 +12,7 @@ use super::password;
 use crate::exit::usage;
 
 /// The default user, which exists in every pool.
-const USER: &str = "root";
+const DEFAULT_USER: &str = "root";
 /// The heading of these options in the help.
 const HEADING: &str = "XAPI";
 
@@ -67,7 +67,7 @@ impl AccessArgs {
     ///
     /// # Errors
     /// A required option is missing, or a file can't be read.
-    pub fn whole(&self) -> Result<v1::XapiAccess> {
+    pub fn to_proto(&self) -> Result<v1::XapiAccess> {
         let Some(first) = self.addresses.first() else {
             return Err(usage("no address; use --xapi https://HOST with the pool's master"));
         };
@@ -79,7 +79,7 @@ impl AccessArgs {
                 first.authority()
             )));
         };
-        let user = self.user.clone().unwrap_or_else(|| USER.to_owned());
+        let user = self.user.clone().unwrap_or_else(|| DEFAULT_USER.to_owned());
         let password = password::get(self.password_file.as_deref(), &user, first)?;
         Ok(v1::XapiAccess {
             addresses: self.addresses(),

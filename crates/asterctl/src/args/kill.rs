@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_can_die_has_its_spelling() {
+    fn each_kind_of_failure_is_parsed() {
         let read = |text: &str| text.parse::<KillArg>().map(|arg| arg.0.what.unwrap());
         assert_eq!(read("host:p1/a"), Ok(What::Host("p1/a".into())));
         assert_eq!(read("pool:p1"), Ok(What::Pool("p1".into())));

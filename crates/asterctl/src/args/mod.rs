@@ -117,8 +117,8 @@ pub struct WriteArgs {
 
 impl WriteArgs {
     /// The success message of a change that continues after its commit. The wording depends on `--wait`.
-    pub fn done(&self, subject: &str, in_the_end: &str, at_once: &str) -> String {
-        let done = if self.wait == Stage::Committed { at_once } else { in_the_end };
+    pub fn done(&self, subject: &str, completed: &str, started: &str) -> String {
+        let done = if self.wait == Stage::Committed { started } else { completed };
         format!("{subject} {done}")
     }
 }

@@ -29,7 +29,7 @@ pub fn get(file: Option<&Path>, user: &str, place: &dyn Display) -> Result<Strin
         return from_file(file);
     }
     if let Some(content) = env::var_os(VARIABLE) {
-        return of(VARIABLE, content.as_bytes());
+        return first_line(VARIABLE, content.as_bytes());
     }
     let Ok(terminal) = OpenOptions::new().read(true).write(true).open("/dev/tty") else {
         return Err(usage(format!(
@@ -50,34 +50,34 @@ pub fn from_file(file: &Path) -> Result<String> {
     if let Err(exposed) = require_private(file) {
         output::notice(&format!("note: --password-file: {exposed}"));
     }
-    of(&shown, &content)
+    first_line(&shown, &content)
 }
 
 /// The first line of a file or variable, without byte order mark and line ending.
-fn of(place: &str, content: &[u8]) -> Result<String> {
+fn first_line(place: &str, content: &[u8]) -> Result<String> {
     let content = text::decode(content).map_err(|error| usage(format!("{place}: {error}")))?;
     let password = text::first_line(&content);
     password.map(str::to_owned).ok_or_else(|| usage(format!("{place} has no password in the first line")))
 }
 
 /// Turns off a terminal's echo until it is dropped.
-struct Blind {
+struct NoEcho {
     terminal: File,
     before: Termios,
 }
 
-impl Blind {
+impl NoEcho {
     /// Also disables signal keys: a signal would end the process and leave the echo off.
     fn new(terminal: File) -> io::Result<Self> {
         let before = tcgetattr(&terminal)?;
-        let mut blind = before.clone();
-        blind.local_flags.remove(LocalFlags::ECHO | LocalFlags::ICANON | LocalFlags::ISIG);
-        tcsetattr(&terminal, SetArg::TCSAFLUSH, &blind)?;
+        let mut no_echo = before.clone();
+        no_echo.local_flags.remove(LocalFlags::ECHO | LocalFlags::ICANON | LocalFlags::ISIG);
+        tcsetattr(&terminal, SetArg::TCSAFLUSH, &no_echo)?;
         Ok(Self { terminal, before })
     }
 }
 
-impl Drop for Blind {
+impl Drop for NoEcho {
     fn drop(&mut self) {
         // A closed terminal can't be restored, so the error is ignored.
         let _ = tcsetattr(&self.terminal, SetArg::TCSAFLUSH, &self.before);
@@ -85,10 +85,10 @@ impl Drop for Blind {
 }
 
 fn ask(terminal: File, prompt: &str) -> io::Result<String> {
-    let mut blind = Blind::new(terminal)?;
-    blind.terminal.write_all(prompt.as_bytes())?;
-    let typed = read_line(&mut blind.terminal);
-    blind.terminal.write_all(b"\n")?;
+    let mut no_echo = NoEcho::new(terminal)?;
+    no_echo.terminal.write_all(prompt.as_bytes())?;
+    let typed = read_line(&mut no_echo.terminal);
+    no_echo.terminal.write_all(b"\n")?;
     typed
 }
 
@@ -147,9 +147,9 @@ mod tests {
         ] {
             fs::write(&path, content).unwrap();
             assert_eq!(from_file(&path).unwrap(), password);
-            assert_eq!(of(VARIABLE, content.as_bytes()).unwrap(), password);
+            assert_eq!(first_line(VARIABLE, content.as_bytes()).unwrap(), password);
         }
-        let refused = |content: &[u8]| of(VARIABLE, content).unwrap_err().to_string();
+        let refused = |content: &[u8]| first_line(VARIABLE, content).unwrap_err().to_string();
         assert_eq!(refused(b""), "ASTERISM_XAPI_PASSWORD has no password in the first line");
         assert!(refused(b"\nhunter2").contains("first line"));
         assert!(refused(b"caf\xe9").contains("line 1 is in another encoding than UTF-8; save it as UTF-8"));

@@ -27,7 +27,7 @@ Examples:
 pub struct CheckCluster {
     /// Check to run
     #[arg(value_name = "CHECK", required = true, value_enum)]
-    checks: Vec<Asked>,
+    checks: Vec<CheckArg>,
 
     #[command(flatten)]
     output: OutputArgs,
@@ -35,25 +35,25 @@ pub struct CheckCluster {
 
 /// A check, or all of them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Asked {
+enum CheckArg {
     One(Check),
     All,
 }
 
 /// The valid values: each check, then `all`.
-const fn all() -> [Asked; Check::ALL.len() + 1] {
-    let mut all = [Asked::All; Check::ALL.len() + 1];
+const fn all() -> [CheckArg; Check::ALL.len() + 1] {
+    let mut all = [CheckArg::All; Check::ALL.len() + 1];
     let mut place = 0;
     while place < Check::ALL.len() {
-        all[place] = Asked::One(Check::ALL[place]);
+        all[place] = CheckArg::One(Check::ALL[place]);
         place += 1;
     }
     all
 }
 
-impl ValueEnum for Asked {
+impl ValueEnum for CheckArg {
     fn value_variants<'a>() -> &'a [Self] {
-        const ALL: [Asked; Check::ALL.len() + 1] = all();
+        const ALL: [CheckArg; Check::ALL.len() + 1] = all();
         &ALL
     }
 
@@ -74,8 +74,8 @@ impl CheckCluster {
     }
 }
 
-fn wanted(asked: &[Asked]) -> Vec<Check> {
-    let is_asked = |check: &Check| asked.contains(&Asked::All) || asked.contains(&Asked::One(*check));
+fn wanted(asked: &[CheckArg]) -> Vec<Check> {
+    let is_asked = |check: &Check| asked.contains(&CheckArg::All) || asked.contains(&CheckArg::One(*check));
     Check::ALL.into_iter().filter(is_asked).collect()
 }
 

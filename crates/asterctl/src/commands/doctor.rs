@@ -29,7 +29,7 @@ impl Doctor {
         let facts = context.facts().await?;
         let view = DiagnosisView::of(&Check::ALL, examine(&facts));
         let text = match self.output.output {
-            Format::Table => view.prescription(),
+            Format::Table => view.text_with_remedies(),
             format @ (Format::Json | Format::Yaml) => output::item(format, None, &view)?,
         };
         output::data(&text)?;

@@ -28,23 +28,23 @@ Examples:
 pub struct Explain {
     /// Network, or host as POOL/HOST
     #[arg(value_name = "NETWORK|POOL/HOST", value_parser = parse_subject)]
-    subject: Asked,
+    subject: SubjectArg,
 
     #[command(flatten)]
     read: ReadArgs,
 }
 
 #[derive(Debug, Clone)]
-enum Asked {
+enum SubjectArg {
     Network(Name),
     Host(HostRef),
 }
 
-fn parse_subject(text: &str) -> Result<Asked, String> {
+fn parse_subject(text: &str) -> Result<SubjectArg, String> {
     if text.contains('/') {
-        text.parse().map(Asked::Host)
+        text.parse().map(SubjectArg::Host)
     } else {
-        text.parse().map(Asked::Network).map_err(|error: asterism_model::NameError| error.to_string())
+        text.parse().map(SubjectArg::Network).map_err(|error: asterism_model::NameError| error.to_string())
     }
 }
 
@@ -59,8 +59,8 @@ impl Explain {
 
     pub fn request(&self) -> (v1::ExplainRequest, String) {
         let (subject, text) = match &self.subject {
-            Asked::Network(name) => (Subject::Network(name.to_string()), name.to_string()),
-            Asked::Host(host) => (Subject::Host(host.to_string()), host.to_string()),
+            SubjectArg::Network(name) => (Subject::Network(name.to_string()), name.to_string()),
+            SubjectArg::Host(host) => (Subject::Host(host.to_string()), host.to_string()),
         };
         let consistency = self.read.consistency.to_proto();
         (v1::ExplainRequest { consistency, subject: Some(subject) }, text)

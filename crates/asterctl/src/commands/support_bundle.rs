@@ -80,7 +80,7 @@ impl SupportBundle {
                 None
             }
             Err(error) => {
-                bundle.miss("the cluster", &error);
+                bundle.record_error("the cluster", &error);
                 Some(error)
             }
         };
@@ -127,7 +127,7 @@ impl Bundle {
     }
 
     /// Records in errors.txt that an item could not be collected.
-    fn miss(&mut self, what: &str, why: &dyn std::fmt::Display) {
+    fn record_error(&mut self, what: &str, why: &dyn std::fmt::Display) {
         self.errors.push_str(&format!("{what}: {why:#}\n"));
     }
 
@@ -145,12 +145,12 @@ impl Bundle {
         let index = match &facts.seen {
             Ok(seen) => index_of(seen.verification.mark),
             Err(why) => {
-                self.miss("what the leader sees", why);
+                self.record_error("what the leader sees", why);
                 0
             }
         };
         let diagnosis = DiagnosisView::of(&Check::ALL, examine(&facts));
-        self.add("doctor.txt", &diagnosis.prescription())?;
+        self.add("doctor.txt", &diagnosis.text_with_remedies())?;
         self.add_item("cluster.json", None, &ClusterView::from(facts.cluster.clone()))?;
         self.add_list(
             "pools.json",
@@ -193,7 +193,7 @@ impl Bundle {
                 self.add_item("plan.json", Some(index), &PlanView::from(plan))
             }
             Err(failure) => {
-                self.miss("the plan", &failure);
+                self.record_error("the plan", &failure);
                 Ok(())
             }
         }
@@ -213,7 +213,7 @@ impl Bundle {
                 self.add(&format!("explain/{network}.txt"), &view.text())
             }
             Err(failure) => {
-                self.miss(&format!("the explanation of network {network}"), &failure);
+                self.record_error(&format!("the explanation of network {network}"), &failure);
                 Ok(())
             }
         }
@@ -222,15 +222,15 @@ impl Bundle {
     async fn add_events(&mut self, client: &mut Client, consistency: v1::Consistency) -> Result<()> {
         let request = v1::WatchEventsRequest { consistency: consistency.into(), after: 0, follow: false };
         let mut text = String::new();
-        let told = async {
+        let reading = async {
             let mut events = client.follow(request).await?;
             while let Some(event) = events.next().await? {
                 text.push_str(&Document::one(EventView::KIND, None, &EventView::from(event)).to_json_line()?);
             }
             anyhow::Ok(())
         };
-        if let Err(failure) = told.await {
-            self.miss("events", &failure);
+        if let Err(failure) = reading.await {
+            self.record_error("events", &failure);
         }
         self.add("events.jsonl", &text)
     }
@@ -239,7 +239,7 @@ impl Bundle {
         match client.call(v1::GetMetricsRequest { node }).await {
             Ok(answer) => self.add(&format!("metrics/replica{node}.txt"), &answer.openmetrics),
             Err(failure) => {
-                self.miss(&format!("metrics of replica {node}"), &failure);
+                self.record_error(&format!("metrics of replica {node}"), &failure);
                 Ok(())
             }
         }
@@ -257,7 +257,7 @@ impl Bundle {
         match read() {
             Ok(text) => self.add(name, &text),
             Err(error) => {
-                self.miss(&path.display().to_string(), &error);
+                self.record_error(&path.display().to_string(), &error);
                 Ok(())
             }
         }

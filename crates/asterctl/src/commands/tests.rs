@@ -32,15 +32,19 @@ fn operation(words: &str) -> Result<Operation> {
         Noun::Network(network::Verb::MovePoolCenter(verb)) => Ok(verb.operation()),
         Noun::Release(verb) => Ok(verb.operation()),
         Noun::Cluster(cluster::Verb::Settings(verb)) => Ok(verb.operation().expect("something to change")),
-        Noun::Network(network::Verb::Create(verb)) => alone(async |client| verb.operation(client).await),
-        Noun::Network(network::Verb::Update(verb)) => alone(async |client| verb.operation(client).await),
+        Noun::Network(network::Verb::Create(verb)) => {
+            without_replicas(async |client| verb.operation(client).await)
+        }
+        Noun::Network(network::Verb::Update(verb)) => {
+            without_replicas(async |client| verb.operation(client).await)
+        }
         Noun::Network(network::Verb::Delete(verb)) => Ok(verb.operation()),
         other => panic!("{other:?} writes nothing"),
     }
 }
 
 /// Builds an operation with a client that has no reachable replica.
-fn alone(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Operation> {
+fn without_replicas(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Operation> {
     let mut client = Client::new(ClientConfig {
         endpoints: vec!["127.0.0.1:1".into()],
         security: Security::Plaintext,
@@ -58,14 +62,14 @@ fn check(words: &str, expected: Expect) {
 }
 
 fn check_usage(words: &str, expected: Expect) {
-    let told = match Cli::try_parse_from(words.split_whitespace()) {
+    let message = match Cli::try_parse_from(words.split_whitespace()) {
         Ok(_) => operation(words).unwrap_err().to_string(),
         Err(error) => {
             assert_eq!(error.exit_code(), 2);
             error.to_string().lines().next().unwrap_or_default().to_owned()
         }
     };
-    expected.assert_eq(&told);
+    expected.assert_eq(&message);
 }
 
 #[test]
@@ -174,7 +178,7 @@ fn moves() {
 }
 
 #[test]
-fn lengths_of_time_are_said_with_their_unit() {
+fn an_invalid_duration_is_refused_with_examples() {
     check_usage(
         "asterctl audit --since yesterday",
         expect![
@@ -208,7 +212,7 @@ fn settings() {
 }
 
 #[test]
-fn what_dies_is_told_by_its_kind() {
+fn kill_arguments_need_a_known_kind() {
     let words = "asterctl whatif --kill host:p1/a --kill link:p1/a,p2/a --kill controller:2";
     let Noun::Whatif(whatif) = parse(words) else { unreachable!() };
     assert_eq!(whatif.request().kill.len(), 3);
@@ -222,7 +226,7 @@ fn what_dies_is_told_by_its_kind() {
 }
 
 #[test]
-fn what_makes_no_sense_is_wrong_usage() {
+fn invalid_arguments_are_usage_errors() {
     check_usage("asterctl pool add -p", expect!["error: unexpected argument '-p' found"]);
     check_usage(
         "asterctl pool add p/1",

@@ -21,7 +21,7 @@ use crate::{
     connection::ConnectionArgs,
     exit::usage,
     output,
-    top::{Screen, Tab, Wish, ask::Asker, frame},
+    top::{KeyAction, Screen, Tab, frame, poller::Poller},
 };
 
 /// Show replicas, alarms, networks, hosts and events live.
@@ -63,19 +63,19 @@ impl Top {
                 "top needs a terminal: `asterctl top --once` prints one frame, `asterctl status -o json` prints JSON",
             ));
         }
-        let mut asker = Asker::new(connection.client()?);
+        let mut poller = Poller::new(connection.client()?);
         let mut screen = Screen::of(self.tab, self.filter);
         if self.once {
-            screen.take(Ok(asker.ask(self.tab).await?), Instant::now());
+            screen.update(Ok(poller.poll(self.tab).await?), Instant::now());
             return output::data(&frame::text(&screen, Instant::now()));
         }
-        let (shown, looked_at) = watch::channel(self.tab);
+        let (shown, open_tab) = watch::channel(self.tab);
         let (answer, answers) = mpsc::channel(1);
         let mut terminal = ratatui::try_init().context("setting up the terminal")?;
         let ended = tokio::select! {
             ended = watch_live(&mut terminal, screen, &shown, answers) => ended,
             // The poller ends only when the receiver is dropped.
-            () = asker.run(self.every, looked_at, answer) => Ok(()),
+            () = poller.run(self.every, open_tab, answer) => Ok(()),
         };
         ratatui::restore();
         ended
@@ -97,7 +97,7 @@ async fn watch_live(
             event = events.recv() => match event.context("the terminal was closed")?? {
                 Event::Key(key) => {
                     let room = frame::room(&screen, terminal.get_frame().area());
-                    if screen.press(key, room) == Wish::Quit {
+                    if screen.press(key, room) == KeyAction::Quit {
                         return Ok(());
                     }
                     shown.send_if_modified(|tab| std::mem::replace(tab, screen.tab) != screen.tab);
@@ -105,7 +105,7 @@ async fn watch_live(
                 // The loop redraws after every event.
                 Event::Resize(..) | Event::FocusGained | Event::FocusLost | Event::Mouse(_) | Event::Paste(_) => {}
             },
-            Some(answer) = answers.recv() => screen.take(answer, Instant::now()),
+            Some(answer) = answers.recv() => screen.update(answer, Instant::now()),
             _ = seconds.tick() => {}
         }
     }

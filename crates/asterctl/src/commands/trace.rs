@@ -14,7 +14,7 @@ use crate::{
     trace::Path,
     view::{
         View as _, index_of,
-        trace::{EndView, TraceView, other_vlan},
+        trace::{EndView, TraceView, vlan_mismatch},
         verification::ProblemView,
     },
 };
@@ -53,7 +53,7 @@ impl Trace {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let from = find(context, &self.from).await?;
         let to = find(context, &self.to).await?;
-        let (index, topologies) = shared(context, &from, &to).await?;
+        let (index, topologies) = common_topologies(context, &from, &to).await?;
         let mut traces = Vec::new();
         for topology in &topologies {
             let pairs = pairs(topology, &from, &to);
@@ -64,7 +64,7 @@ impl Trace {
             }
         }
         if traces.is_empty() {
-            let (from, to) = (from.place(&self.from), to.place(&self.to));
+            let (from, to) = (from.describe(&self.from), to.describe(&self.to));
             return Err(Problem::NotWell(format!("no network connects {from} and {to}")).into());
         }
         output::data(&match self.output.output {
@@ -104,7 +104,7 @@ async fn find(context: &mut Context, what: &str) -> Result<End> {
 }
 
 /// The log index, and the topologies of the networks that may connect both ends.
-async fn shared(context: &mut Context, from: &End, to: &End) -> Result<(u64, Vec<v1::Topology>)> {
+async fn common_topologies(context: &mut Context, from: &End, to: &End) -> Result<(u64, Vec<v1::Topology>)> {
     let networks = match (from.networks(), to.networks()) {
         (Some(from), Some(to)) => from.intersection(&to).cloned().map(Some).collect(),
         (Some(networks), None) | (None, Some(networks)) => networks.into_iter().map(Some).collect(),
@@ -134,7 +134,7 @@ fn trace(topology: &v1::Topology, found: &[v1::Problem], (from, to): (EndView, E
         let text = format!("no tunnels that are up connect {} and {}", from.host, to.host);
         problems.push(ProblemView::broken(text, ""));
     }
-    problems.splice(0..0, other_vlan(&from, &to));
+    problems.splice(0..0, vlan_mismatch(&from, &to));
     let path = match path {
         Path::Whole(hosts) => hosts.into_iter().map(str::to_owned).collect(),
         Path::Broken(_) => Vec::new(),
@@ -174,7 +174,7 @@ impl End {
     }
 
     /// `web (on blue, green)`
-    fn place(&self, name: &str) -> String {
+    fn describe(&self, name: &str) -> String {
         self.networks().map_or_else(
             || name.to_owned(),
             |networks| format!("{name} (on {})", networks.into_iter().collect::<Vec<_>>().join(", ")),

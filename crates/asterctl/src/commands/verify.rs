@@ -45,7 +45,7 @@ impl Verify {
         let index = index_of(answer.mark);
         let view = VerificationView::from(answer);
         output::data(&output::item(self.output.output, Some(index), &view)?)?;
-        match (view.is_well, view.is_ill()) {
+        match (view.is_well, view.has_faults()) {
             (true, _) => Ok(()),
             (false, false) => Err(Problem::NotReached(view.summary()).into()),
             (false, true) => Err(Problem::NotWell(view.summary()).into()),

@@ -15,7 +15,7 @@ pub struct Facts {
     pub topologies: Vec<v1::Topology>,
     /// The leader's observations, or why they are unavailable. Without them, pools, hosts and networks may be
     /// stale.
-    pub seen: Result<Seen, String>,
+    pub seen: Result<LeaderFacts, String>,
     /// The certificate of this client.
     pub own: Option<OwnCertificate>,
 }
@@ -28,7 +28,7 @@ pub struct OwnCertificate {
 }
 
 #[derive(Debug)]
-pub struct Seen {
+pub struct LeaderFacts {
     pub verification: v1::Verification,
 }
 
@@ -60,7 +60,7 @@ impl Facts {
                     Err(failure) => Err(failure),
                 };
                 facts.seen =
-                    seen.map(|verification| Seen { verification }).map_err(|failure| failure.message);
+                    seen.map(|verification| LeaderFacts { verification }).map_err(|failure| failure.message);
             }
         }
         if facts.seen.is_err() {

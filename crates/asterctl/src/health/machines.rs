@@ -90,20 +90,20 @@ impl Clocks {
 
     fn examine(&self, about: &str, replica: &v1::Replica) -> Option<Symptom> {
         let ahead = replica.clock_ahead_ms?.saturating_sub(self.ahead);
-        let doubt = i64::from(replica.round_trip_ms.unwrap_or(0) / 2);
-        let sure = (ahead.saturating_abs() - doubt).max(0);
+        let uncertainty = i64::from(replica.round_trip_ms.unwrap_or(0) / 2);
+        let least_offset = (ahead.saturating_abs() - uncertainty).max(0);
         let is_off = self.off.contains(&replica.node);
-        let severity = if is_off || sure >= CLOCK_CRITICAL_MS {
+        let severity = if is_off || least_offset >= CLOCK_CRITICAL_MS {
             Severity::Critical
-        } else if sure >= CLOCK_WARNING_MS {
+        } else if least_offset >= CLOCK_WARNING_MS {
             Severity::Warning
         } else {
             return None;
         };
-        let way = if ahead > 0 { "ahead of" } else { "behind" };
+        let direction = if ahead > 0 { "ahead of" } else { "behind" };
         let consequence = if is_off { ": it does not lead while another can" } else { "" };
         let what =
-            format!("its clock is {} {way} {}{consequence}", Gap(ahead.unsigned_abs()), self.reference);
+            format!("its clock is {} {direction} {}{consequence}", Gap(ahead.unsigned_abs()), self.reference);
         Some(
             Symptom::new(Check::Clock, severity, about, what)
                 .remedy("run chrony or another NTP client on every node"),
@@ -141,7 +141,7 @@ pub(super) fn certificate_severity(now_ms: u64, ends_ms: u64) -> Option<Severity
     }
 }
 
-pub(super) fn certificate_when(now_ms: u64, ends_ms: u64) -> String {
+pub(super) fn expiry_text(now_ms: u64, ends_ms: u64) -> String {
     match days_left(now_ms, ends_ms) {
         ..0 => "ended".to_owned(),
         0 => "ends today".to_owned(),
@@ -152,7 +152,7 @@ pub(super) fn certificate_when(now_ms: u64, ends_ms: u64) -> String {
 
 fn certificate(about: &str, now_ms: u64, certificate: &v1::CertificateEnd) -> Option<Symptom> {
     let severity = certificate_severity(now_ms, certificate.ends_ms)?;
-    let when = certificate_when(now_ms, certificate.ends_ms);
+    let when = expiry_text(now_ms, certificate.ends_ms);
     let what = format!("the certificate `{}` {when}", certificate.key);
     let remedy =
         "run `asterctl pki renew`, and replace the old certificate; OPERATIONS: Certificates and roles";

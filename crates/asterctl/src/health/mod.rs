@@ -3,11 +3,11 @@
 //! [`Facts`] are read from the cluster, and the pure function [`examine`] evaluates them, so that `status`,
 //! `check` and `doctor` agree. Each threshold is defined beside its check. Checks change nothing.
 
+mod client_certificates;
 mod facts;
-pub mod losses;
+pub mod lost_changes;
 mod machines;
 mod networks;
-mod people;
 mod replicas;
 #[cfg(test)]
 pub mod tests;
@@ -16,7 +16,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 #[cfg(test)]
-pub use facts::Seen;
+pub use facts::LeaderFacts;
 pub use facts::{Facts, OwnCertificate};
 
 /// A health check.
@@ -125,16 +125,16 @@ impl Symptom {
 /// Runs all checks, and returns the symptoms, worst first.
 pub fn examine(facts: &Facts) -> Vec<Symptom> {
     let mut found = replicas::examine(&facts.cluster);
-    found.extend(losses::examine(&facts.cluster));
+    found.extend(lost_changes::examine(&facts.cluster));
     found.extend(machines::examine(&facts.cluster));
-    found.extend(people::examine(facts));
+    found.extend(client_certificates::examine(facts));
     found.extend(networks::examine(facts));
     found.sort_by(|a, b| b.severity.cmp(&a.severity).then_with(|| a.cmp(b)));
     found
 }
 
 /// `1 of 3 voters answers`, `2 of 3 voters answer`
-fn answer(count: usize, of: usize) -> String {
+fn voters_text(count: usize, of: usize) -> String {
     let verb = if count == 1 { "answers" } else { "answer" };
     format!("{count} of {of} voters {verb}")
 }

@@ -15,8 +15,8 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     let problems = &seen.verification.problems;
     let mut found: Vec<Symptom> = problems.iter().map(problem).collect();
     // Skip hosts that `verify` has already reported in more detail.
-    let told: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
-    let silent = facts.hosts.iter().filter(|host| !told.contains(host.name.as_str()));
+    let reported: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
+    let silent = facts.hosts.iter().filter(|host| !reported.contains(host.name.as_str()));
     found.extend(silent.filter_map(host));
     found.extend(facts.pools.iter().filter_map(pool));
     found.extend(facts.pools.iter().flat_map(unserved_vms));
@@ -34,11 +34,11 @@ fn unknown(why: &str) -> Vec<Symptom> {
 }
 
 fn problem(problem: &v1::Problem) -> Symptom {
-    use v1::problem::Severity as Told;
+    use v1::problem::Severity as ProblemSeverity;
     let severity = match problem.severity() {
-        Told::Broken => Severity::Critical,
-        Told::Degraded => Severity::Warning,
-        Told::ComingUp | Told::Note | Told::Unspecified => Severity::Note,
+        ProblemSeverity::Broken => Severity::Critical,
+        ProblemSeverity::Degraded => Severity::Warning,
+        ProblemSeverity::ComingUp | ProblemSeverity::Note | ProblemSeverity::Unspecified => Severity::Note,
     };
     let check = match problem.kind() {
         Kind::Unreachable
@@ -108,14 +108,14 @@ fn remedy(problem: &v1::Problem) -> String {
 fn host(host: &v1::Host) -> Option<Symptom> {
     let status = host.status.as_ref()?;
     let about = format!("host {}", host.name);
-    let told = |severity, what: String| Symptom::new(Check::Hosts, severity, about, what);
+    let symptom = |severity, what: String| Symptom::new(Check::Hosts, severity, about, what);
     if status.phase() == v1::LanePhase::Blocked {
         let what = format!("Asterism can't change it: {}", status.waiting_for);
-        return Some(told(Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
+        return Some(symptom(Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
     }
     if status.session() == v1::Session::Lost {
         let what = format!("its OVSDB does not answer: {}", status.last_error);
-        return Some(told(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"));
+        return Some(symptom(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"));
     }
     None
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::v1::{self, replica::Status};
 
-use super::{Check, Severity, Symptom, answer};
+use super::{Check, Severity, Symptom, voters_text};
 use crate::view::upgrade::level;
 
 /// The lag, in entries, above which a replica gets a warning: it will soon need a snapshot.
@@ -25,11 +25,11 @@ fn reachable(replica: &v1::Replica) -> Option<&v1::ReplicaStatus> {
 
 fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     use Severity::{Critical, Note, Warning};
-    let told =
+    let symptom =
         |severity, about: &str, what: String| Symptom::new(Check::QuorumCritical, severity, about, what);
     if cluster.cluster_id.is_none() {
         let what = "it is not initialised".to_owned();
-        return vec![told(Critical, "cluster", what).remedy("`asterctl cluster init`, once")];
+        return vec![symptom(Critical, "cluster", what).remedy("`asterctl cluster init`, once")];
     }
     let voters: Vec<&v1::Replica> = cluster.replicas.iter().filter(|replica| replica.is_voter).collect();
     let takes_part = |voter: &&&v1::Replica| reachable(voter).is_some() && voter.refused.is_empty();
@@ -39,41 +39,41 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     if left < majority {
         let what = format!(
             "no quorum: {}, and {majority} are needed; nothing can be changed, networks keep working",
-            answer(left, all)
+            voters_text(left, all)
         );
         let remedy = "start the replicas that don't answer; OPERATIONS: `no quorum`, or no leader";
-        found.push(told(Critical, "cluster", what).remedy(remedy));
+        found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if cluster.leader.is_none() {
-        let what = format!("no replica leads, although {}", answer(left, all));
+        let what = format!("no replica leads, although {}", voters_text(left, all));
         let remedy = "check again in a second; if there is still no leader, check the replicas' logs and the network \
             between them";
-        found.push(told(Critical, "cluster", what).remedy(remedy));
+        found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if left < all && left == majority {
-        let what = format!("{}: one more failure costs the quorum", answer(left, all));
-        found.push(told(Warning, "cluster", what).remedy("restart the replicas that don't answer"));
+        let what = format!("{}: one more failure costs the quorum", voters_text(left, all));
+        found.push(symptom(Warning, "cluster", what).remedy("restart the replicas that don't answer"));
     } else if all % 2 == 0 {
-        let bears = (all - 1) / 2;
-        let what = format!("{all} voters tolerate no more failures than {}: {bears}", all - 1);
-        found.push(told(Note, "cluster", what).remedy("run an odd number of replicas"));
+        let tolerated = (all - 1) / 2;
+        let what = format!("{all} voters tolerate no more failures than {}: {tolerated}", all - 1);
+        found.push(symptom(Note, "cluster", what).remedy("run an odd number of replicas"));
     } else if all == 1 {
         let what = "one voter tolerates no failure".to_owned();
-        found.push(told(Note, "cluster", what).remedy("run three replicas"));
+        found.push(symptom(Note, "cluster", what).remedy("run three replicas"));
     }
     for replica in &cluster.replicas {
         let about = format!("replica {}", replica.node);
         if !replica.refused.is_empty() {
             let what = format!("is refused by the others: {}", replica.refused);
-            found.push(told(Critical, &about, what).remedy("OPERATIONS: A replica lost data"));
+            found.push(symptom(Critical, &about, what).remedy("OPERATIONS: A replica lost data"));
         }
         match &replica.status {
             Some(Status::Unreachable(why)) => found.push(
-                told(Warning, &about, format!("does not answer at {}: {why}", replica.address))
+                symptom(Warning, &about, format!("does not answer at {}: {why}", replica.address))
                     .remedy("OPERATIONS: A controller is down"),
             ),
             Some(Status::Reachable(status)) => {
                 if let Some(lag) = status.lag.filter(|lag| *lag > LAG) {
                     let what = format!("is {lag} entries behind the leader");
-                    found.push(told(Warning, &about, what).remedy("check its disk and its network"));
+                    found.push(symptom(Warning, &about, what).remedy("check its disk and its network"));
                 }
             }
             None => {}
@@ -84,7 +84,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     if cluster.settings.as_ref().is_some_and(is_read_only) {
         let what = "read-only mode: the leader changes nothing".to_owned();
         found.push(
-            told(Note, "cluster", what)
+            symptom(Note, "cluster", what)
                 .remedy("`asterctl cluster settings --mode active` when you are ready"),
         );
     }
@@ -102,10 +102,10 @@ fn versions(cluster: &v1::ClusterStatus) -> Option<Symptom> {
         (format!("replicas run different versions: {versions}"), "finish the upgrade; OPERATIONS: Upgrade")
     } else {
         let (newest, _) = known.first()?;
-        let is_open = level(cluster.feature_level) >= *newest;
+        let is_finalized = level(cluster.feature_level) >= *newest;
         let what = format!("features of level {newest} are disabled until the upgrade is finalized");
         let remedy = "run `asterctl upgrade finalize` once no replica needs the older version";
-        (!is_open).then_some((what, remedy))?
+        (!is_finalized).then_some((what, remedy))?
     };
     Some(Symptom::new(Check::QuorumCritical, Severity::Note, "cluster", what).remedy(remedy))
 }

@@ -70,7 +70,7 @@ pub fn healthy() -> Facts {
         hosts: ["p1/a", "p1/b"].map(host).into(),
         networks: vec![network],
         topologies: vec![topology],
-        seen: Ok(Seen { verification: v1::Verification::default() }),
+        seen: Ok(LeaderFacts { verification: v1::Verification::default() }),
         own: Some(OwnCertificate { name: "admin".into(), ends_ms: NOW_MS + 20 * DAY_MS }),
     }
 }
@@ -99,10 +99,10 @@ fn lose(facts: &mut Facts, node: usize) {
 }
 
 fn check(facts: &Facts, expected: Expect) {
-    expected.assert_eq(&DiagnosisView::of(&Check::ALL, examine(facts)).prescription());
+    expected.assert_eq(&DiagnosisView::of(&Check::ALL, examine(facts)).text_with_remedies());
 }
 
-fn ill() -> Facts {
+fn faulty() -> Facts {
     let mut facts = healthy();
     lose(&mut facts, 3);
     facts.cluster.replicas[1].clock_ahead_ms = Some(-2500);
@@ -117,7 +117,7 @@ fn ill() -> Facts {
         text: text.into(),
         ..Default::default()
     };
-    facts.seen = Ok(Seen {
+    facts.seen = Ok(LeaderFacts {
         verification: v1::Verification {
             problems: vec![
                 problem(
@@ -137,7 +137,7 @@ fn ill() -> Facts {
 }
 
 #[test]
-fn nothing_is_said_of_a_cluster_that_is_well() {
+fn a_healthy_cluster_has_no_symptoms() {
     check(
         &healthy(),
         expect![[r#"
@@ -147,9 +147,9 @@ fn nothing_is_said_of_a_cluster_that_is_well() {
 }
 
 #[test]
-fn each_ill_has_its_remedy_and_the_worst_comes_first() {
+fn symptoms_have_remedies_and_the_worst_comes_first() {
     check(
-        &ill(),
+        &faulty(),
         expect![[r#"
             critical  replica 2: 100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
                 do: free disk space there; a full disk stops the replica
@@ -190,7 +190,7 @@ fn backups_that_fail_are_an_alarm_with_the_time_of_the_last_one() {
 }
 
 #[test]
-fn people_are_told_that_their_certificates_end_by_name() {
+fn expiring_client_certificates_are_named() {
     let mut facts = healthy();
     facts.own = Some(OwnCertificate { name: "admin".into(), ends_ms: NOW_MS + 2 * DAY_MS });
     for (node, name, days) in [(1, "alice", 5), (2, "alice", 9), (2, "admin", 2), (3, "bob", 40)] {
@@ -210,7 +210,7 @@ fn people_are_told_that_their_certificates_end_by_name() {
 }
 
 #[test]
-fn the_clock_that_is_wrong_is_named_whoever_is_asked() {
+fn every_replica_names_the_same_wrong_clock() {
     const FAR: i64 = 20 * DAY_MS as i64;
     for (asked, ahead) in [(1, [0, FAR, 0]), (2, [-FAR, 0, -FAR])] {
         let mut facts = healthy();
@@ -240,7 +240,7 @@ fn the_clock_that_is_wrong_is_named_whoever_is_asked() {
 }
 
 #[test]
-fn lost_changes_are_told_with_their_time_and_the_ways_on() {
+fn lost_changes_are_reported_with_time_and_remedies() {
     let mut facts = healthy();
     status(&mut facts, 1).lost_changes = Some(v1::LostChanges {
         hosts: ["p1/a", "p1/b"].map(str::to_owned).into(),
@@ -260,7 +260,7 @@ fn lost_changes_are_told_with_their_time_and_the_ways_on() {
 }
 
 #[test]
-fn a_minority_says_what_it_cannot_tell() {
+fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
     let mut facts = healthy();
     lose(&mut facts, 2);
     lose(&mut facts, 3);
@@ -286,7 +286,7 @@ fn a_minority_says_what_it_cannot_tell() {
 }
 
 #[test]
-fn replicas_that_differ_are_critical_whether_they_are_level_or_not() {
+fn different_digests_are_critical_even_if_replicas_lag() {
     let mut facts = healthy();
     status(&mut facts, 3).digest = "bb".into();
     check(
@@ -314,7 +314,7 @@ fn replicas_that_differ_are_critical_whether_they_are_level_or_not() {
 }
 
 #[test]
-fn thresholds_are_where_they_are_said_to_be() {
+fn severities_change_at_their_thresholds() {
     let of = |change: &dyn Fn(&mut Facts)| {
         let mut facts = healthy();
         change(&mut facts);
@@ -351,7 +351,7 @@ fn thresholds_are_where_they_are_said_to_be() {
 
 #[test]
 fn checks_are_a_table_and_a_document() {
-    let view = DiagnosisView::of(&[Check::Disk, Check::Clock, Check::Pools], examine(&ill()));
+    let view = DiagnosisView::of(&[Check::Disk, Check::Clock, Check::Pools], examine(&faulty()));
     expect![[r#"
         CHECK  RESULT    FOUND
         disk   critical  1
@@ -458,7 +458,7 @@ fn a_cluster_fits_on_a_screen() {
         warning   replica 2     its clock is 2500 ms behind the clock of the contacted replica
         warning   network blue  p1 has no standby
     "#]]
-    .assert_eq(&show(ill()));
+    .assert_eq(&show(faulty()));
     let mut minority = healthy();
     lose(&mut minority, 2);
     lose(&mut minority, 3);

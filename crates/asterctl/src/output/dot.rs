@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use asterism_api::v1;
 
 use super::{svg::palette, tree::properties};
-use crate::view::topology::{root_of, stands_by};
+use crate::view::topology::{is_inactive, root_of};
 
 /// One network as a graph of one cluster per pool.
 pub fn render(topology: &v1::Topology) -> String {
@@ -54,7 +54,7 @@ fn write_star(text: &mut String, star: &v1::Star, root: Option<&str>, color: &st
 
 /// Inactive links have no weight, so that only active links determine the layout.
 fn link_style(link: &v1::Link) -> &'static str {
-    match (link.state(), stands_by(link)) {
+    match (link.state(), is_inactive(link)) {
         (v1::LinkState::Down, false) => "style=dashed, color=\"#d1495b\"",
         (v1::LinkState::Down, true) => "style=dotted, color=\"#d1495b\", constraint=false, weight=0",
         (v1::LinkState::Up, false) => "style=solid",

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn standbys_have_a_mark_and_whoever_uses_his_second_way_says_so() {
+    fn standbys_and_active_backup_links_are_marked() {
         expect![[r#"
             blue: vxlan, VNI 100, MTU 1400, dual, fast
             ★ p1/a  10.20.1.1  root of p1 (preferred, since 2026-02-25T06:13:20Z)
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_under_way_stands_below_the_tree() {
+    fn moves_are_listed_below_the_tree() {
         let text = render(&moving_pools());
         let below: Vec<&str> = text.lines().filter(|line| line.starts_with('→')).collect();
         expect![[r#"
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_says_from_whom() {
+    fn a_drain_shows_its_extent() {
         let drain = |extent: i32| drained(&v1::Drain { host: "p2/b".into(), extent });
         let of = |extent: v1::DrainExtent| drain(extent.into());
         assert_eq!(of(v1::DrainExtent::Standby), "p2/b is drained of its standby");

@@ -36,7 +36,7 @@ impl Tab {
     }
 
     /// The index in [`Self::ALL`].
-    pub fn place(self) -> usize {
+    pub fn index(self) -> usize {
         self as usize
     }
 }

@@ -82,21 +82,21 @@ fn replica_rows(cluster: &ClusterView) -> Vec<Vec<String>> {
 fn head_line(screen: &Screen, now: Instant) -> Line<'static> {
     let Some(answer) = &screen.answer else { return "connecting to the cluster".into() };
     let mut line = Line::from(vec![answer.cluster.headline().bold()]);
-    let mut tell = |text: String, color| line.push_span(Span::styled(format!("; {text}"), color));
+    let mut append = |text: String, color| line.push_span(Span::styled(format!("; {text}"), color));
     if let Some(why) = &answer.stale {
-        tell(format!("stale data: {}", one_line(why)), Color::Yellow);
+        append(format!("stale data: {}", one_line(why)), Color::Yellow);
     }
     let seconds = screen.answered_at.map_or(0, |at| now.duration_since(at).as_secs());
     if screen.problem.is_some() || seconds >= OLD_SECONDS {
-        tell(format!("seen {} ago", counted(seconds, "second")), Color::Red);
+        append(format!("seen {} ago", counted(seconds, "second")), Color::Red);
     }
     line
 }
 
 fn tabs_line(screen: &Screen) -> Line<'static> {
     let mut line = Line::default();
-    for (place, tab) in (1..).zip(Tab::ALL) {
-        let title = format!(" {place} {} ", tab.title());
+    for (index, tab) in (1..).zip(Tab::ALL) {
+        let title = format!(" {index} {} ", tab.title());
         line.push_span(if tab == screen.tab { title.reversed() } else { title.into() });
     }
     if screen.is_typing || !screen.filter.is_empty() {
@@ -151,7 +151,7 @@ fn draw_table(headers: &[&str], rows: &[&[String]], above: usize, area: Rect, bu
     });
     let shown = rows.iter().skip(above).take(usize::from(area.height));
     let shown = shown.map(|row| {
-        Row::new(row.iter().map(|cell| Span::styled(or_none(cell), tone(cell))).collect::<Vec<_>>())
+        Row::new(row.iter().map(|cell| Span::styled(or_none(cell), cell_style(cell))).collect::<Vec<_>>())
     });
     Table::new(shown, widths.collect::<Vec<_>>())
         .header(Row::new(headers.to_vec()).bold())
@@ -170,7 +170,7 @@ fn widths(headers: &[&str], rows: &[&[String]]) -> Vec<u16> {
 }
 
 /// Highlights cells that show a problem.
-fn tone(cell: &str) -> Style {
+fn cell_style(cell: &str) -> Style {
     let is_short =
         cell.split_once('/').is_some_and(|(is, of)| match (is.parse::<u32>(), of.parse::<u32>()) {
             (Ok(is), Ok(of)) => is < of,

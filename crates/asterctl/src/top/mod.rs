@@ -4,11 +4,11 @@
 //! Everything but [`poller`] is pure: keys and answers change the screen, and a frame is a function of it.
 
 pub mod answer;
-pub mod ask;
 pub mod frame;
+pub mod poller;
 pub mod screen;
 #[cfg(test)]
 mod tests;
 
 pub use answer::{Answer, Page, Tab};
-pub use screen::{Screen, Wish};
+pub use screen::{KeyAction, Screen};

@@ -36,7 +36,7 @@ pub struct Arrangement {
 
 /// What the caller must do after a key press.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wish {
+pub enum KeyAction {
     Nothing,
     Quit,
 }
@@ -47,11 +47,11 @@ impl Screen {
     }
 
     pub fn arrangement(&self) -> Arrangement {
-        self.arrangements[self.tab.place()]
+        self.arrangements[self.tab.index()]
     }
 
     /// Stores the result of a poll. Data for a tab that is no longer open is ignored.
-    pub fn take(&mut self, answer: anyhow::Result<Answer>, now: Instant) {
+    pub fn update(&mut self, answer: anyhow::Result<Answer>, now: Instant) {
         match answer {
             Ok(answer) if answer.tab == self.tab => {
                 self.answer = Some(answer);
@@ -65,25 +65,25 @@ impl Screen {
 
     /// Handles a key. `room` is the number of visible table rows.
     #[allow(clippy::wildcard_enum_match_arm)] // most keys mean nothing
-    pub fn press(&mut self, key: KeyEvent, room: usize) -> Wish {
+    pub fn press(&mut self, key: KeyEvent, room: usize) -> KeyAction {
         if key.kind == KeyEventKind::Release {
-            return Wish::Nothing;
+            return KeyAction::Nothing;
         }
         if key.modifiers.contains(KeyModifiers::CONTROL) {
-            return if key.code == KeyCode::Char('c') { Wish::Quit } else { Wish::Nothing };
+            return if key.code == KeyCode::Char('c') { KeyAction::Quit } else { KeyAction::Nothing };
         }
         if self.is_typing {
             self.type_filter(key.code);
-            return Wish::Nothing;
+            return KeyAction::Nothing;
         }
         let last = self.rows().len().saturating_sub(room);
         let columns = self.answer.as_ref().map_or(0, |answer| answer.page.columns.len());
-        let at = &mut self.arrangements[self.tab.place()];
+        let at = &mut self.arrangements[self.tab.index()];
         match key.code {
-            KeyCode::Char('q') => return Wish::Quit,
-            KeyCode::Tab => self.turn_to((self.tab.place() + 1) % Tab::ALL.len()),
-            KeyCode::BackTab => self.turn_to((self.tab.place() + Tab::ALL.len() - 1) % Tab::ALL.len()),
-            KeyCode::Char(digit @ '1'..='4') => self.turn_to(digit as usize - '1' as usize),
+            KeyCode::Char('q') => return KeyAction::Quit,
+            KeyCode::Tab => self.select_tab((self.tab.index() + 1) % Tab::ALL.len()),
+            KeyCode::BackTab => self.select_tab((self.tab.index() + Tab::ALL.len() - 1) % Tab::ALL.len()),
+            KeyCode::Char(digit @ '1'..='4') => self.select_tab(digit as usize - '1' as usize),
             KeyCode::Up | KeyCode::Char('k') => at.above = at.above.min(last).saturating_sub(1),
             KeyCode::Down | KeyCode::Char('j') => at.above = last.min(at.above + 1),
             KeyCode::PageUp => at.above = at.above.min(last).saturating_sub(room),
@@ -103,12 +103,12 @@ impl Screen {
             KeyCode::Esc => self.filter.clear(),
             _ => {}
         }
-        Wish::Nothing
+        KeyAction::Nothing
     }
 
-    fn turn_to(&mut self, place: usize) {
-        if Tab::ALL[place] != self.tab {
-            self.tab = Tab::ALL[place];
+    fn select_tab(&mut self, index: usize) {
+        if Tab::ALL[index] != self.tab {
+            self.tab = Tab::ALL[index];
             // Keep the cluster summary until the new data arrives.
             if let Some(answer) = &mut self.answer {
                 answer.page = super::Page::default();

@@ -24,7 +24,7 @@ fn check(screen: &Screen, now: Instant, expected: Expect) {
 
 fn press(screen: &mut Screen, keys: impl IntoIterator<Item = KeyCode>) {
     for key in keys {
-        assert_eq!(screen.press(KeyEvent::new(key, KeyModifiers::NONE), 8), Wish::Nothing);
+        assert_eq!(screen.press(KeyEvent::new(key, KeyModifiers::NONE), 8), KeyAction::Nothing);
     }
 }
 
@@ -75,7 +75,7 @@ fn a_cluster_with_an_alarm() {
             q quit  Tab 1-4 turn  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
         "#]],
     );
-    screen.take(Ok(answer(Tab::Cluster, Page::alarms(&[alarm]))), now);
+    screen.update(Ok(answer(Tab::Cluster, Page::alarms(&[alarm]))), now);
     check(
         &screen,
         now,
@@ -100,7 +100,7 @@ fn a_cluster_with_an_alarm() {
 fn rows_are_sorted_filtered_and_moved() {
     let now = Instant::now();
     let mut screen = Screen::of(Tab::Hosts, String::new());
-    screen.take(Ok(hosts()), now);
+    screen.update(Ok(hosts()), now);
     press(
         &mut screen,
         [KeyCode::Char('s'), KeyCode::Char('r'), KeyCode::Down, KeyCode::Right, KeyCode::Right],
@@ -149,8 +149,8 @@ fn rows_are_sorted_filtered_and_moved() {
 fn a_cluster_that_is_silent_is_shown_as_it_was_last_seen() {
     let now = Instant::now();
     let mut screen = Screen::of(Tab::Hosts, String::new());
-    screen.take(Ok(hosts()), now);
-    screen.take(Err(anyhow::anyhow!("no replica answers")), now);
+    screen.update(Ok(hosts()), now);
+    screen.update(Err(anyhow::anyhow!("no replica answers")), now);
     press(&mut screen, [KeyCode::End]);
     check(
         &screen,
@@ -171,7 +171,7 @@ fn a_cluster_that_is_silent_is_shown_as_it_was_last_seen() {
     "#]],
     );
     press(&mut screen, [KeyCode::Tab]);
-    screen.take(Ok(hosts()), now);
+    screen.update(Ok(hosts()), now);
     assert_eq!(screen.rows().len(), 0, "an answer about another tab comes too late");
 }
 
@@ -180,7 +180,7 @@ fn q_and_control_c_end_it() {
     let mut screen = Screen::default();
     press(&mut screen, [KeyCode::Char('/'), KeyCode::Char('q'), KeyCode::Esc]);
     let mut pressed = |code, modifiers| screen.press(KeyEvent::new(code, modifiers), 8);
-    assert_eq!(pressed(KeyCode::Char('q'), KeyModifiers::NONE), Wish::Quit);
-    assert_eq!(pressed(KeyCode::Char('/'), KeyModifiers::NONE), Wish::Nothing);
-    assert_eq!(pressed(KeyCode::Char('c'), KeyModifiers::CONTROL), Wish::Quit);
+    assert_eq!(pressed(KeyCode::Char('q'), KeyModifiers::NONE), KeyAction::Quit);
+    assert_eq!(pressed(KeyCode::Char('/'), KeyModifiers::NONE), KeyAction::Nothing);
+    assert_eq!(pressed(KeyCode::Char('c'), KeyModifiers::CONTROL), KeyAction::Quit);
 }

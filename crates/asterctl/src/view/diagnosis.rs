@@ -50,27 +50,27 @@ impl DiagnosisView {
     /// `1 critical, 2 warnings`
     pub fn summary(&self) -> String {
         let count = |severity| self.symptoms.iter().filter(|it| it.severity == severity).count();
-        let told = [
+        let parts = [
             (count(Severity::Critical), "critical".to_owned()),
             (count(Severity::Unknown), "unknown".to_owned()),
         ];
-        let mut told: Vec<String> = told
+        let mut parts: Vec<String> = parts
             .into_iter()
             .filter(|(count, _)| *count > 0)
             .map(|(count, what)| format!("{count} {what}"))
             .collect();
         let further = [(count(Severity::Warning), "warning"), (count(Severity::Note), "note")];
-        told.extend(
+        parts.extend(
             further
                 .into_iter()
                 .filter(|(count, _)| *count > 0)
                 .map(|(count, what)| counted(count as u64, what)),
         );
-        if told.is_empty() { "nothing is wrong".to_owned() } else { told.join(", ") }
+        if parts.is_empty() { "nothing is wrong".to_owned() } else { parts.join(", ") }
     }
 
     /// Lists each symptom with its remedy.
-    pub fn prescription(&self) -> String {
+    pub fn text_with_remedies(&self) -> String {
         let mut text = String::new();
         for symptom in &self.symptoms {
             let Symptom { severity, about, what, remedy, .. } = symptom;

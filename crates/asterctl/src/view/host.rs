@@ -28,7 +28,7 @@ pub struct HostView {
     /// The BFD settings of its tunnels; null without tunnels.
     pub bfd: Option<BfdView>,
     /// The host's current and upcoming roles as center or standby.
-    pub offices: Vec<OfficeView>,
+    pub offices: Vec<RoleView>,
     /// The host as its pool's XAPI reports it; null in a static pool.
     pub xapi: Option<XapiHostView>,
     /// What the leader sees; null in a stale answer.
@@ -55,7 +55,7 @@ pub struct BfdView {
 }
 
 #[derive(Debug, Serialize)]
-pub struct OfficeView {
+pub struct RoleView {
     pub network: String,
     pub rank: String,
     pub is_coming: bool,
@@ -106,7 +106,7 @@ impl From<v1::Host> for HostView {
             encryption_obstacle: host.encryption_obstacle,
             certificate: host.certificate,
             bfd: host.bfd.map(BfdView::from),
-            offices: host.offices.into_iter().map(OfficeView::from).collect(),
+            offices: host.offices.into_iter().map(RoleView::from).collect(),
             xapi: host.xapi.map(XapiHostView::from),
             status: host.status.map(HostStatusView::from),
         }
@@ -132,7 +132,7 @@ impl BfdView {
     }
 }
 
-impl From<v1::Office> for OfficeView {
+impl From<v1::Office> for RoleView {
     fn from(office: v1::Office) -> Self {
         Self {
             rank: word!(Rank, "RANK_", office.rank),
@@ -144,7 +144,7 @@ impl From<v1::Office> for OfficeView {
     }
 }
 
-impl OfficeView {
+impl RoleView {
     fn cells(&self) -> Vec<String> {
         let rank = self.rank.replace('_', " ");
         vec![
@@ -298,7 +298,7 @@ impl View for HostView {
         let offices = match self.offices.as_slice() {
             [] => String::new(),
             offices => {
-                let rows: Vec<Vec<String>> = offices.iter().map(OfficeView::cells).collect();
+                let rows: Vec<Vec<String>> = offices.iter().map(RoleView::cells).collect();
                 let table = table(&["NETWORK", "OFFICE", "GOES TO", "WAITING FOR"], &rows);
                 format!("offices:\n{}", indent(&table))
             }

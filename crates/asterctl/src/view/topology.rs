@@ -131,7 +131,7 @@ pub fn root_of(topology: &v1::Topology) -> Option<&str> {
 
 /// Whether the lower host sends through another uplink. If the leader does not know, backup links count as
 /// inactive.
-pub fn stands_by(link: &v1::Link) -> bool {
+pub fn is_inactive(link: &v1::Link) -> bool {
     link.is_active.map_or(link.is_backup, |is_active| !is_active)
 }
 

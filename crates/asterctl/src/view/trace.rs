@@ -50,7 +50,7 @@ impl From<&v1::VmInterface> for EndView {
 }
 
 /// Reports two ports with different VLAN tags, which can't reach each other on any path.
-pub fn other_vlan(from: &EndView, to: &EndView) -> Option<ProblemView> {
+pub fn vlan_mismatch(from: &EndView, to: &EndView) -> Option<ProblemView> {
     let is_port = !from.port.is_empty() && !to.port.is_empty();
     (is_port && from.vlan != to.vlan).then(|| {
         let (here, there) = (from.vlan_text(), to.vlan_text());

@@ -46,8 +46,8 @@ impl From<v1::ClusterStatus> for UpgradeView {
 }
 
 /// Versions without feature levels report 0, which means the first level.
-pub fn level(told: u32) -> u32 {
-    told.max(FeatureLevel::FIRST.number())
+pub fn level(reported: u32) -> u32 {
+    reported.max(FeatureLevel::FIRST.number())
 }
 
 impl VersionView {

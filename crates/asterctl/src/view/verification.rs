@@ -77,7 +77,7 @@ impl ProblemView {
 
 impl VerificationView {
     /// Whether anything is broken or degraded. Tunnels that are coming up don't count.
-    pub fn is_ill(&self) -> bool {
+    pub fn has_faults(&self) -> bool {
         self.broken + self.degraded > 0
     }
 
@@ -120,14 +120,14 @@ impl View for VerificationView {
                 ]
             })
             .collect();
-        let told = self.broken + self.degraded + self.coming_up + self.notes;
+        let total = self.broken + self.degraded + self.coming_up + self.notes;
         let shown = u32::try_from(self.problems.len()).unwrap_or(u32::MAX);
-        let more = match told.saturating_sub(shown) {
+        let more = match total.saturating_sub(shown) {
             0 => String::new(),
             more => indent(&format!("and {more} more")),
         };
         let table = table(&["SEVERITY", "NETWORK", "WHERE", "WHAT"], &rows);
-        let verdict = match (self.is_well, self.is_ill()) {
+        let verdict = match (self.is_well, self.has_faults()) {
             (true, _) => "all is well, with notes",
             (false, false) => "some tunnels are still coming up",
             (false, true) => "there are problems",

@@ -1,9 +1,9 @@
 //! Waits until a change has reached the `--wait` stage, and shows the progress on stderr.
 
-pub mod keys;
-mod leftovers;
-mod line;
+pub mod key_rotation;
 pub mod moves;
+mod pool_cleanup;
+mod progress_line;
 
 use std::{fmt::Write as _, pin::pin};
 
@@ -12,7 +12,7 @@ use asterism_api::{Class, Client, v1};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{args::WriteArgs, exit::Problem, output};
-use line::ProgressLine;
+use progress_line::ProgressLine;
 
 /// The maximum number of hosts named in a progress line.
 const NAMED: usize = 4;
@@ -57,7 +57,7 @@ async fn follow(
         let progress = match timeout_at(report.line.quiet_until(), &mut next).await {
             Ok(progress) => progress?,
             Err(_) => {
-                report.line.speak();
+                report.line.print();
                 next.await?
             }
         };

@@ -8,15 +8,15 @@ use asterism_api::{Class, Client, Failure, v1};
 use asterism_model::{HostRef, Name};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{leftovers, line::ProgressLine};
+use super::{pool_cleanup, progress_line::ProgressLine};
 use crate::{exit::Problem, view::topology::root_of, view::word};
 
 /// A step of a move takes a few BFD intervals.
-const LOOK_AGAIN: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long a change must stay blocked before that is reported. The leader's picture of a pool is seconds
 /// old, and the blocking VMs may be gone.
-const STAYS: Duration = Duration::from_secs(3);
+const BLOCKED_AFTER: Duration = Duration::from_secs(3);
 
 /// The condition to wait for.
 #[derive(Debug, Clone)]
@@ -49,14 +49,14 @@ pub enum Outcome {
 
 /// The result of one poll.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Look {
+pub(super) enum GoalStatus {
     Reached,
     /// Reached as far as possible.
     ReachedBut(Outcome),
     /// Still running, at this step.
-    UnderWay(String),
+    InProgress(String),
     /// Cancelled, for this reason.
-    Ended(String),
+    Cancelled(String),
 }
 
 /// Returns when the goal is reached.
@@ -67,19 +67,19 @@ pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Resul
     let deadline = Instant::now() + timeout;
     let mut line = ProgressLine::default();
     let mut last = "no replica reported the progress".to_owned();
-    let mut stays_since: Option<Instant> = None;
+    let mut blocked_since: Option<Instant> = None;
     let why = loop {
-        match timeout_at(deadline, goal.look(client)).await {
-            Ok(Ok(Look::Reached)) => {
+        match timeout_at(deadline, goal.poll(client)).await {
+            Ok(Ok(GoalStatus::Reached)) => {
                 line.end();
                 return Ok(Outcome::Whole);
             }
-            Ok(Ok(Look::ReachedBut(outcome))) => {
+            Ok(Ok(GoalStatus::ReachedBut(outcome))) => {
                 let is_sure = match &outcome {
                     Outcome::Whole | Outcome::Vacuous(_) => true,
                     Outcome::ButFor(what) => {
                         last.clone_from(what);
-                        stays_since.get_or_insert_with(Instant::now).elapsed() >= STAYS
+                        blocked_since.get_or_insert_with(Instant::now).elapsed() >= BLOCKED_AFTER
                     }
                 };
                 if is_sure {
@@ -87,12 +87,12 @@ pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Resul
                     return Ok(outcome);
                 }
             }
-            Ok(Ok(Look::UnderWay(what))) => {
-                stays_since = None;
+            Ok(Ok(GoalStatus::InProgress(what))) => {
+                blocked_since = None;
                 line.show(what.clone());
                 last = what;
             }
-            Ok(Ok(Look::Ended(why))) => break format!("committed, but cancelled since: {why}"),
+            Ok(Ok(GoalStatus::Cancelled(why))) => break format!("committed, but cancelled since: {why}"),
             // An election may be running; retry at the next poll.
             Ok(Err(failure)) if matches!(failure.class, Class::Unavailable | Class::OutcomeUnknown) => {
                 last = failure.to_string();
@@ -101,59 +101,61 @@ pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Resul
             Err(_) => break format!("committed, but not done within {timeout:?}; it continues: {last}"),
         }
         // If the deadline has passed, the next poll ends the wait.
-        let _ = timeout_at(deadline, sleep(LOOK_AGAIN)).await;
+        let _ = timeout_at(deadline, sleep(POLL_INTERVAL)).await;
     };
     line.end();
     Err(Problem::NotReached(why).into())
 }
 
 impl Goal {
-    async fn look(&self, client: &mut Client) -> Result<Look, Failure> {
+    async fn poll(&self, client: &mut Client) -> Result<GoalStatus, Failure> {
         match self {
             Self::Drained { host } => {
                 let request = v1::ListHostsRequest { host: Some(host.to_string()), ..Default::default() };
                 let hosts = client.call(request).await?.hosts;
-                Ok(offices_left(hosts.iter().flat_map(|host| &host.offices)))
+                Ok(remaining_roles(hosts.iter().flat_map(|host| &host.offices)))
             }
             Self::Read { pool } => {
                 let request = v1::ListPoolsRequest { pool: Some(pool.to_string()), ..Default::default() };
                 let pools = client.call(request).await?.pools;
-                Ok(pools.first().map_or(Look::Ended("the pool was removed".into()), look_at_xapi))
+                Ok(pools.first().map_or(GoalStatus::Cancelled("the pool was removed".into()), xapi_status))
             }
             Self::Center { network, host } => {
-                Ok(look_at_center(&topology(client, network).await?, &host.pool, &host.to_string()))
+                Ok(center_status(&topology(client, network).await?, &host.pool, &host.to_string()))
             }
             Self::PoolCenter { network, pool } => {
-                Ok(look_at_pool(&topology(client, network).await?, pool.as_str()))
+                Ok(pool_center_status(&topology(client, network).await?, pool.as_str()))
             }
             Self::Populated { network } => {
                 let request =
                     v1::ListNetworksRequest { network: Some(network.to_string()), ..Default::default() };
-                Ok(look_at_members(&client.call(request).await?.networks))
+                Ok(network_status(&client.call(request).await?.networks))
             }
             Self::LetGo { network, pools } => {
                 let all = client.call(v1::ListPoolsRequest::default()).await?.pools;
-                Ok(leftovers::of_network(*network, all.iter().filter(|pool| pools.contains(&pool.name))))
+                Ok(pool_cleanup::of_network(*network, all.iter().filter(|pool| pools.contains(&pool.name))))
             }
-            Self::Removed { pool } => leftovers::of_pool(client, pool).await,
+            Self::Removed { pool } => pool_cleanup::of_pool(client, pool).await,
         }
     }
 }
 
 /// Reports a network without hosts. Without a leader the count is unknown, and nothing is reported.
-fn look_at_members(networks: &[v1::Network]) -> Look {
+fn network_status(networks: &[v1::Network]) -> GoalStatus {
     let status = networks.first().and_then(|network| network.status.as_ref());
     match status.is_some_and(|status| status.hosts == 0) {
-        true => Look::ReachedBut(Outcome::Vacuous("it has no hosts yet".into())),
-        false => Look::Reached,
+        true => GoalStatus::ReachedBut(Outcome::Vacuous("it has no hosts yet".into())),
+        false => GoalStatus::Reached,
     }
 }
 
 /// The pool's master is known once its XAPI has been read.
-fn look_at_xapi(pool: &v1::Pool) -> Look {
-    let Some(xapi) = pool.xapi.as_ref().filter(|xapi| xapi.master.is_empty()) else { return Look::Reached };
+fn xapi_status(pool: &v1::Pool) -> GoalStatus {
+    let Some(xapi) = pool.xapi.as_ref().filter(|xapi| xapi.master.is_empty()) else {
+        return GoalStatus::Reached;
+    };
     let error = xapi.status.as_ref().map(|status| status.last_error.as_str()).unwrap_or_default();
-    Look::UnderWay(if error.is_empty() { "the pool is being read".into() } else { error.to_owned() })
+    GoalStatus::InProgress(if error.is_empty() { "the pool is being read".into() } else { error.to_owned() })
 }
 
 async fn topology(client: &mut Client, network: &Name) -> Result<v1::Topology, Failure> {
@@ -162,9 +164,9 @@ async fn topology(client: &mut Client, network: &Name) -> Result<v1::Topology, F
     Ok(client.call(request).await?.topologies.pop().unwrap_or_default())
 }
 
-fn offices_left<'a>(offices: impl Iterator<Item = &'a v1::Office>) -> Look {
+fn remaining_roles<'a>(offices: impl Iterator<Item = &'a v1::Office>) -> GoalStatus {
     let left: Vec<String> = offices.map(describe).collect();
-    if left.is_empty() { Look::Reached } else { Look::UnderWay(left.join("; ")) }
+    if left.is_empty() { GoalStatus::Reached } else { GoalStatus::InProgress(left.join("; ")) }
 }
 
 /// `root of blue, moving to p1/b: waits for ..`
@@ -183,16 +185,17 @@ fn describe(office: &v1::Office) -> String {
     text
 }
 
-fn look_at_center(topology: &v1::Topology, pool: &Name, host: &str) -> Look {
+fn center_status(topology: &v1::Topology, pool: &Name, host: &str) -> GoalStatus {
     let star = topology.stars.iter().find(|star| star.pool == pool.as_str());
     let center = star.and_then(|star| star.center.as_ref()).map(|center| center.holder.as_str());
     let next = star.and_then(|star| star.next.as_ref()).map(|next| next.host.as_str());
     match (center, next) {
-        (Some(center), None) if center == host => Look::Reached,
-        (Some(center), Some(next)) if next == host => {
-            Look::UnderWay(step(topology, format!("the star-center of {pool} moves from {center} to {host}")))
-        }
-        (center, next) => Look::Ended(format!(
+        (Some(center), None) if center == host => GoalStatus::Reached,
+        (Some(center), Some(next)) if next == host => GoalStatus::InProgress(step(
+            topology,
+            format!("the star-center of {pool} moves from {center} to {host}"),
+        )),
+        (center, next) => GoalStatus::Cancelled(format!(
             "star-center of {pool} is {}{}; see `asterctl events`",
             center.unwrap_or("nobody"),
             next.map(|next| format!(" and {next} becomes it")).unwrap_or_default()
@@ -200,19 +203,19 @@ fn look_at_center(topology: &v1::Topology, pool: &Name, host: &str) -> Look {
     }
 }
 
-fn look_at_pool(topology: &v1::Topology, pool: &str) -> Look {
+fn pool_center_status(topology: &v1::Topology, pool: &str) -> GoalStatus {
     let center = topology.pool_center.as_ref().map(|center| center.holder.as_str());
     let next = topology.next_pool.as_ref().map(|next| next.pool.as_str());
     match (center, next) {
-        (Some(center), None) if center == pool => Look::Reached,
+        (Some(center), None) if center == pool => GoalStatus::Reached,
         (Some(center), Some(next)) if next == pool => {
             let root = root_of(topology).unwrap_or(center);
-            Look::UnderWay(step(
+            GoalStatus::InProgress(step(
                 topology,
                 format!("the pool-center moves from {center} (root {root}) to {pool}"),
             ))
         }
-        (center, next) => Look::Ended(format!(
+        (center, next) => GoalStatus::Cancelled(format!(
             "pool-center is {}{}; see `asterctl events`",
             center.unwrap_or("none"),
             next.map(|next| format!(" and {next} becomes it")).unwrap_or_default()
@@ -232,7 +235,7 @@ mod tests {
     use crate::output::fixture::three_pools;
 
     #[test]
-    fn a_drain_names_the_offices_that_are_left() {
+    fn a_drain_names_the_remaining_roles() {
         let office = |network: &str, rank: v1::Rank| v1::Office {
             network: network.into(),
             rank: rank.into(),
@@ -247,34 +250,34 @@ mod tests {
             office("green", v1::Rank::Standby),
             v1::Office { is_coming: true, ..office("red", v1::Rank::StarCenter) },
         ];
-        let Look::UnderWay(line) = offices_left(offices.iter()) else { unreachable!() };
+        let GoalStatus::InProgress(line) = remaining_roles(offices.iter()) else { unreachable!() };
         expect!["root of blue, on its way to p1/b: until nothing arrives over p1/a from p1/c; standby of green; to be \
             star center of red"].assert_eq(&line);
-        assert_eq!(offices_left([].iter()), Look::Reached);
+        assert_eq!(remaining_roles([].iter()), GoalStatus::Reached);
     }
 
     #[test]
-    fn a_center_is_under_way_until_it_is_there_and_at_rest() {
+    fn a_center_move_is_reached_cancelled_or_in_progress() {
         let mut topology = three_pools();
         let pool: Name = "p2".parse().unwrap();
-        assert_eq!(look_at_center(&topology, &pool, "p2/a"), Look::Reached);
-        let Look::Ended(why) = look_at_center(&topology, &pool, "p2/b") else { unreachable!() };
+        assert_eq!(center_status(&topology, &pool, "p2/a"), GoalStatus::Reached);
+        let GoalStatus::Cancelled(why) = center_status(&topology, &pool, "p2/b") else { unreachable!() };
         expect!["star-center of p2 is p2/a; see `asterctl events`"].assert_eq(&why);
         topology.stars[1].next = Some(v1::NextCenter { host: "p2/b".into(), ..Default::default() });
         topology.waiting.push("the move waits: until p2/c answers".into());
-        let Look::UnderWay(line) = look_at_center(&topology, &pool, "p2/b") else { unreachable!() };
+        let GoalStatus::InProgress(line) = center_status(&topology, &pool, "p2/b") else { unreachable!() };
         expect!["the star-center of p2 moves from p2/a to p2/b; the move waits: until p2/c answers"]
             .assert_eq(&line);
     }
 
     #[test]
-    fn a_pool_center_is_under_way_until_it_is_there_and_at_rest() {
+    fn a_pool_center_move_is_reached_cancelled_or_in_progress() {
         let mut topology = three_pools();
-        assert_eq!(look_at_pool(&topology, "p1"), Look::Reached);
-        let Look::Ended(why) = look_at_pool(&topology, "p2") else { unreachable!() };
+        assert_eq!(pool_center_status(&topology, "p1"), GoalStatus::Reached);
+        let GoalStatus::Cancelled(why) = pool_center_status(&topology, "p2") else { unreachable!() };
         expect!["pool-center is p1; see `asterctl events`"].assert_eq(&why);
         topology.next_pool = Some(v1::NextPool { pool: "p2".into(), ..Default::default() });
-        let Look::UnderWay(line) = look_at_pool(&topology, "p2") else { unreachable!() };
+        let GoalStatus::InProgress(line) = pool_center_status(&topology, "p2") else { unreachable!() };
         expect!["the pool-center moves from p1 (root p1/a) to p2"].assert_eq(&line);
     }
 }

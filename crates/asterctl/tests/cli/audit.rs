@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::setup::Setup;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changes_are_told_with_who_made_them_and_what_came_of_them() {
+async fn changes_are_listed_with_caller_and_result() {
     let setup = Setup::new(1).await;
     setup
         .run(

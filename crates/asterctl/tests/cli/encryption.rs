@@ -5,7 +5,7 @@ use asterism_model::{FeatureLevel, Operation};
 use crate::setup::Setup;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_network_is_encrypted_and_its_keys_are_turned() {
+async fn a_network_is_encrypted_and_its_keys_are_rotated() {
     let setup = Setup::new(1).await;
     setup.cluster.apply(Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
     for words in [

@@ -187,7 +187,7 @@ async fn a_live_view_prints_one_frame_where_there_is_no_terminal() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_not_well_has_its_own_exit_code() {
+async fn the_exit_code_of_verify_follows_the_severity() {
     let setup = Setup::new(1).await;
     setup
         .check(

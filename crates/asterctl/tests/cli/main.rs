@@ -218,7 +218,7 @@ test!(a_refusal_tells_the_rule_and_changes_nothing, 1, |setup| {
         .await;
 });
 
-test!(wrong_usage_asks_nobody, 1, |setup| {
+test!(a_usage_error_sends_no_request, 1, |setup| {
     setup
         .check(
             "network update blue",
@@ -336,7 +336,7 @@ test!(hosts_that_do_not_answer_are_named_and_not_waited_for, 1, |setup| {
         .await;
 });
 
-test!(what_is_not_reached_in_time_is_committed_all_the_same, 1, |setup| {
+test!(a_change_stays_committed_when_the_wait_times_out, 1, |setup| {
     let forever = v1::Progress { planner: "forever".into(), hosts: 2, ..Default::default() };
     setup.cluster.set_progress([forever]);
     setup
@@ -424,7 +424,7 @@ test!(settings_are_shown_and_changed, 1, |setup| {
         .await;
 });
 
-test!(a_forecast_asks_about_all_that_dies, 1, |setup| {
+test!(whatif_sends_every_kill_argument, 1, |setup| {
     let network = v1::NetworkForecast { network: "blue".into(), pairs: 3, ..Default::default() };
     setup.cluster.set_forecast(v1::Forecast { networks: vec![network], ..Default::default() });
     setup

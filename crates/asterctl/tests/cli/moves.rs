@@ -78,7 +78,7 @@ fn blue(state: &NetworkState) -> &Topology {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_drain_returns_when_the_host_holds_no_office() {
+async fn a_drain_returns_when_the_host_has_no_role() {
     let setup = lab().await;
     let answer = |cluster: &FakeCluster| adopt(cluster, B, None, P1);
     check(
@@ -97,7 +97,7 @@ async fn a_drain_returns_when_the_host_holds_no_office() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_drain_that_takes_too_long_names_the_offices_that_are_left() {
+async fn a_drain_that_times_out_names_the_remaining_roles() {
     let setup = lab().await;
     let words = "host drain p1/a --wait-timeout 300ms";
     check(
@@ -130,7 +130,7 @@ async fn a_drain_that_only_commits_waits_for_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_center_is_moved_when_it_is_in_office() {
+async fn move_center_returns_when_the_host_is_center() {
     let setup = lab().await;
     let is_asked = |state: &NetworkState| blue(state).stars[&P1].next.is_some();
     let answer = |cluster: &FakeCluster| adopt(cluster, B, Some(A), P1);
@@ -149,7 +149,7 @@ async fn a_center_is_moved_when_it_is_in_office() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_move_that_was_given_up_says_so() {
+async fn a_cancelled_move_is_reported() {
     let setup = lab().await;
     let is_asked = |state: &NetworkState| blue(state).stars[&P1].next.is_some();
     let answer = |cluster: &FakeCluster| adopt(cluster, A, Some(B), P1);
@@ -168,7 +168,7 @@ async fn a_move_that_was_given_up_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_pool_center_is_moved_when_it_is_in_office() {
+async fn move_pool_center_returns_when_the_pool_is_center() {
     let setup = lab().await;
     let is_asked = |state: &NetworkState| blue(state).next_pool.is_some();
     let answer = |cluster: &FakeCluster| adopt(cluster, A, Some(B), P2);

@@ -52,7 +52,7 @@ fn a_cluster_s_certificates_are_made_issued_and_shown() {
 }
 
 #[test]
-fn what_ends_soon_is_told_and_renewed() {
+fn new_certificates_are_renewed_only_by_name() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     shown(dir, "init --node 1=10.0.0.1 --days 40");

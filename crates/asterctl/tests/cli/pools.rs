@@ -80,7 +80,7 @@ macro_rules! test {
     };
 }
 
-test!(a_pool_is_added_by_what_it_shows_and_its_password_is_nowhere, |setup| {
+test!(a_pool_is_trusted_on_first_use_and_its_password_is_never_shown, |setup| {
     let add = with_password(&setup, &format!("{ADD} --trust-on-first-use"));
     setup.check(&add, expect![[r#"
         exit 0
@@ -136,7 +136,7 @@ test!(a_password_comes_from_the_environment_and_never_from_an_argument, |setup| 
     assert_eq!(refused.status.code(), Some(2), "there is no such option");
 });
 
-test!(what_is_missing_is_said_before_anybody_is_asked, |setup| {
+test!(missing_options_are_reported_before_any_request, |setup| {
     setup.check(ADD, expect![[r#"
         exit 2
         stderr:

@@ -77,7 +77,7 @@ async fn a_script_is_warned_and_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_sits_at_a_terminal_is_asked() {
+async fn a_terminal_gets_a_confirmation_prompt() {
     let setup = setup().await;
     let delete = "network delete blue --wait committed";
     let (code, shown) = on_a_terminal(&setup, delete, "\n").await;
@@ -98,7 +98,7 @@ async fn a_yes_deletes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_migrations_map_is_written_for_those_who_take_it() {
+async fn a_vif_map_is_printed_for_xe_and_xen_orchestra() {
     let setup = setup().await;
     let vif = |uuid: &str, to_network: &str, problem: &str| v1::MappedVif {
         uuid: uuid.into(),

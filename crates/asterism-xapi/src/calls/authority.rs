@@ -4,7 +4,7 @@ use asterism_model::{CertificateFingerprint, ObservedAuthority, pool_objects::AU
 use serde_json::{Value, json};
 
 use crate::{
-    calls::{Caller, NotDone},
+    calls::{Caller, PoolCallError},
     error::CallError,
     failure::FailureKind,
     observe::{Authorities, installed_authority, observe_authority},
@@ -28,43 +28,44 @@ enum Installed {
 
 impl Caller {
     /// Installs our CA if it is missing, and copies it to all hosts. Another controller's CA is not replaced.
-    pub(super) async fn install_authority(&self) -> Result<(), NotDone> {
+    pub(super) async fn install_authority(&self) -> Result<(), PoolCallError> {
         let (pem, ours) = self.own_authority()?;
         match self.install(pem).await? {
             Installed::Done => {}
             Installed::FileExists => match self.recorded_authority(ours).await? {
                 ObservedAuthority::Installed => {}
                 ObservedAuthority::Other => {
-                    return Err(NotDone::Because(format!(
+                    return Err(PoolCallError::Precondition(format!(
                         "another CA is installed as {AUTHORITY_FILE}: expected none, or ours"
                     )));
                 }
-                ObservedAuthority::Unknown | ObservedAuthority::Absent => self.put_in_place(pem).await?,
+                ObservedAuthority::Unknown | ObservedAuthority::Absent => self.reinstall(pem).await?,
             },
         }
         self.sync_certificates().await
     }
 
     /// Replaces the installed CA with ours. Hosts keep their open sessions.
-    pub(super) async fn replace_authority(&self) -> Result<(), NotDone> {
+    pub(super) async fn replace_authority(&self) -> Result<(), PoolCallError> {
         let (pem, ours) = self.own_authority()?;
         if installed_authority(&self.certificates().await?) != Some(ours) {
-            self.put_in_place(pem).await?;
+            self.reinstall(pem).await?;
         }
         self.sync_certificates().await
     }
 
-    fn own_authority(&self) -> Result<(&str, CertificateFingerprint), NotDone> {
+    fn own_authority(&self) -> Result<(&str, CertificateFingerprint), PoolCallError> {
         let Some(pem) = self.authority.as_deref() else {
-            return Err(NotDone::Because("no CA is configured to be installed".to_owned()));
+            return Err(PoolCallError::Precondition("no CA is configured to be installed".to_owned()));
         };
-        let ours = fingerprint_of_pem(pem)
-            .map_err(|error| NotDone::Because(format!("our CA is no certificate in PEM: {error}")))?;
+        let ours = fingerprint_of_pem(pem).map_err(|error| {
+            PoolCallError::Precondition(format!("our CA is no certificate in PEM: {error}"))
+        })?;
         Ok((pem, ours))
     }
 
     async fn install(&self, pem: &str) -> Result<Installed, CallError> {
-        match self.act_by_either(INSTALL, &[json!(AUTHORITY_FILE), json!(pem)]).await {
+        match self.call_with_fallback(INSTALL, &[json!(AUTHORITY_FILE), json!(pem)]).await {
             Ok(_) => Ok(Installed::Done),
             Err(CallError::Failed(failure)) if failure.is("CERTIFICATE_ALREADY_EXISTS") => {
                 Ok(Installed::FileExists)
@@ -95,8 +96,8 @@ impl Caller {
     /// Uninstalls the current CA and installs ours. This also removes a file without a record, which is not
     /// listed but blocks the installation. Such a file remains after an upgrade from a version without CA
     /// records, or when the master's database is older than the file.
-    async fn put_in_place(&self, pem: &str) -> Result<(), NotDone> {
-        match self.act_by_either(UNINSTALL, &[json!(AUTHORITY_FILE)]).await {
+    async fn reinstall(&self, pem: &str) -> Result<(), PoolCallError> {
+        match self.call_with_fallback(UNINSTALL, &[json!(AUTHORITY_FILE)]).await {
             Ok(_) => {}
             // The files are removed, and there was no record.
             Err(CallError::Failed(failure))
@@ -105,7 +106,7 @@ impl Caller {
         }
         match self.install(pem).await? {
             Installed::Done => Ok(()),
-            Installed::FileExists => Err(NotDone::Because(format!(
+            Installed::FileExists => Err(PoolCallError::Precondition(format!(
                 "the pool's master has a file {DIRECTORY}/{AUTHORITY_FILE} that XAPI has no record of and does not remove: delete \
                  it on every host of the pool"
             ))),
@@ -113,17 +114,21 @@ impl Caller {
     }
 
     /// Calls the first of two methods that this XAPI version supports.
-    async fn act_by_either(&self, names: [&'static str; 2], params: &[Value]) -> Result<Value, CallError> {
-        match self.act(names[0], params.to_vec()).await {
+    async fn call_with_fallback(
+        &self,
+        names: [&'static str; 2],
+        params: &[Value],
+    ) -> Result<Value, CallError> {
+        match self.call_on_hosts(names[0], params.to_vec()).await {
             Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => {
-                self.act(names[1], params.to_vec()).await
+                self.call_on_hosts(names[1], params.to_vec()).await
             }
             other => other,
         }
     }
 
-    pub(super) async fn sync_certificates(&self) -> Result<(), NotDone> {
-        Ok(self.act("pool.certificate_sync", vec![]).await.map(drop)?)
+    pub(super) async fn sync_certificates(&self) -> Result<(), PoolCallError> {
+        Ok(self.call_on_hosts("pool.certificate_sync", vec![]).await.map(drop)?)
     }
 
     /// Names of the CA certificates that are installed.

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::{
-    calls::{Caller, NotDone},
+    calls::{Caller, PoolCallError},
     error::CallError,
     records::{Class, Records, SdnControllerRecord},
 };
@@ -11,11 +11,11 @@ use crate::{
 impl Caller {
     /// Registers a `pssl` controller if there is none. Never forgets a controller: that resets each host's
     /// OVSDB.
-    pub(super) async fn introduce_controller(&self) -> Result<(), NotDone> {
-        if let Some(there) = self.records.sdn_controllers.values().next() {
-            return judge(there);
+    pub(super) async fn introduce_controller(&self) -> Result<(), PoolCallError> {
+        if let Some(existing) = self.records.sdn_controllers.values().next() {
+            return require_pssl(existing);
         }
-        match self.act("SDN_controller.introduce", vec![json!("pssl")]).await {
+        match self.call_on_hosts("SDN_controller.introduce", vec![json!("pssl")]).await {
             Ok(_) => Ok(()),
             // A controller was registered meanwhile, or this version uses the same code for another reason.
             Err(CallError::Failed(failure)) if failure.is("OPERATION_NOT_ALLOWED") => {
@@ -23,7 +23,7 @@ impl Caller {
                 let mut records = Records::default();
                 let _understood = records.replace(Class::SdnController, &all);
                 match records.sdn_controllers.values().next() {
-                    Some(there) => judge(there),
+                    Some(existing) => require_pssl(existing),
                     None => Err(CallError::Failed(failure).into()),
                 }
             }
@@ -32,12 +32,12 @@ impl Caller {
     }
 }
 
-fn judge(there: &SdnControllerRecord) -> Result<(), NotDone> {
-    if there.protocol == "pssl" {
+fn require_pssl(existing: &SdnControllerRecord) -> Result<(), PoolCallError> {
+    if existing.protocol == "pssl" {
         return Ok(());
     }
-    Err(NotDone::Because(format!(
+    Err(PoolCallError::Precondition(format!(
         "the pool's hosts dial the SDN controller {}: expected none, or one of protocol pssl",
-        crate::failure::shown(&there.address)
+        crate::failure::sanitized(&existing.address)
     )))
 }

@@ -35,27 +35,27 @@ pub(crate) struct Caller {
 
 /// Why a call failed.
 #[derive(Debug)]
-pub(crate) enum NotDone {
+pub(crate) enum PoolCallError {
     /// A XAPI call failed or got no response.
     Call(CallError),
     /// A precondition is not met, for this reason.
-    Because(String),
+    Precondition(String),
 }
 
-impl From<CallError> for NotDone {
+impl From<CallError> for PoolCallError {
     fn from(error: CallError) -> Self {
         Self::Call(error)
     }
 }
 
 /// A call's outcome, and the error if it ended the session.
-pub(crate) struct Called {
+pub(crate) struct CallResult {
     pub(crate) outcome: CallOutcome,
     pub(crate) session_error: Option<CallError>,
 }
 
 impl Caller {
-    pub(crate) async fn execute(&self, call: &PoolCall) -> Called {
+    pub(crate) async fn execute(&self, call: &PoolCall) -> CallResult {
         let done = match call {
             PoolCall::InstallAuthority => self.install_authority().await,
             PoolCall::ReplaceAuthority => self.replace_authority().await,
@@ -82,14 +82,14 @@ impl Caller {
             PoolCall::SyncDatabase => self.sync_database().await,
         };
         match done {
-            Ok(()) => Called { outcome: CallOutcome::Done, session_error: None },
-            Err(NotDone::Because(reason)) => {
-                Called { outcome: CallOutcome::Refused(reason), session_error: None }
+            Ok(()) => CallResult { outcome: CallOutcome::Done, session_error: None },
+            Err(PoolCallError::Precondition(reason)) => {
+                CallResult { outcome: CallOutcome::Refused(reason), session_error: None }
             }
-            Err(NotDone::Call(error)) => {
+            Err(PoolCallError::Call(error)) => {
                 let outcome = outcome(&error);
                 let session_error = error.ends_session().then_some(error);
-                Called { outcome, session_error }
+                CallResult { outcome, session_error }
             }
         }
     }
@@ -100,13 +100,13 @@ impl Caller {
     }
 
     /// Calls a method that runs on hosts, with the longer deadline.
-    async fn act(&self, method: &'static str, params: Vec<Value>) -> Result<Value, CallError> {
+    async fn call_on_hosts(&self, method: &'static str, params: Vec<Value>) -> Result<Value, CallError> {
         self.session.call(method, params, self.deadlines.plug).await
     }
 
     /// Makes every host write the pool's database to disk. An unreachable host does not stop the others.
-    async fn sync_database(&self) -> Result<(), NotDone> {
-        match self.act("pool.sync_database", vec![]).await {
+    async fn sync_database(&self) -> Result<(), PoolCallError> {
+        match self.call_on_hosts("pool.sync_database", vec![]).await {
             Ok(_) => Ok(()),
             Err(CallError::Failed(failure))
                 if failure.is("HOST_OFFLINE") || failure.is("CANNOT_CONTACT_HOST") =>
@@ -123,7 +123,7 @@ impl Caller {
         method: &'static str,
         object: &ObjectRef,
         deadline: Duration,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), PoolCallError> {
         match self.session.call(method, vec![json!(object.0)], deadline).await {
             Ok(_) => Ok(()),
             Err(CallError::Failed(failure)) if is_gone(&failure, object) => Ok(()),
@@ -148,6 +148,6 @@ fn outcome(error: &CallError) -> CallOutcome {
 }
 
 /// The error for a result of the wrong form.
-fn wrong(method: &'static str, expected: &'static str) -> NotDone {
-    NotDone::Call(CallError::Malformed(Malformed::Result { method, expected }))
+fn malformed_result(method: &'static str, expected: &'static str) -> PoolCallError {
+    PoolCallError::Call(CallError::Malformed(Malformed::Result { method, expected }))
 }

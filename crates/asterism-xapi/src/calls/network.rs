@@ -9,9 +9,9 @@ use asterism_model::{
 use serde_json::json;
 
 use crate::{
-    calls::{Caller, NotDone, is_gone},
+    calls::{Caller, PoolCallError, is_gone},
     error::CallError,
-    failure::shown,
+    failure::sanitized,
     plugin::identifying_keys,
     records::{Class, Fields, NetworkRecord, Records},
 };
@@ -29,7 +29,7 @@ impl Caller {
         label: &str,
         bridge: &str,
         mtu: u16,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), PoolCallError> {
         let key = key.to_string();
         if by_bridge(&self.records, bridge).is_some_and(|network| has_key(network, &key)) {
             return Ok(());
@@ -50,9 +50,9 @@ impl Caller {
                 let _understood = records.replace(Class::Network, &all);
                 match by_bridge(&records, bridge) {
                     Some(network) if has_key(network, &key) => Ok(()),
-                    Some(network) => Err(NotDone::Because(format!(
+                    Some(network) => Err(PoolCallError::Precondition(format!(
                         "bridge {bridge} is that of network `{}`, which is not this cluster's",
-                        shown(&network.label)
+                        sanitized(&network.label)
                     ))),
                     None => Err(CallError::Failed(failure).into()),
                 }
@@ -63,15 +63,19 @@ impl Caller {
 
     /// Adds our key to an existing network. XAPI refuses duplicate keys, so only one of two racing
     /// controllers succeeds.
-    pub(super) async fn mark_network(&self, network: &ObjectRef, key: PoolNetworkKey) -> Result<(), NotDone> {
+    pub(super) async fn mark_network(
+        &self,
+        network: &ObjectRef,
+        key: PoolNetworkKey,
+    ) -> Result<(), PoolCallError> {
         let key = key.to_string();
         let known = self.records.networks.get(network);
         match known.and_then(|known| known.other_config.get(POOL_NETWORK_KEY)) {
             Some(found) if *found == key => return Ok(()),
             Some(found) => {
-                return Err(NotDone::Because(format!(
+                return Err(PoolCallError::Precondition(format!(
                     "the pool's network is that of another one, {}",
-                    shown(found)
+                    sanitized(found)
                 )));
             }
             None => {}
@@ -81,7 +85,7 @@ impl Caller {
 
     /// Renames the keys by which Xen Orchestra's plugin recognises a network. Each new key is added before
     /// the old one is removed, so that no value can be lost.
-    pub(super) async fn hide_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
+    pub(super) async fn hide_network(&self, network: &ObjectRef) -> Result<(), PoolCallError> {
         let Some(keys) = self.other_config(network).await? else { return Ok(()) };
         for (key, value) in identifying_keys(&keys) {
             let hidden = format!("{HIDDEN_KEY_PREFIX}{key}");
@@ -98,7 +102,7 @@ impl Caller {
 
     /// Restores the plugin's keys and removes ours. Succeeds if the network is gone or has none of our keys.
     /// The mark is removed last, so that an interrupted call is retried.
-    pub(super) async fn unmark_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
+    pub(super) async fn unmark_network(&self, network: &ObjectRef) -> Result<(), PoolCallError> {
         let Some(keys) = self.other_config(network).await? else { return Ok(()) };
         for (hidden, value) in &keys {
             let Some(key) = hidden.strip_prefix(HIDDEN_KEY_PREFIX) else { continue };
@@ -111,17 +115,20 @@ impl Caller {
     }
 
     /// Reads the current `other_config`; `None` if the network no longer exists.
-    async fn other_config(&self, network: &ObjectRef) -> Result<Option<BTreeMap<String, String>>, NotDone> {
+    async fn other_config(
+        &self,
+        network: &ObjectRef,
+    ) -> Result<Option<BTreeMap<String, String>>, PoolCallError> {
         let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
         Ok(record.map(|record| Fields::of(&record).map("other_config")))
     }
 
-    async fn add_key(&self, network: &ObjectRef, key: &str, value: &str) -> Result<(), NotDone> {
+    async fn add_key(&self, network: &ObjectRef, key: &str, value: &str) -> Result<(), PoolCallError> {
         let params = vec![json!(network.0), json!(key), json!(value)];
         Ok(self.call("network.add_to_other_config", params).await.map(drop)?)
     }
 
-    async fn remove_key(&self, network: &ObjectRef, key: &str) -> Result<(), NotDone> {
+    async fn remove_key(&self, network: &ObjectRef, key: &str) -> Result<(), PoolCallError> {
         let params = vec![json!(network.0), json!(key)];
         match self.call("network.remove_from_other_config", params).await {
             Ok(_) => Ok(()),
@@ -133,24 +140,28 @@ impl Caller {
     /// Destroys a network unless a VM has an interface on it. XAPI would delete unplugged interfaces, so the
     /// record is read again first. The network is also kept while the import that created it may still add an
     /// interface.
-    pub(super) async fn destroy_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
+    pub(super) async fn destroy_network(&self, network: &ObjectRef) -> Result<(), PoolCallError> {
         let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
         let Some(record) = record else { return Ok(()) };
         let fields = Fields::of(&record);
         if !fields.references("VIFs").is_empty() {
-            return Err(NotDone::Because("the network is kept: VMs have interfaces on it".to_owned()));
+            return Err(PoolCallError::Precondition(
+                "the network is kept: VMs have interfaces on it".to_owned(),
+            ));
         }
         if let Some(task) = fields.map("other_config").remove(IMPORT_TASK)
             && self.is_importing(&ObjectRef(task)).await?
         {
-            return Err(NotDone::Because("the network is kept: the import that made it goes on".to_owned()));
+            return Err(PoolCallError::Precondition(
+                "the network is kept: the import that made it goes on".to_owned(),
+            ));
         }
         self.destroy("network.destroy", network, self.deadlines.call).await
     }
 
     /// Whether an import is still creating objects. Copying its disks afterwards may take hours, and does not
     /// count.
-    async fn is_importing(&self, task: &ObjectRef) -> Result<bool, NotDone> {
+    async fn is_importing(&self, task: &ObjectRef) -> Result<bool, PoolCallError> {
         let record = self.session.record("task.get_record", task, self.deadlines.call).await?;
         let Some(record) = record else { return Ok(false) };
         let fields = Fields::of(&record);
@@ -165,7 +176,7 @@ impl Caller {
         network: &ObjectRef,
         label: &str,
         mtu: u16,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), PoolCallError> {
         let known = self.records.networks.get(network);
         if known.is_none_or(|known| known.label != label) {
             self.call("network.set_name_label", vec![json!(network.0), json!(label)]).await?;

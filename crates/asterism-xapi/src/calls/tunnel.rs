@@ -6,7 +6,7 @@ use asterism_model::{Encapsulation, ObjectRef};
 use serde_json::{Value, json};
 
 use crate::{
-    calls::{Caller, NotDone, wrong},
+    calls::{Caller, PoolCallError, malformed_result},
     error::CallError,
     failure::{FailureKind, XapiFailure},
     records::{Fields, PifRecord, Record},
@@ -20,20 +20,23 @@ impl Caller {
         network: &ObjectRef,
         transport: &ObjectRef,
         protocol: Encapsulation,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), PoolCallError> {
         let protocol = match protocol {
             Encapsulation::Vxlan => "vxlan",
             Encapsulation::Gre => "gre",
             Encapsulation::Geneve => {
-                return Err(NotDone::Because("XAPI knows no geneve: expected vxlan or gre".to_owned()));
+                return Err(PoolCallError::Precondition(
+                    "XAPI knows no geneve: expected vxlan or gre".to_owned(),
+                ));
             }
         };
         match self.tunnel_create(network, transport, protocol).await? {
             Ok(_tunnel) => Ok(()),
             Err(failure) if failure.is("NETWORK_ALREADY_CONNECTED") => {
-                let there = failure.params.get(1).map(|pif| ObjectRef(pif.clone()));
-                let there = there.ok_or_else(|| wrong("tunnel.create", "the PIF that is there"))?;
-                self.plug(&there).await
+                let existing = failure.params.get(1).map(|pif| ObjectRef(pif.clone()));
+                let existing =
+                    existing.ok_or_else(|| malformed_result("tunnel.create", "the PIF that is there"))?;
+                self.plug(&existing).await
             }
             Err(failure) => Err(CallError::Failed(failure).into()),
         }
@@ -45,19 +48,19 @@ impl Caller {
         network: &ObjectRef,
         transport: &ObjectRef,
         protocol: &str,
-    ) -> Result<Result<Value, XapiFailure>, NotDone> {
+    ) -> Result<Result<Value, XapiFailure>, PoolCallError> {
         let method = "tunnel.create";
         let mut params = vec![json!(transport.0), json!(network.0), json!(protocol)];
-        let mut done = self.act(method, params.clone()).await;
+        let mut done = self.call_on_hosts(method, params.clone()).await;
         if let Err(CallError::Failed(failure)) = &done
             && failure.kind() == FailureKind::ParameterCount
         {
             if protocol != "gre" {
                 let reason = format!("this version of XAPI has no {protocol} tunnels: expected gre");
-                return Err(NotDone::Because(reason));
+                return Err(PoolCallError::Precondition(reason));
             }
             params.truncate(2);
-            done = self.act(method, params).await;
+            done = self.call_on_hosts(method, params).await;
         }
         match done {
             Ok(tunnel) => Ok(Ok(tunnel)),
@@ -67,21 +70,21 @@ impl Caller {
     }
 
     /// Plugs an access PIF unless it is attached: plugging makes the host reconfigure the transport's bridge.
-    pub(super) async fn plug(&self, pif: &ObjectRef) -> Result<(), NotDone> {
+    pub(super) async fn plug(&self, pif: &ObjectRef) -> Result<(), PoolCallError> {
         let method = "PIF.get_record";
         if let Some(record) = self.session.record(method, pif, self.deadlines.call).await?
             && PifRecord::read(&Fields::of(&record)).is_attached
         {
             return Ok(());
         }
-        Ok(self.act("PIF.plug", vec![json!(pif.0)]).await.map(drop)?)
+        Ok(self.call_on_hosts("PIF.plug", vec![json!(pif.0)]).await.map(drop)?)
     }
 
     pub(super) async fn set_status(
         &self,
         tunnel: &ObjectRef,
         status: &BTreeMap<String, String>,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), PoolCallError> {
         Ok(self.call("tunnel.set_status", vec![json!(tunnel.0), json!(status)]).await.map(drop)?)
     }
 }

@@ -62,7 +62,7 @@ pub struct Records {
 
 /// A PIF that may carry tunnels.
 #[derive(Debug, Clone, Copy)]
-pub struct Carrier<'a> {
+pub struct TransportPif<'a> {
     pub reference: &'a ObjectRef,
     pub pif: &'a PifRecord,
     pub network: &'a NetworkRecord,
@@ -204,17 +204,17 @@ impl Records {
     }
 
     /// Whether any CA certificate has a record. All have one since version 1.294.
-    pub fn tells_authorities(&self) -> bool {
+    pub fn has_authority_records(&self) -> bool {
         self.certificates.values().any(|certificate| certificate.kind == CertificateKind::Authority)
     }
 
     /// PIFs that may carry tunnels, with their networks, by host.
-    pub fn transports(&self) -> BTreeMap<&ObjectRef, Vec<Carrier<'_>>> {
-        let mut by_host: BTreeMap<&ObjectRef, Vec<Carrier<'_>>> = BTreeMap::new();
+    pub fn transports(&self) -> BTreeMap<&ObjectRef, Vec<TransportPif<'_>>> {
+        let mut by_host: BTreeMap<&ObjectRef, Vec<TransportPif<'_>>> = BTreeMap::new();
         for (reference, pif) in &self.pifs {
             let network = pif.network.as_ref().and_then(|network| self.networks.get(network));
             if let (Some(host), Some(network), true) = (&pif.host, network, pif.may_carry_tunnels()) {
-                by_host.entry(host).or_default().push(Carrier { reference, pif, network });
+                by_host.entry(host).or_default().push(TransportPif { reference, pif, network });
             }
         }
         by_host

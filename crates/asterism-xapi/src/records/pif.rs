@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_xapi_lets_carry_tunnels_may() {
+    fn only_physical_bond_and_vlan_pifs_carry_tunnels() {
         let may = |record: Value| pif(&record).may_carry_tunnels();
         assert!(may(json!({ "physical": true })));
         assert!(may(json!({ "bond_master_of": ["OpaqueRef:1"] })));
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn the_primary_address_is_the_one() {
+    fn the_primary_address_family_is_preferred() {
         let address = |record: Value| pif(&record).address.map(|address| address.to_string());
         let both =
             json!({ "IP": "10.1.0.1", "IPv6": ["fe80::1/64", "fd00::1/64"], "primary_address_type": "IPv6" });

@@ -3,7 +3,7 @@
 use asterism_model::{VmKind, XapiUuid};
 
 use super::{Fields, Record};
-use crate::failure::shown;
+use crate::failure::sanitized;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VmRecord {
@@ -21,6 +21,6 @@ impl Record for VmRecord {
             (false, true) => VmKind::Template,
             (false, false) => VmKind::Vm,
         };
-        Self { uuid: fields.uuid(), label: shown(fields.text("name_label")), kind }
+        Self { uuid: fields.uuid(), label: sanitized(fields.text("name_label")), kind }
     }
 }

@@ -73,7 +73,7 @@ fn host() -> Value {
 }
 
 #[tokio::test]
-async fn whatever_is_no_xapi_is_called_so() {
+async fn other_servers_are_reported_as_not_xapi() {
     let not_found = b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n".to_vec();
     let page = answer(b"<html><body>It works!</body></html>");
     let big_head = format!("HTTP/1.1 200 OK\r\nx: {}\r\n\r\n", "y".repeat(1 << 20)).into_bytes();
@@ -135,7 +135,7 @@ async fn a_password_that_is_echoed_is_not_shown() {
 }
 
 #[tokio::test]
-async fn records_that_are_no_records_are_refused_one_by_one() {
+async fn a_malformed_result_names_its_method() {
     let methods = ["session.login_with_password", "pool.get_all_records", "network.get_all_records"];
     for spoilt in methods {
         let script =
@@ -183,7 +183,7 @@ async fn rights_that_are_missing_are_named_before_anything_is_asked() {
 
 /// Every second response to `event.from` is garbage.
 #[tokio::test]
-async fn a_session_survives_garbage_by_beginning_anew() {
+async fn a_session_reconnects_after_garbage() {
     let events = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&events);
     let server = Server::start(move |method| match method {

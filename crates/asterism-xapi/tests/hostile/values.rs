@@ -103,7 +103,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn no_record_is_so_strange_that_a_picture_fails(
+    fn arbitrary_records_give_a_consistent_picture(
         rows in vec((select(Class::ALL.to_vec()), text(), record()), 0..30),
     ) {
         let mut records = Records::default();
@@ -119,7 +119,7 @@ proptest! {
     }
 
     #[test]
-    fn no_batch_is_so_strange_that_it_cannot_be_told(
+    fn arbitrary_batches_cause_no_panic(
         events in vec(prop_oneof![record(), value()], 0..10),
         counts in value(),
         token in value(),
@@ -133,7 +133,7 @@ proptest! {
                 match event.change {
                     Change::Put(record) => records.put(event.class, event.object, &record),
                     Change::Gone => records.remove(event.class, &event.object),
-                    Change::Unshown => {}
+                    Change::MissingRecord => {}
                 }
             }
         }

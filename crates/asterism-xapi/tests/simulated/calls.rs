@@ -54,7 +54,7 @@ pub fn reason(outcome: &CallOutcome) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_networks_life_is_made_of_calls_that_may_be_repeated() {
+async fn calls_from_creation_to_deletion_are_idempotent() {
     for version in Version::ALL {
         let simulator = start(PoolSpec { version, ..spec(2) });
         let authority = identity().certificate;
@@ -171,7 +171,7 @@ async fn an_answer_that_is_lost_is_unknown_and_the_repetition_finds_it_done() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_failed_creation_left_is_taken_up_by_the_next() {
+async fn a_retry_plugs_the_tunnel_of_a_failed_creation() {
     let simulator = start(spec(2));
     let (session, picture) = with_network(&simulator, &config(&simulator, &["h1"])).await;
     let h2 = host_uuid(&simulator, "h2");
@@ -338,7 +338,7 @@ async fn a_list_of_cas_that_does_not_come_is_asked_for_again() {
 
 /// Versions without CA records send no event when a CA is removed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ca_that_an_old_version_loses_is_missed_in_time() {
+async fn old_versions_are_polled_for_their_cas() {
     let simulator = start(PoolSpec { version: Version::V1_249, ..spec(1) });
     let authority = Some(identity().certificate);
     let config = XapiConfig { authority, ..config(&simulator, &["h1"]) };

@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod adoption;
 mod calls;
 mod masters;
+mod orchestra_plugin;
 mod sessions;
 mod support;
 mod surveys;

@@ -42,7 +42,7 @@ async fn a_planned_change_of_masters_is_followed() {
 
 /// The only configured host has crashed. The others were learned from the pool, and still name it as master.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_master_is_found_among_the_members_and_its_old_memory_is_taken() {
+async fn a_new_master_is_found_and_its_older_database_is_read() {
     let simulator = start(spec(3));
     let session = open(&config(&simulator, &["h1"]));
     connected(&session).await;

@@ -10,7 +10,7 @@ use asterism_xapi_sim::{HostSpec, Listen, PoolSpec, RecordingAgent, Simulator};
 use tokio::time::timeout;
 
 /// Ends a test that hangs. Long enough for a busy machine.
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The network of every host's `eth1`.
 pub const TRANSPORT: &str = "Pool-wide network associated with eth1";
@@ -77,8 +77,8 @@ pub async fn state_where(
 ) -> PoolSessionState {
     let mut state = session.state();
     let waited =
-        timeout(PATIENCE, state.wait_for(|state| fits(state))).await.map(|state| state.unwrap().clone());
-    waited.unwrap_or_else(|_| panic!("{name}: not within {PATIENCE:?}; it is {:?}", session.state().borrow()))
+        timeout(TIMEOUT, state.wait_for(|state| fits(state))).await.map(|state| state.unwrap().clone());
+    waited.unwrap_or_else(|_| panic!("{name}: not within {TIMEOUT:?}; it is {:?}", session.state().borrow()))
 }
 
 pub async fn connected(session: &PoolSession) -> ConnectedPool {
@@ -128,7 +128,7 @@ pub async fn until(name: &str, mut holds: impl FnMut() -> bool) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    timeout(PATIENCE, looking).await.unwrap_or_else(|_| panic!("{name}: not within {PATIENCE:?}"));
+    timeout(TIMEOUT, looking).await.unwrap_or_else(|_| panic!("{name}: not within {TIMEOUT:?}"));
 }
 
 /// How many calls of a method have ended.

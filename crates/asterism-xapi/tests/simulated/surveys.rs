@@ -54,7 +54,7 @@ fn render(survey: &PoolSurvey) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_survey_tells_all_that_a_network_may_fail_at() {
+async fn a_survey_reports_the_pool_and_changes_nothing() {
     let simulator = start(spec(2));
     simulator.set_address("h2", crate::support::TRANSPORT, None);
     simulator.set_pool_key("xo:clientInfo:1", Some("{}"));
@@ -86,7 +86,7 @@ async fn every_version_can_be_surveyed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_password_is_called_so() {
+async fn a_wrong_password_is_reported() {
     let simulator = start(spec(1));
     let mut config = first_contact(&simulator, "h1");
     config.password = Secret::new("hunter2");
@@ -113,7 +113,7 @@ async fn a_wrong_fingerprint_is_shown_beside_the_expected_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slaves_address_leads_to_the_masters_by_word_only() {
+async fn a_first_contact_with_a_slave_only_names_the_master() {
     let simulator = start(spec(2));
     let error = error(&first_contact(&simulator, "h2")).await;
     let master = address(&simulator, "h1");
@@ -129,7 +129,7 @@ async fn a_pool_that_is_known_is_surveyed_from_any_host() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_pool_than_the_known_one_is_called_so() {
+async fn an_unexpected_pool_is_reported() {
     let simulator = start(spec(1));
     let mut config = config(&simulator, &["h1"]);
     config.expected_pool = Some(XapiUuid(7));
@@ -160,7 +160,7 @@ async fn a_host_without_xapi_is_unreachable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_in_an_emergency_is_called_so() {
+async fn a_host_in_emergency_mode_is_reported() {
     let simulator = start(spec(2));
     simulator.set_emergency("h2", Some("HOST_STILL_BOOTING"));
     let error = error(&first_contact(&simulator, "h2")).await;

@@ -34,7 +34,7 @@ async fn the_first_contact_shows_the_certificate() {
 
 /// The operator confirmed one host's certificate, and the pool reported the others.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_master_is_trusted_by_what_the_pool_told() {
+async fn a_new_master_is_trusted_by_its_learned_fingerprint() {
     let simulator = start_on(spec(3), Listen::https(0));
     let mut config = config(&simulator, &["h1"]);
     config.trust = trust(&simulator, "h1");
@@ -47,7 +47,7 @@ async fn a_new_master_is_trusted_by_what_the_pool_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_master_that_nobody_vouched_for_is_not_believed() {
+async fn a_master_with_an_unknown_fingerprint_is_refused() {
     let simulator = start_on(spec(2), Listen::https(0));
     simulator.hand_over_mastership("h2");
     let mut config = config(&simulator, &["h1"]);
@@ -61,7 +61,7 @@ async fn a_master_that_nobody_vouched_for_is_not_believed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_authority_vouches_for_what_it_signed_and_nothing_else() {
+async fn only_certificates_signed_by_the_ca_are_trusted() {
     let (signed, other) = (identity(), identity());
     let mut spec = spec(1);
     spec.hosts = vec![host(1).with_identity(signed.clone())];
@@ -104,7 +104,7 @@ async fn what_a_real_hosts_stunnel_offers_is_enough() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_believes_nobody_by_default() {
+async fn a_session_requires_a_pool_uuid_and_trust_settings() {
     let simulator = start_on(spec(1), Listen::https(0));
     let config = config(&simulator, &["h1"]);
     let refused = |config: XapiConfig| chain(&PoolSession::open(PoolId(1), config).unwrap_err());

@@ -32,7 +32,7 @@ async fn versions_without_protocols_make_gre_tunnels_and_no_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn versions_that_forgot_the_old_name_are_asked_by_the_new_one() {
+async fn a_removed_method_is_called_by_its_new_name() {
     let simulator = start(spec(1));
     let removed = Failure::new("MESSAGE_REMOVED", [""; 0]);
     simulator.inject(Fault::new(Effect::Fail(removed)).of_method("pool.certificate_install"));

@@ -40,7 +40,7 @@ const RECORDINGS: [&str; 15] = [
 
 /// JSON-RPC 2.0 requests get 2.0 responses, except for one error in the 1.0 format.
 #[test]
-fn every_answer_is_understood_as_what_it_is() {
+fn every_recorded_answer_is_decoded() {
     let mut counts = BTreeMap::new();
     for name in RECORDINGS {
         for exchange in exchanges(name) {
@@ -118,7 +118,7 @@ fn a_network_with_our_key_is_observed_with_its_tunnels() {
 
 /// Like the client, `06-hosts` always watches the same classes.
 #[test]
-fn a_watched_pools_story_can_be_told_from_its_events() {
+fn the_inventory_follows_recorded_events() {
     let mut records = Records::default();
     let mut story = String::new();
     let mut told = String::new();
@@ -255,7 +255,7 @@ fn all_events_of_26_are_understood_and_counted() {
         for exchange in batches.filter(|exchange| exchange.response.get("error").is_none()) {
             let batch = Batch::read(exchange.response["result"].clone());
             let batch = batch.unwrap_or_else(|error| panic!("{name}: {}: {error}", exchange.step));
-            assert!(batch.events.iter().all(|event| !matches!(event.change, Change::Unshown)));
+            assert!(batch.events.iter().all(|event| !matches!(event.change, Change::MissingRecord)));
             events += batch.events.len();
         }
     }
@@ -267,7 +267,7 @@ fn apply(records: &mut Records, events: Vec<asterism_xapi::events::Event>) {
         match event.change {
             Change::Put(record) => records.put(event.class, event.object, &record),
             Change::Gone => records.remove(event.class, &event.object),
-            Change::Unshown => panic!("a real XAPI shows what changed"),
+            Change::MissingRecord => panic!("a real XAPI shows what changed"),
         }
     }
 }

@@ -7,7 +7,7 @@ use clap::Args;
 use crate::{
     context::Context,
     exit::usage,
-    health::losses,
+    health::lost_changes,
     output::{self, OutputArgs},
     view::receipt::ReceiptView,
 };
@@ -37,10 +37,10 @@ impl AcceptDataLoss {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if !self.yes {
             let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
-            return Err(usage(match losses::of(&status) {
+            return Err(usage(match lost_changes::of(&status) {
                 Some(lost) => format!(
                     "{}; nothing was changed: use --yes to continue without the lost changes",
-                    losses::describe(lost)
+                    lost_changes::describe(lost)
                 ),
                 None => "no host has changes that this cluster lacks: nothing was lost".to_owned(),
             }));

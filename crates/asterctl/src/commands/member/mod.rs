@@ -87,7 +87,7 @@ pub struct WaitArgs {
     wait: Option<Duration>,
 }
 
-const LOOK: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The condition that `--wait` waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,7 +118,7 @@ impl WaitArgs {
         let start = Instant::now();
         loop {
             let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
-            let Some(problem) = goal.lacks(&status) else { return Ok(()) };
+            let Some(problem) = goal.pending(&status) else { return Ok(()) };
             if start.elapsed() >= wait {
                 let wait = humantime::format_duration(wait);
                 return Err(Problem::NotReached(format!(
@@ -126,14 +126,14 @@ impl WaitArgs {
                 ))
                 .into());
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
 
 impl Goal {
     /// Why the goal is not reached yet; `None` if it is.
-    fn lacks(self, status: &v1::ClusterStatus) -> Option<String> {
+    fn pending(self, status: &v1::ClusterStatus) -> Option<String> {
         let is_member = |node: u64| status.replicas.iter().any(|replica| replica.node == node);
         match self {
             Self::NotLeading { node } => {

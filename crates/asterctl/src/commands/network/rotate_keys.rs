@@ -7,7 +7,7 @@ use clap::Args;
 use crate::{
     args::{Stage, WriteArgs},
     context::Context,
-    wait::keys::until_agreed,
+    wait::key_rotation::until_rotated,
 };
 
 /// Replace the IPsec keys of all encrypted networks.
@@ -32,7 +32,7 @@ impl RotateKeys {
         let receipt = context.commit_as(&self.write, request).await?;
         let mut done = "encrypted networks have new keys".to_owned();
         if self.write.wait == Stage::Verified {
-            let cost = until_agreed(&mut context.client, self.write.wait_timeout).await?;
+            let cost = until_rotated(&mut context.client, self.write.wait_timeout).await?;
             done.push_str(&format!("; {cost}"));
         }
         context.reach(&self.write, &receipt, None, done).await

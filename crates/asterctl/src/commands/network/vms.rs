@@ -47,9 +47,9 @@ fn consequence(network: &v1::Network, is_concerned: impl Fn(&str) -> bool) -> Op
     let vms: Vec<PoolVmView> = vms.collect();
     let silent = network.silent_pools.iter().filter(|pool| is_concerned(pool));
     let silent: Vec<&str> = silent.map(String::as_str).collect();
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     if !vms.is_empty() {
-        told.push(format!(
+        warnings.push(format!(
             "VMs have interfaces on network {}: {}; the interfaces stay, but no longer reach VMs on other hosts",
             network.name,
             listed(&vms)
@@ -57,13 +57,13 @@ fn consequence(network: &v1::Network, is_concerned: impl Fn(&str) -> bool) -> Op
     }
     if !silent.is_empty() {
         let pools = if silent.len() == 1 { "pool" } else { "pools" };
-        told.push(format!(
+        warnings.push(format!(
             "the XAPI of {pools} {} does not answer, so VMs there may have interfaces on network {}",
             silent.join(", "),
             network.name
         ));
     }
-    (!told.is_empty()).then(|| told.join("; "))
+    (!warnings.is_empty()).then(|| warnings.join("; "))
 }
 
 #[cfg(test)]

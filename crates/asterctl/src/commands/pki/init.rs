@@ -36,9 +36,9 @@ pub struct Init {
 
 impl Init {
     pub fn run(self) -> Result<()> {
-        let outset = InitialPki { nodes: self.nodes, admin: self.admin, days: self.days };
-        let names = outset.make(&self.dir.dir, now()).map_err(problem)?;
-        self.dir.tell(&names)
+        let pki = InitialPki { nodes: self.nodes, admin: self.admin, days: self.days };
+        let names = pki.make(&self.dir.dir, now()).map_err(problem)?;
+        self.dir.print(&names)
     }
 }
 

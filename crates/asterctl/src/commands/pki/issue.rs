@@ -78,7 +78,7 @@ impl Issue {
             return show(self.dir.output.output, &[dir.join("client-cert.pem")]).map(drop);
         }
         files::write_pair(&self.dir.dir, &name, &issued).map_err(problem)?;
-        self.dir.tell(&[name])
+        self.dir.print(&[name])
     }
 
     fn subject(&self) -> Subject {

@@ -55,7 +55,7 @@ struct DirArgs {
 
 impl DirArgs {
     /// Prints the named certificates of the directory.
-    fn tell(&self, names: &[String]) -> Result<()> {
+    fn print(&self, names: &[String]) -> Result<()> {
         let paths = names.iter().map(|name| files::certificate_path(&self.dir, name));
         show(self.output.output, &paths.collect::<Vec<_>>()).map(drop)
     }

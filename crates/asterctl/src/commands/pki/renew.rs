@@ -45,14 +45,14 @@ impl Renew {
     pub fn run(self) -> Result<()> {
         let dir = &self.dir.dir;
         let authority = files::open_authority(dir).map_err(problem)?;
-        let names = if self.names.is_empty() { ending_soon(dir)? } else { self.names.clone() };
+        let names = if self.names.is_empty() { expiring_soon(dir)? } else { self.names.clone() };
         if names.is_empty() {
             output::notice(&format!("no certificate in {} expires soon", dir.display()));
             return Ok(());
         }
         let renewed = names.iter().map(|name| self.renew(&authority, name.as_str()));
         let renewed = renewed.collect::<Result<Vec<_>>>()?;
-        self.dir.tell(&renewed)
+        self.dir.print(&renewed)
     }
 
     fn renew(&self, authority: &Authority, name: &str) -> Result<String> {
@@ -101,7 +101,7 @@ impl Renew {
     }
 }
 
-fn ending_soon(dir: &Path) -> Result<Vec<Name>> {
+fn expiring_soon(dir: &Path) -> Result<Vec<Name>> {
     let now = now();
     let mut found = Vec::new();
     for path in certificates_in(dir)? {

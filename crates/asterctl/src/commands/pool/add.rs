@@ -5,7 +5,7 @@ use asterism_api::v1;
 use asterism_model::{Name, Operation};
 use clap::Args;
 
-use super::learnt;
+use super::first_use_notice;
 use crate::{
     args::{AccessArgs, WriteArgs},
     context::Context,
@@ -49,7 +49,7 @@ impl Add {
         let request = v1::AddXapiPoolRequest {
             request_id: None,
             name: self.pool.to_string(),
-            access: Some(self.access.whole()?),
+            access: Some(self.access.to_proto()?),
         };
         let answer = context
             .commit_as(&self.write, |id| v1::AddXapiPoolRequest { request_id: Some(id), ..request })
@@ -57,7 +57,7 @@ impl Add {
         let receipt = answer.receipt.unwrap_or_default();
         let mut done = format!("pool {} added", self.pool);
         if let Some(survey) = answer.survey {
-            if let Some(trusted) = learnt(&self.access, &survey) {
+            if let Some(trusted) = first_use_notice(&self.access, &survey) {
                 output::notice(&trusted);
             }
             let hosts: Vec<&str> = survey.hosts.iter().map(|host| host.name.as_str()).collect();

@@ -58,7 +58,7 @@ impl Check {
             (Some(_), true) => Err(usage(
                 "these options are for a pool that is not added yet; omit them, or the pool's name",
             )),
-            (None, true) => Ok(Subject::Access(self.access.whole()?)),
+            (None, true) => Ok(Subject::Access(self.access.to_proto()?)),
             (None, false) => Err(usage(
                 "no pool; expected its name, or --xapi https://HOST of a pool that is not added yet",
             )),

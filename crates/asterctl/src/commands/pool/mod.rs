@@ -45,7 +45,7 @@ impl Verb {
 }
 
 /// The notice that names the certificate accepted by `--trust-on-first-use`.
-fn learnt(access: &AccessArgs, survey: &v1::PoolSurvey) -> Option<String> {
+fn first_use_notice(access: &AccessArgs, survey: &v1::PoolSurvey) -> Option<String> {
     let is_shown = access.trust_on_first_use() && !survey.fingerprint.is_empty();
     is_shown
         .then(|| format!("trusted from now on: {} with certificate {}", survey.address, survey.fingerprint))

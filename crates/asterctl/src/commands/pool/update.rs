@@ -5,7 +5,7 @@ use asterism_api::v1;
 use asterism_model::Name;
 use clap::Args;
 
-use super::learnt;
+use super::first_use_notice;
 use crate::{
     args::{AccessArgs, WriteArgs},
     context::Context,
@@ -54,7 +54,7 @@ impl Update {
         let answer = context
             .commit_as(&self.write, |id| v1::ChangeXapiAccessRequest { request_id: Some(id), ..request })
             .await?;
-        let trusted = answer.survey.as_ref().and_then(|survey| learnt(&self.access, survey));
+        let trusted = answer.survey.as_ref().and_then(|survey| first_use_notice(&self.access, survey));
         if let Some(trusted) = trusted {
             output::notice(&trusted);
         }

@@ -18,7 +18,7 @@ use crate::{
         tree::{moves, properties},
     },
     view::{
-        topology::{root_of, stands_by},
+        topology::{is_inactive, root_of},
         word,
     },
 };
@@ -31,7 +31,7 @@ const NORMAL_WIDTH: f64 = 1200.0;
 /// The space for a pool's name outside its region.
 const NAME_HEIGHT: f64 = 28.0;
 /// How far a backup link curves, relative to its length.
-const BOW: f64 = 0.22;
+const CURVATURE: f64 = 0.22;
 /// Maximum name lengths in characters. The tooltip shows the full name.
 const POOL_NAME: usize = 28;
 const HOST_NAME: usize = 16;
@@ -202,7 +202,7 @@ impl<'a> Canvas<'a> {
     /// Draws the tunnels.
     pub fn links(&mut self) {
         let (backups, in_use): (Vec<_>, Vec<_>) =
-            self.topology.links.iter().partition(|link| stands_by(link));
+            self.topology.links.iter().partition(|link| is_inactive(link));
         for link in backups.into_iter().chain(in_use) {
             let (Some(from), Some(to)) = (self.place(&link.from), self.place(&link.to)) else { continue };
             let (from, to) = (from.point, to.point);
@@ -220,9 +220,9 @@ impl<'a> Canvas<'a> {
                 escape(&link.from),
                 escape(&link.to),
                 word!(LinkState, "LINK_STATE_", link.state),
-                if stands_by(link) { ", stands by" } else { "" }
+                if is_inactive(link) { ", stands by" } else { "" }
             );
-            if stands_by(link) {
+            if is_inactive(link) {
                 class.push_str(" backup");
             }
             let shape = if link.is_backup {
@@ -230,7 +230,7 @@ impl<'a> Canvas<'a> {
                     Some(pool) if from_pool == to_pool => self.shifted(self.layout.regions[pool].center),
                     Some(_) | None => Point { x: self.width / 2.0, y: self.height },
                 };
-                bow(from, to, away_from)
+                curve(from, to, away_from)
             } else {
                 format!("M{} {}L{} {}", number(from.x), number(from.y), number(to.x), number(to.y))
             };
@@ -319,11 +319,11 @@ impl<'a> Canvas<'a> {
 
 /// A curved path for a backup link. A straight line across a star would cover the primary links and the
 /// center.
-fn bow(from: Point, to: Point, away_from: Point) -> String {
+fn curve(from: Point, to: Point, away_from: Point) -> String {
     let (along, across) = ((to.x - from.x) / 2.0, (to.y - from.y) / 2.0);
     let bend = |side: f64| Point {
-        x: from.x + along - across * BOW * side,
-        y: from.y + across + along * BOW * side,
+        x: from.x + along - across * CURVATURE * side,
+        y: from.y + across + along * CURVATURE * side,
     };
     let distance = |point: Point| (point.x - away_from.x).hypot(point.y - away_from.y);
     // If both sides are about equal, rounding errors must not decide.

@@ -30,7 +30,7 @@ const CLEAR: f64 = TAU / 12.0;
 /// Keeps rounding errors, which differ between machines, from changing the layout.
 const MARGIN_OF_ERROR: f64 = 1e-6;
 /// How many rotations of an orbit are tried to keep hosts off the links between stars.
-const TURNS: u32 = 48;
+const ROTATIONS: u32 = 48;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Point {
@@ -81,14 +81,14 @@ pub fn of(topology: &v1::Topology) -> Layout {
     let mut layout = Layout::default();
     for (index, star) in topology.stars.iter().enumerate() {
         // The directions of this star's links to other stars.
-        let ways: Vec<f64> = centers
+        let links: Vec<f64> = centers
             .iter()
             .enumerate()
             .filter(|(other, _)| *other != index && (index == middle || *other == middle))
             .map(|(_, other)| centers[index].angle_to(*other))
             .collect();
-        place_hosts(&mut layout.hosts, star, centers[index], &ways);
-        let label = clearest(&REGION_LABELS, &ways);
+        place_hosts(&mut layout.hosts, star, centers[index], &links);
+        let label = clearest(&REGION_LABELS, &links);
         layout.regions.push(Region { center: centers[index], radius: radii[index], label });
     }
     layout
@@ -161,17 +161,17 @@ fn around(star: &v1::Star) -> impl Iterator<Item = &v1::Member> {
     star.members.iter().filter(move |member| Some(member.host.as_str()) != center)
 }
 
-fn place_hosts(hosts: &mut BTreeMap<String, Place>, star: &v1::Star, middle: Point, ways: &[f64]) {
+fn place_hosts(hosts: &mut BTreeMap<String, Place>, star: &v1::Star, middle: Point, links: &[f64]) {
     let orbits = orbits(around(star).count());
     let is_crowded = orbits.len() > 1;
-    let mut ways_of_center = ways.to_vec();
+    let mut center_links = links.to_vec();
     let mut members = around(star);
     for (orbit, count) in orbits.into_iter().enumerate() {
         let step = TAU / real(count);
-        let first = clearest_turn(step, count, ways);
+        let first = clearest_rotation(step, count, links);
         for (position, member) in members.by_ref().take(count).enumerate() {
             let angle = first + step * real(position);
-            ways_of_center.push(angle);
+            center_links.push(angle);
             let point = Point::at(middle, angle, orbit_radius(orbit));
             // Names point away from the link, unless they would overlap the next orbit.
             let label = if is_crowded { DOWN } else { angle };
@@ -179,14 +179,14 @@ fn place_hosts(hosts: &mut BTreeMap<String, Place>, star: &v1::Star, middle: Poi
         }
     }
     if let Some(center) = &star.center {
-        let label = clearest(&CENTER_LABELS, &ways_of_center);
+        let label = clearest(&CENTER_LABELS, &center_links);
         hosts.insert(center.holder.clone(), Place { point: middle, label });
     }
 }
 
 /// The first direction that is clear of all links, or else the clearest.
-fn clearest(directions: &[f64], ways: &[f64]) -> f64 {
-    let clearance = |direction: f64| ways.iter().map(|way| between(direction, *way)).fold(TAU, f64::min);
+fn clearest(directions: &[f64], links: &[f64]) -> f64 {
+    let clearance = |direction: f64| links.iter().map(|link| between(direction, *link)).fold(TAU, f64::min);
     let mut best = (f64::MIN, DOWN);
     for direction in directions {
         let clear = clearance(*direction).min(CLEAR);
@@ -199,14 +199,14 @@ fn clearest(directions: &[f64], ways: &[f64]) -> f64 {
 
 /// The rotation of an orbit that keeps its hosts farthest from the links. Without links, the first host is at
 /// the top.
-fn clearest_turn(step: f64, count: usize, ways: &[f64]) -> f64 {
+fn clearest_rotation(step: f64, count: usize, links: &[f64]) -> f64 {
     let clearance = |first: f64| {
         let hosts = (0..count).map(|position| first + step * real(position));
-        hosts.flat_map(|host| ways.iter().map(move |way| between(host, *way))).fold(TAU, f64::min)
+        hosts.flat_map(|host| links.iter().map(move |link| between(host, *link))).fold(TAU, f64::min)
     };
     let mut best = (clearance(UP), UP);
-    for turn in 1..TURNS {
-        let first = UP + step * f64::from(turn) / f64::from(TURNS);
+    for rotation in 1..ROTATIONS {
+        let first = UP + step * f64::from(rotation) / f64::from(ROTATIONS);
         let clear = clearance(first);
         if clear > best.0 + MARGIN_OF_ERROR {
             best = (clear, first);

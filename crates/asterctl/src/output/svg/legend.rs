@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fmt::Write as _};
 
 use asterism_api::v1;
 
-use crate::view::topology::stands_by;
+use crate::view::topology::is_inactive;
 
 use super::{
     layout::Point,
@@ -69,7 +69,7 @@ fn hosts(topology: &v1::Topology) -> Vec<(Role, &'static str, &'static str)> {
 
 fn links(topology: &v1::Topology) -> Vec<(&'static str, &'static str)> {
     let has = |state: v1::LinkState, backup: bool| {
-        topology.links.iter().any(|link| link.state() == state && stands_by(link) == backup)
+        topology.links.iter().any(|link| link.state() == state && is_inactive(link) == backup)
     };
     let keys = [
         (has(v1::LinkState::Up, false), "link trunk", "link up"),

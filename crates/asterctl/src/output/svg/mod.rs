@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_under_way_stands_in_the_subtitle() {
+    fn the_subtitle_lists_moves() {
         let svg = render(&moving_pools());
         assert!(svg.contains("the pool-center moves to p3 (moved)"));
         assert!(svg.contains("p2/b is drained of all below"));
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_hold_stays_text() {
+    fn names_are_escaped() {
         let mut topology = three_pools();
         topology.network = "<script>&\"".into();
         topology.stars[0].members[1].host = "p1/<b>".into();

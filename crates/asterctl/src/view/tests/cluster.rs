@@ -56,7 +56,7 @@ fn message() -> v1::ClusterStatus {
 }
 
 #[test]
-fn a_minority_says_so_whoever_it_takes_for_the_leader() {
+fn a_minority_reports_no_quorum_even_with_a_known_leader() {
     let mut few = cluster();
     assert_eq!(few.has_quorum, Some(true));
     let mut message = message();

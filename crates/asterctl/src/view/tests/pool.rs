@@ -65,7 +65,7 @@ fn pool() -> v1::Pool {
 
 /// The view's fields must not collide with the document's `api`, `kind` and `index`.
 #[test]
-fn a_document_says_each_thing_once() {
+fn a_document_has_no_duplicate_keys() {
     let json = crate::output::item(Format::Json, Some(40), &PoolView::from(pool())).unwrap();
     let read: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert_eq!(read["kind"], "Pool");

@@ -34,7 +34,7 @@ fn ill() -> v1::Verification {
 }
 
 #[test]
-fn problems_stand_worst_first_with_what_was_looked_at() {
+fn problems_are_listed_worst_first_with_totals() {
     check_item(
         Format::Table,
         &VerificationView::from(ill()),
@@ -79,7 +79,7 @@ fn problems_stand_worst_first_with_what_was_looked_at() {
 }
 
 #[test]
-fn notes_are_no_illness() {
+fn notes_are_not_faults() {
     let note = problem(v1::problem::Severity::Note, v1::problem::Kind::OneUplink, "p1/c can't bond");
     let noted = v1::Verification { problems: vec![note], notes: 1, hosts: 3, ..Default::default() };
     assert!(VerificationView::from(noted.clone()).is_well);

@@ -11,11 +11,11 @@ use anyhow::Result;
 use asterism_api::{Class, Client, Failure, v1};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::line::ProgressLine;
+use super::progress_line::ProgressLine;
 use crate::exit::Problem;
 
 /// Shorter than the detection time of BFD.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long all tunnels must stay up. The IPsec daemons react to new keys within seconds, but not all at
 /// once.
 const QUIET: Duration = Duration::from_secs(10);
@@ -24,15 +24,15 @@ const QUIET: Duration = Duration::from_secs(10);
 ///
 /// # Errors
 /// Always [`Problem::NotReached`], since the rotation is already committed.
-pub async fn until_agreed(client: &mut Client, timeout: Duration) -> Result<String> {
+pub async fn until_rotated(client: &mut Client, timeout: Duration) -> Result<String> {
     let mut line = ProgressLine::default();
     let mut watch = Watch::default();
     let outcome = timeout_at(Instant::now() + timeout, watch.follow(client, &mut line)).await;
     line.end();
     let why = match outcome {
-        Ok(Ok(())) => return Ok(watch.cost()),
+        Ok(Ok(())) => return Ok(watch.interruption_text()),
         Ok(Err(failure)) => format!("the outcome is unknown: {failure}"),
-        Err(_) => format!("not verified within {timeout:?}: {}", watch.under_way()),
+        Err(_) => format!("not verified within {timeout:?}: {}", watch.progress_text()),
     };
     Err(Problem::NotReached(format!("committed, and {why}")).into())
 }
@@ -66,10 +66,10 @@ impl Watch {
         let encrypted = networks.into_iter().filter(|network| network.is_encrypted);
         let encrypted: BTreeSet<String> = encrypted.map(|network| network.name).collect();
         loop {
-            match ask(client).await {
+            match poll(client).await {
                 Ok((mut topologies, hosts)) => {
                     topologies.retain(|topology| encrypted.contains(&topology.network));
-                    self.look(Instant::now(), &topologies);
+                    self.observe(Instant::now(), &topologies);
                     if hosts.iter().any(has_more_to_do) {
                         self.changed_at = Some(Instant::now());
                     }
@@ -81,12 +81,12 @@ impl Watch {
             if self.is_over(Instant::now()) {
                 return Ok(());
             }
-            line.show(self.under_way());
-            sleep(LOOK_AGAIN).await;
+            line.show(self.progress_text());
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn look(&mut self, now: Instant, topologies: &[v1::Topology]) {
+    fn observe(&mut self, now: Instant, topologies: &[v1::Topology]) {
         let states: BTreeMap<Tunnel, v1::LinkState> = topologies.iter().flat_map(tunnels).collect();
         let Some(changed_at) = &mut self.changed_at else {
             let up = states.into_iter().filter(|(_, state)| is_up(*state));
@@ -115,12 +115,12 @@ impl Watch {
         is_quiet && self.tunnels.values().all(Option::is_none)
     }
 
-    fn under_way(&self) -> String {
+    fn progress_text(&self) -> String {
         let down = self.tunnels.values().flatten().count();
         format!("{down} of {} tunnels of encrypted networks are down", self.tunnels.len())
     }
 
-    fn cost(&self) -> String {
+    fn interruption_text(&self) -> String {
         match &self.worst {
             Some((time, tunnel)) => {
                 format!("tunnels were down for up to {:.1} s, which was {tunnel}", time.as_secs_f64())
@@ -130,7 +130,7 @@ impl Watch {
     }
 }
 
-async fn ask(client: &mut Client) -> Result<(Vec<v1::Topology>, Vec<v1::Host>), Failure> {
+async fn poll(client: &mut Client) -> Result<(Vec<v1::Topology>, Vec<v1::Host>), Failure> {
     let topologies = client.call(v1::GetTopologyRequest::default()).await?.topologies;
     Ok((topologies, client.call(v1::ListHostsRequest::default()).await?.hosts))
 }
@@ -160,13 +160,13 @@ mod tests {
     use crate::output::fixture::three_pools;
 
     #[test]
-    fn it_is_over_when_all_tunnels_are_up_for_good() {
+    fn the_wait_ends_when_all_tunnels_stay_up() {
         let began = Instant::now();
         let mut watch = Watch::default();
         assert!(!watch.is_over(began));
         let mut topology = three_pools();
         // The tunnel between p2/c and p2/a is always down, and is not waited for.
-        let story = [
+        let steps = [
             (0, 0, v1::LinkState::Up),
             (1, 0, v1::LinkState::Down),
             (2, 1, v1::LinkState::Down),
@@ -175,21 +175,24 @@ mod tests {
             (9, 1, v1::LinkState::Up),
             (18, 0, v1::LinkState::Unknown),
         ];
-        for (second, link, state) in story {
+        for (second, link, state) in steps {
             topology.links[link].state = state.into();
             let now = began + Duration::from_secs(second);
-            watch.look(now, std::slice::from_ref(&topology));
+            watch.observe(now, std::slice::from_ref(&topology));
             assert!(!watch.is_over(now), "{second}");
         }
         assert!(watch.is_over(began + Duration::from_secs(19)));
-        assert_eq!(watch.cost(), "tunnels were down for up to 7.0 s, which was from p1/c to p1/a in blue");
+        assert_eq!(
+            watch.interruption_text(),
+            "tunnels were down for up to 7.0 s, which was from p1/c to p1/a in blue"
+        );
     }
 
     #[test]
     fn there_is_nothing_to_wait_for_without_tunnels() {
         let mut watch = Watch::default();
-        watch.look(Instant::now(), &[]);
+        watch.observe(Instant::now(), &[]);
         assert!(watch.is_over(Instant::now()));
-        assert_eq!(watch.cost(), "no tunnel was seen down");
+        assert_eq!(watch.interruption_text(), "no tunnel was seen down");
     }
 }

@@ -18,8 +18,8 @@ pub struct ProgressLine {
     /// The latest text.
     current: Option<String>,
     /// The text that was printed last.
-    told: Option<String>,
-    told_at: Option<Instant>,
+    printed: Option<String>,
+    printed_at: Option<Instant>,
     is_terminal: bool,
     quiet_until: Instant,
 }
@@ -27,14 +27,21 @@ pub struct ProgressLine {
 impl Default for ProgressLine {
     fn default() -> Self {
         let is_terminal = io::stderr().is_terminal();
-        Self { current: None, told: None, told_at: None, is_terminal, quiet_until: Instant::now() + QUIET }
+        Self {
+            current: None,
+            printed: None,
+            printed_at: None,
+            is_terminal,
+            quiet_until: Instant::now() + QUIET,
+        }
     }
 }
 
 impl ProgressLine {
     /// When to call [`print`](Self::print) even without an update.
     pub fn quiet_until(&self) -> Instant {
-        let after_last = self.told_at.filter(|_| !self.is_terminal).map(|told_at| told_at + BETWEEN_LINES);
+        let after_last =
+            self.printed_at.filter(|_| !self.is_terminal).map(|printed_at| printed_at + BETWEEN_LINES);
         after_last.map_or(self.quiet_until, |after_last| after_last.max(self.quiet_until))
     }
 
@@ -42,15 +49,15 @@ impl ProgressLine {
     pub fn show(&mut self, line: String) {
         self.current = Some(line);
         if Instant::now() >= self.quiet_until() {
-            self.speak();
+            self.print();
         }
     }
 
     /// Prints the text if it has changed.
-    pub fn speak(&mut self) {
+    pub fn print(&mut self) {
         // The first call ends the initial quiet time.
         self.quiet_until = self.quiet_until.min(Instant::now());
-        let Some(line) = self.current.as_ref().filter(|line| self.told.as_ref() != Some(*line)) else {
+        let Some(line) = self.current.as_ref().filter(|line| self.printed.as_ref() != Some(*line)) else {
             return;
         };
         if self.is_terminal {
@@ -59,13 +66,13 @@ impl ProgressLine {
         } else {
             output::notice(line);
         }
-        self.told = Some(line.clone());
-        self.told_at = Some(Instant::now());
+        self.printed = Some(line.clone());
+        self.printed_at = Some(Instant::now());
     }
 
     /// Erases the line on a terminal.
     pub fn end(&mut self) {
-        if self.told.take().is_some() && self.is_terminal {
+        if self.printed.take().is_some() && self.is_terminal {
             let mut err = io::stderr().lock();
             let _ = write!(err, "\r\x1b[2K").and_then(|()| err.flush());
         }

@@ -21,13 +21,13 @@ use crate::{
 /// The number of events that the cluster keeps.
 const EVENTS: usize = 1000;
 
-pub struct Asker {
+pub struct Poller {
     client: Client,
     /// Newest first. Each event is fetched only once.
     events: VecDeque<v1::Event>,
 }
 
-impl Asker {
+impl Poller {
     pub fn new(client: Client) -> Self {
         Self { client, events: VecDeque::new() }
     }
@@ -43,7 +43,7 @@ impl Asker {
             let tab = *shown.borrow_and_update();
             let start = Instant::now();
             tokio::select! {
-                answer = self.ask(tab) => if answers.send(answer).await.is_err() {
+                answer = self.poll(tab) => if answers.send(answer).await.is_err() {
                     return;
                 },
                 Ok(()) = shown.changed() => continue,
@@ -57,7 +57,7 @@ impl Asker {
 
     /// # Errors
     /// No replica answers.
-    pub async fn ask(&mut self, tab: Tab) -> Result<Answer> {
+    pub async fn poll(&mut self, tab: Tab) -> Result<Answer> {
         if tab == Tab::Cluster {
             let facts = Facts::gather(&mut self.client).await?;
             let mut alarms = examine(&facts);
@@ -78,25 +78,25 @@ impl Asker {
         Ok(match tab {
             Tab::Cluster => Page::default(),
             Tab::Networks => {
-                let asked = v1::ListNetworksRequest { consistency, network: None };
-                Page::of(self.client.call(asked).await?.networks.into_iter().map(NetworkView::from))
+                let request = v1::ListNetworksRequest { consistency, network: None };
+                Page::of(self.client.call(request).await?.networks.into_iter().map(NetworkView::from))
             }
             Tab::Hosts => {
-                let asked = v1::ListHostsRequest { consistency, pool: None, host: None };
-                Page::of(self.client.call(asked).await?.hosts.into_iter().map(HostView::from))
+                let request = v1::ListHostsRequest { consistency, pool: None, host: None };
+                Page::of(self.client.call(request).await?.hosts.into_iter().map(HostView::from))
             }
             Tab::Events => {
-                self.take_events(consistency).await?;
+                self.fetch_events(consistency).await?;
                 Page::of(self.events.iter().cloned().map(EventView::from))
             }
         })
     }
 
-    async fn take_events(&mut self, consistency: i32) -> Result<()> {
+    async fn fetch_events(&mut self, consistency: i32) -> Result<()> {
         let after = self.events.front().map_or(0, |event| event.sequence);
-        let mut news =
+        let mut stream =
             self.client.follow(v1::WatchEventsRequest { consistency, after, follow: false }).await?;
-        while let Some(event) = news.next().await? {
+        while let Some(event) = stream.next().await? {
             self.events.push_front(event);
         }
         self.events.truncate(EVENTS);

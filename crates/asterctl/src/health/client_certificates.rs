@@ -6,7 +6,7 @@ use asterism_api::v1::replica::Status;
 
 use super::{
     Check, Facts, OwnCertificate, Severity, Symptom,
-    machines::{certificate_severity, certificate_when},
+    machines::{certificate_severity, expiry_text},
 };
 
 pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
@@ -25,7 +25,7 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     let own = facts.own.as_ref();
     let others = latest.into_iter().filter(|(name, _)| own.is_none_or(|own| own.name != *name));
     let others = others.filter_map(|(name, ends_ms)| {
-        let when = certificate_when(now_ms, ends_ms);
+        let when = expiry_text(now_ms, ends_ms);
         certificate_severity(now_ms, ends_ms)?;
         let what = format!("the certificate of `{name}` {when}");
         let remedy = format!("`asterctl pki renew {name}`, and give {name} the new files");
@@ -33,13 +33,13 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
             Symptom::new(Check::Certs, Severity::Warning, format!("certificate {name}"), what).remedy(remedy),
         )
     });
-    others.chain(own.and_then(|own| yours(now_ms, own))).collect()
+    others.chain(own.and_then(|own| own_symptom(now_ms, own))).collect()
 }
 
-fn yours(now_ms: u64, own: &OwnCertificate) -> Option<Symptom> {
+fn own_symptom(now_ms: u64, own: &OwnCertificate) -> Option<Symptom> {
     let OwnCertificate { name, ends_ms } = own;
     let severity = certificate_severity(now_ms, *ends_ms)?;
-    let what = format!("your certificate, `{name}`, {}", certificate_when(now_ms, *ends_ms));
+    let what = format!("your certificate, `{name}`, {}", expiry_text(now_ms, *ends_ms));
     let remedy = format!("`asterctl pki renew {name}` where the authority's key is, then use the new files");
     Some(Symptom::new(Check::Certs, severity, format!("certificate {name}"), what).remedy(remedy))
 }

@@ -124,7 +124,7 @@ fn answer_as_plugin(simulator: &Simulator) {
 
 /// Xen Orchestra's keys exist while it is connected, and the plugin's keys are never removed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plugin_is_at_work_where_it_answers_to_a_change() {
+async fn the_plugin_is_active_if_it_reacts_to_a_change() {
     for is_loaded in [false, true] {
         let simulator = start(spec(2));
         make_as_plugin(&simulator);

@@ -54,13 +54,13 @@ pub enum ConnectError {
     },
     #[error("the TLS handshake with {address} timed out after {after:?}")]
     HandshakeTimedOut { address: XapiAddress, after: Duration },
-    #[error("no TLS with {address}")]
+    #[error("the TLS connection to {address} failed")]
     Tls {
         address: XapiAddress,
         #[source]
         source: Arc<TlsError>,
     },
-    #[error("no HTTP with {address}")]
+    #[error("the HTTP connection to {address} failed")]
     Http {
         address: XapiAddress,
         #[source]

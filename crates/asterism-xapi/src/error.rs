@@ -20,7 +20,7 @@ const SHOWN_ATTEMPTS: usize = 5;
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum XapiError {
     /// The trust settings are invalid; no connection was attempted.
-    #[error("the pool's trust is unusable")]
+    #[error("the pool's trust settings are invalid")]
     Trust(#[source] Arc<TrustError>),
     #[error("no address is given: expected that of the pool's master")]
     NoAddress,
@@ -47,7 +47,7 @@ pub enum XapiError {
         source: Arc<TlsError>,
     },
     /// The server responds, but not like XAPI.
-    #[error("{address} is no XAPI: expected the address of an XCP-ng or XenServer host")]
+    #[error("{address} is not a XAPI server: expected the address of an XCP-ng or XenServer host")]
     NotXapi {
         address: XapiAddress,
         #[source]
@@ -55,22 +55,24 @@ pub enum XapiError {
     },
     #[error("{address} is not the pool's master: expected the master, which is {master}")]
     Slave { address: XapiAddress, master: XapiAddress },
-    #[error("{address} is not the pool's master, and names `{named}` as master, which is no address")]
+    #[error(
+        "{address} is not the pool's master, and names `{named}` as master, which is not a valid address"
+    )]
     MasterUnknown { address: XapiAddress, named: String },
     #[error("{address} refuses user `{user}`: wrong name or password")]
     Authentication { address: XapiAddress, user: String },
     /// For example an Active Directory user who is in no group that the pool knows.
     #[error(
-        "{address} does not let user `{user}` in: the pool has no role for the account, it is suspended, or its directory does not answer"
+        "{address} denies access to user `{user}`: the pool has no role for the account, it is suspended, or its directory does not answer"
     )]
     Authorization { address: XapiAddress, user: String },
     /// The account was refused before, and is not tried again yet.
-    #[error("{address} refused user `{user}`, and is left alone for a while")]
+    #[error("{address} refused user `{user}`; the next login is delayed")]
     LeftAlone { address: XapiAddress, user: String },
     /// Logins are suspended, since more refusals could lock the account.
     #[error(
-        "the pool refuses user `{user}`{}: so that the account is not locked, it is tried again only after a day, or when the pool \
-         was checked with it or got another one",
+        "the pool refuses user `{user}`{}: to avoid locking the account, it is tried again only after a \
+         day, a pool check or a change of credentials",
         Because(refusal.as_deref())
     )]
     GivenUp {
@@ -83,7 +85,7 @@ pub enum XapiError {
     /// The host was ejected, or another pool's host has taken over the address.
     #[error("{address} is the master of pool {found}, expected {expected}")]
     WrongPool { address: XapiAddress, found: XapiUuid, expected: XapiUuid },
-    #[error("{address} is up, and not in service")]
+    #[error("{address} is up, but not in service")]
     Emergency {
         address: XapiAddress,
         #[source]
@@ -101,7 +103,7 @@ pub enum XapiError {
     },
     #[error("the session with {address} ended: it expired, was logged out, or XAPI restarted")]
     Expired { address: XapiAddress },
-    #[error("{address} has no whole picture of its pool")]
+    #[error("{address} returned incomplete records of its pool")]
     Incomplete {
         address: XapiAddress,
         #[source]
@@ -146,9 +148,9 @@ impl XapiError {
 /// Why a server was not recognised as XAPI.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum NotXapi {
-    #[error("the request was turned away")]
+    #[error("the HTTP request failed")]
     Http(#[source] HttpError),
-    #[error("the answer is none")]
+    #[error("the answer is invalid")]
     Answer(#[source] Malformed),
 }
 

@@ -13,9 +13,9 @@ use crate::failure::{XapiFailure, sanitized};
 pub enum Malformed {
     #[error("expected JSON, found `{0}`")]
     NotJson(String),
-    #[error("expected an answer of JSON-RPC, with `result` or `error`")]
+    #[error("expected a JSON-RPC answer with `result` or `error`")]
     NotAnAnswer,
-    #[error("expected the answer to request {expected}, found that to {found}")]
+    #[error("expected the answer to request {expected}, found id {found}")]
     WrongId { expected: u64, found: String },
     #[error("expected {expected} from {method}")]
     Result { method: &'static str, expected: &'static str },

@@ -204,7 +204,7 @@ impl<'a> Serving<'a> {
 
     /// Reports incomplete records. The previous picture, if any, stays valid.
     fn incomplete(&self, reason: Incomplete) {
-        warn!(%reason, "the pool's records give no picture");
+        warn!(%reason, "the pool's records are incomplete");
         if self.picture.is_none() {
             let address = self.session.address().clone();
             let last_error = Some(Arc::new(XapiError::Incomplete { address, source: reason }));
@@ -215,7 +215,7 @@ impl<'a> Serving<'a> {
     fn begin(&mut self, command: Command) {
         let Some(records) = self.records.clone() else { return command.refuse("its records are being read") };
         if self.work.len() >= self.config.limits.calls {
-            return command.refuse("too many calls are under way");
+            return command.refuse("too many calls are in progress");
         }
         let caller = self.caller(records);
         let Command { call, answer } = command;
@@ -249,7 +249,7 @@ impl<'a> Serving<'a> {
                 // After an error the list is unknown, and is requested again. The watch detects a lost
                 // session.
                 if let Err(error) = &names {
-                    debug!(error = chain(error), "no list of CA certificates");
+                    debug!(error = chain(error), "listing the CA certificates failed");
                 }
                 self.authorities.installed = names.ok().map(|names| names.into_iter().collect());
                 self.publish_if_changed();

@@ -107,7 +107,7 @@ fn read_line(keys: &mut impl Read) -> io::Result<String> {
         }
         match key[0] {
             b'\n' | b'\r' => break,
-            INTERRUPT | END => return Err(io::Error::other("given up")),
+            INTERRUPT | END => return Err(io::Error::other("cancelled")),
             CLEAR => line.clear(),
             BACKSPACE | DELETE => {
                 // Remove all bytes of the last UTF-8 character.
@@ -131,7 +131,7 @@ mod tests {
         assert_eq!(typed("xé\x7f\n".as_bytes()).unwrap(), "x");
         assert_eq!(typed(b"wrong\x15right\n").unwrap(), "right");
         assert_eq!(typed(b"\x7f\n").unwrap(), "");
-        assert_eq!(typed(b"hunter\x03").unwrap_err(), "given up");
+        assert_eq!(typed(b"hunter\x03").unwrap_err(), "cancelled");
         assert!(typed(b"hunter").is_err());
     }
 

@@ -14,7 +14,7 @@ use crate::{args::WriteArgs, context::Context};
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  asterctl network update blue --resilience single   # Xen Orchestra knows one uplink
+  asterctl network update blue --resilience single   # the plugin supports only one uplink
   asterctl release blue")]
 pub struct Release {
     /// Network to release

@@ -248,10 +248,7 @@ fn invalid_arguments_are_usage_errors() {
         "asterctl host add p1/a --ovsdb tcp:10.0.0.1",
         expect!["error: the following required arguments were not provided:"],
     );
-    check_usage(
-        "asterctl host update p1/a",
-        expect!["nothing to change: see `asterctl host update --help` for what can be"],
-    );
+    check_usage("asterctl host update p1/a", expect!["nothing to change; see `asterctl host update --help`"]);
     check_usage(
         "asterctl host update p1/a --transport s=10.0.0.1 --transport s,mtu=9000",
         expect!["--transport: `s` is given twice; expected each name once"],
@@ -276,7 +273,7 @@ fn invalid_arguments_are_usage_errors() {
     );
     check_usage(
         "asterctl network update blue",
-        expect!["nothing to change: see `asterctl network update --help` for what can be"],
+        expect!["nothing to change; see `asterctl network update --help`"],
     );
     check_usage(
         "asterctl network update blue --prefer-host p1/a --no-prefer-host p1",

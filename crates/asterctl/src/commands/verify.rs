@@ -19,10 +19,10 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Severities:
-  broken     frames don't get through, or nobody can tell whether they do
-  degraded   frames get through; the next failure costs more than it should
-  coming up  a tunnel was made less than 10 s ago and has not been up yet: ask again in a moment
-  note       to be known, and in order
+  broken     traffic is blocked, or its state is unknown
+  degraded   traffic passes, but with reduced redundancy
+  coming up  a tunnel is less than 10 s old and not up yet; check again in a moment
+  note       information, not a problem
 
 Examples:
   asterctl verify

@@ -17,13 +17,14 @@ use crate::{
 /// prediction assumes that all named parts fail at the same moment, in addition to existing failures.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Times are upper bounds, and are made of these:
-  by the switches alone  three intervals of BFD, the longer one of each tunnel's ends
-  by an election         the same; another leader's election, if the leader is killed; then 1 s
-                         in which the host may yet prove that it lives (0.5 s after its session
-                         is lost, 3 s for a leader that never had one); 0.2 s to write to all
-                         hosts; up to 2 s for BFD to begin on new tunnels that stand by one
-                         another
+Times are upper bounds:
+  by the switches alone  three BFD intervals, of the tunnel's slower end
+  by an election         three BFD intervals
+                         + a leader election, if the leader is killed
+                         + 1 s until the host is declared dead (0.5 s if its session is lost,
+                           3 s if the leader never had one)
+                         + 0.2 s to write to all hosts
+                         + up to 2 s for BFD to come up on new bonded tunnels
 
 Examples:
   asterctl whatif --kill host:p1/a

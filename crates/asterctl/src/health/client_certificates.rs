@@ -40,6 +40,7 @@ fn own_symptom(now_ms: u64, own: &OwnCertificate) -> Option<Symptom> {
     let OwnCertificate { name, ends_ms } = own;
     let severity = certificate_severity(now_ms, *ends_ms)?;
     let what = format!("your certificate, `{name}`, {}", expiry_text(now_ms, *ends_ms));
-    let remedy = format!("`asterctl pki renew {name}` where the authority's key is, then use the new files");
+    let remedy =
+        format!("`asterctl pki renew {name}` on the machine with the CA's key, then use the new files");
     Some(Symptom::new(Check::Certs, severity, format!("certificate {name}"), what).remedy(remedy))
 }

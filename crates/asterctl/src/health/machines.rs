@@ -60,7 +60,7 @@ fn backups(about: &str, vitals: &v1::Vitals) -> Option<Symptom> {
     let backups = vitals.backups.as_ref().filter(|backups| !backups.overdue.is_empty())?;
     let last = match backups.last_ms {
         0 => "it has no backup of the state".to_owned(),
-        last => format!("its last backup of the state is of {}", time(last)),
+        last => format!("its last backup of the state is from {}", time(last)),
     };
     let what = format!("{last}: {}", backups.overdue);
     let remedy = "fix `snapshots.dir` in its configuration; until then, run `asterctl snapshot save`";
@@ -143,9 +143,9 @@ pub(super) fn certificate_severity(now_ms: u64, ends_ms: u64) -> Option<Severity
 
 pub(super) fn expiry_text(now_ms: u64, ends_ms: u64) -> String {
     match days_left(now_ms, ends_ms) {
-        ..0 => "ended".to_owned(),
-        0 => "ends today".to_owned(),
-        1 => "ends tomorrow".to_owned(),
+        ..0 => "has expired".to_owned(),
+        0 => "expires today".to_owned(),
+        1 => "expires tomorrow".to_owned(),
         days => format!("expires in {days} days"),
     }
 }

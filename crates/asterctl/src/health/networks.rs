@@ -88,7 +88,7 @@ fn remedy(problem: &v1::Problem) -> String {
         ),
         Kind::Dead => format!("check {host}; other hosts have taken over its roles"),
         Kind::Blocked => "OPERATIONS: A host is `blocked`, and `the name ... is taken`".to_owned(),
-        Kind::Drift => format!("`asterctl explain {host}` shows why it stays so"),
+        Kind::Drift => format!("`asterctl explain {host}` shows why it is not repaired"),
         Kind::InterfaceError => format!("check the log of ovs-vswitchd on {host}"),
         Kind::LinkDown | Kind::CutOff => {
             format!("check the transport network and its firewall; `asterctl topology {network}`")
@@ -124,7 +124,7 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
     let status = pool.xapi.as_ref()?.status.as_ref()?;
     let about = format!("pool {}", pool.name);
     if status.refuses_account {
-        let what = format!("it refuses the cluster's account, networks go on: {}", status.last_error);
+        let what = format!("it refuses the cluster's account; networks keep working: {}", status.last_error);
         let remedy =
             format!("`asterctl pool update {} --password`; with `--user` for another user", pool.name);
         return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));

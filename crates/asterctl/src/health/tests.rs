@@ -182,7 +182,7 @@ fn backups_that_fail_are_an_alarm_with_the_time_of_the_last_one() {
         expect![[r#"
             warning  replica 1: it has no backup of the state: writing /mnt/x: Read-only file system
                 do: fix `snapshots.dir` in its configuration; until then, run `asterctl snapshot save`
-            warning  replica 3: its last backup of the state is of 2026-02-23T06:13:20.000Z: writing /mnt/x: Read-only file system
+            warning  replica 3: its last backup of the state is from 2026-02-23T06:13:20.000Z: writing /mnt/x: Read-only file system
                 do: fix `snapshots.dir` in its configuration; until then, run `asterctl snapshot save`
             2 warnings
         "#]],
@@ -201,7 +201,7 @@ fn expiring_client_certificates_are_named() {
         &facts,
         expect![[r#"
             critical  certificate admin: your certificate, `admin`, expires in 2 days
-                do: `asterctl pki renew admin` where the authority's key is, then use the new files
+                do: `asterctl pki renew admin` on the machine with the CA's key, then use the new files
             warning  certificate alice: the certificate of `alice` expires in 9 days
                 do: `asterctl pki renew alice`, and give alice the new files
             1 critical, 1 warning

@@ -15,7 +15,7 @@ pub fn render(network: &NetworkView) -> Result<String> {
     let bridges = network.bridges();
     let [bridge] = bridges.as_slice() else {
         let problem = match bridges.as_slice() {
-            [] => "the replica runs a version that does not tell its bridge".to_owned(),
+            [] => "the replica runs a version that does not report the bridge".to_owned(),
             several => format!("its pools have different bridges: {}", several.join(", ")),
         };
         return Err(usage(format!("no libvirt definition of network `{}`: {problem}", network.name)));

@@ -41,7 +41,7 @@ pub fn moves(topology: &v1::Topology) -> Vec<String> {
         }
     }
     if topology.next_pool.as_ref().is_some_and(|next| next.is_drained) {
-        moves.push("the root and its standby are drained of other pools".into());
+        moves.push("the root and its standby are drained of traffic from other pools".into());
     }
     moves
 }
@@ -51,9 +51,9 @@ fn drained(drain: &v1::Drain) -> String {
         // A newer server may send an unknown extent.
         v1::DrainExtent::Unspecified => "",
         v1::DrainExtent::Announced => return format!("{} is about to be drained", drain.host),
-        v1::DrainExtent::Standby => " of its standby",
-        v1::DrainExtent::All => " of all below",
-        v1::DrainExtent::Cut => " of all below, and has no tunnels to them for now",
+        v1::DrainExtent::Standby => " of traffic from its standby",
+        v1::DrainExtent::All => " of traffic from all lower hosts",
+        v1::DrainExtent::Cut => " of traffic from all lower hosts, and has no tunnels to them for now",
     };
     format!("{} is drained{extent}", drain.host)
 }
@@ -241,8 +241,8 @@ mod tests {
         expect![[r#"
             → the pool-center moves to p3 (moved)
             → the star-center of p2 moves to p2/c (moved)
-            → p2/b is drained of all below
-            → the root and its standby are drained of other pools
+            → p2/b is drained of traffic from all lower hosts
+            → the root and its standby are drained of traffic from other pools
             → pool p2's change of standby from p2/b to p2/c waits: until p1/a answers"#]]
         .assert_eq(&below.join("\n"));
     }
@@ -251,10 +251,10 @@ mod tests {
     fn a_drain_shows_its_extent() {
         let drain = |extent: i32| drained(&v1::Drain { host: "p2/b".into(), extent });
         let of = |extent: v1::DrainExtent| drain(extent.into());
-        assert_eq!(of(v1::DrainExtent::Standby), "p2/b is drained of its standby");
+        assert_eq!(of(v1::DrainExtent::Standby), "p2/b is drained of traffic from its standby");
         assert_eq!(
             of(v1::DrainExtent::Cut),
-            "p2/b is drained of all below, and has no tunnels to them for now"
+            "p2/b is drained of traffic from all lower hosts, and has no tunnels to them for now"
         );
         assert_eq!(drain(99), "p2/b is drained", "as a newer server may say");
     }

@@ -15,7 +15,7 @@ use crate::{
     view::cluster::{ClusterView, REPLICA_SUMMARY},
 };
 
-const KEYS: &str = "q quit  Tab 1-4 turn  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter";
+const KEYS: &str = "q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter";
 /// Spaces between columns.
 const GAP: u16 = 2;
 /// From this age on, the age of the data is shown: the client may still be retrying an unreachable cluster.
@@ -101,7 +101,7 @@ fn tabs_line(screen: &Screen) -> Line<'static> {
     }
     if screen.is_typing || !screen.filter.is_empty() {
         let cursor = if screen.is_typing { "_" } else { "" };
-        line.push_span(format!("  with `{}{cursor}`", screen.filter));
+        line.push_span(format!("  filter `{}{cursor}`", screen.filter));
     }
     line
 }

@@ -72,7 +72,7 @@ fn a_cluster_with_an_alarm() {
 
 
 
-            q quit  Tab 1-4 turn  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+            q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
         "#]],
     );
     screen.update(Ok(answer(Tab::Cluster, Page::alarms(&[alarm]))), now);
@@ -91,7 +91,7 @@ fn a_cluster_with_an_alarm() {
         critical    host p1/b  it does not answer
 
 
-        q quit  Tab 1-4 turn  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+        q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
     "#]],
     );
 }
@@ -120,7 +120,7 @@ fn rows_are_sorted_filtered_and_moved() {
         p1/h6   -             connected  reached   0/0        -
         p1/h5   -             connected  reached   0/0        -
         p1/h4   -             connected  reached   0/0        -
-        q quit  Tab 1-4 turn  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+        q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
     "#]],
     );
     press(&mut screen, "/REFUSED".chars().map(KeyCode::Char));
@@ -129,10 +129,10 @@ fn rows_are_sorted_filtered_and_moved() {
         &screen,
         now,
         expect![[r#"
-        prod: replica 1 leads, 3 of 3 voters answer
-         1 Cluster  2 Networks  3 Hosts  4 Events   with `REFUSED`
-        HOST ▼  TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
-        p1/h12  -             lost       reached   0/0        connection refused
+            prod: replica 1 leads, 3 of 3 voters answer
+             1 Cluster  2 Networks  3 Hosts  4 Events   filter `REFUSED`
+            HOST ▼  TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
+            p1/h12  -             lost       reached   0/0        connection refused
 
 
 
@@ -140,8 +140,8 @@ fn rows_are_sorted_filtered_and_moved() {
 
 
 
-        q quit  Tab 1-4 turn  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
-    "#]],
+            q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+        "#]],
     );
 }
 

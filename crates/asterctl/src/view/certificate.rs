@@ -44,7 +44,7 @@ impl Standing {
     fn as_str(self) -> &'static str {
         match self {
             Self::Valid => "valid",
-            Self::EndsSoon => "ends soon",
+            Self::EndsSoon => "expires soon",
             Self::NotValid => "not valid",
         }
     }
@@ -97,7 +97,7 @@ impl CertificateView {
 impl View for CertificatesView {
     const KIND: &'static str = "Certificates";
     const COLUMNS: &'static [&'static str] =
-        &["FILE", "SUBJECT", "ROLE", "NAMES", "ENDS", "DAYS", "STANDING"];
+        &["FILE", "SUBJECT", "ROLE", "NAMES", "EXPIRES", "DAYS", "STATUS"];
 
     fn cells(&self) -> Vec<String> {
         self.certificates.iter().map(|certificate| certificate.file.clone()).collect()

@@ -182,7 +182,7 @@ impl ReplicaView {
         let voter = match (self.is_voter, self.is_drained) {
             (true, true) => " (drained)",
             (true, false) => "",
-            (false, _) => " (no voter)",
+            (false, _) => " (learner)",
         };
         let mut cells = vec![format!("{}{voter}", self.node), self.address.clone()];
         match &self.status {

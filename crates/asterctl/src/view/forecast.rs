@@ -110,7 +110,7 @@ fn remedy_text(remedy: &str) -> &'static str {
     match remedy {
         "data_plane" => "by the switches alone",
         "election" => "by an election",
-        _ => "somehow",
+        _ => "by an unknown mechanism",
     }
 }
 
@@ -146,7 +146,7 @@ impl NetworkForecastView {
         }
         if !self.successions.is_empty() {
             let rows: Vec<Vec<String>> = self.successions.iter().map(SuccessionView::cells).collect();
-            text.push_str(&indent(&table(&["OFFICE", "FROM", "TO", "HOW"], &rows)));
+            text.push_str(&indent(&table(&["ROLE", "FROM", "TO", "HOW"], &rows)));
         }
         for interruption in &self.interruptions {
             let pairs = interruption.pairs_text(self.pairs);
@@ -155,11 +155,13 @@ impl NetworkForecastView {
             text.push_str(&indent(&format!("interrupted for at most {within} ms, restored {how}: {pairs}")));
         }
         match &self.cut {
-            Some(cut) => text.push_str(&indent(&format!("cut for good: {}", cut.pairs_text(self.pairs)))),
+            Some(cut) => {
+                text.push_str(&indent(&format!("permanently disconnected: {}", cut.pairs_text(self.pairs))))
+            }
             None if self.interruptions.is_empty() => {
                 text.push_str(&indent("no pair of live hosts loses a frame"));
             }
-            None => text.push_str(&indent("no pair of live hosts is cut for good")),
+            None => text.push_str(&indent("no pair of live hosts stays disconnected")),
         }
         text
     }

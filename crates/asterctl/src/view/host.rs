@@ -149,7 +149,7 @@ impl RoleView {
         let rank = self.rank.replace('_', " ");
         vec![
             self.network.clone(),
-            if self.is_coming { format!("to be {rank}") } else { rank },
+            if self.is_coming { format!("becoming {rank}") } else { rank },
             self.successor.clone().unwrap_or_default(),
             self.waiting_for.clone(),
         ]
@@ -230,8 +230,8 @@ impl HostStatusView {
 impl HostView {
     fn encryption_text(&self) -> String {
         match (self.encryption_obstacle.as_str(), &self.certificate) {
-            ("", None) => "able".to_owned(),
-            ("", Some(name)) => format!("able, known by its certificate as `{name}`"),
+            ("", None) => "available".to_owned(),
+            ("", Some(name)) => format!("available, with the certificate of `{name}`"),
             (obstacle, _) => format!("no: {obstacle}"),
         }
     }
@@ -299,8 +299,8 @@ impl View for HostView {
             [] => String::new(),
             offices => {
                 let rows: Vec<Vec<String>> = offices.iter().map(RoleView::cells).collect();
-                let table = table(&["NETWORK", "OFFICE", "GOES TO", "WAITING FOR"], &rows);
-                format!("offices:\n{}", indent(&table))
+                let table = table(&["NETWORK", "ROLE", "MOVING TO", "WAITING FOR"], &rows);
+                format!("roles:\n{}", indent(&table))
             }
         };
         match &self.status {

@@ -186,7 +186,7 @@ pub fn node_config(node: &MemberArg, cluster: &str) -> String {
         Machine::Ip(IpAddr::V6(_)) => ("[::]", String::new()),
         Machine::Ip(IpAddr::V4(_)) => ("0.0.0.0", String::new()),
         Machine::Name(_) => {
-            ("0.0.0.0", format!("  # \"[::]:{port}\" where the name stands for an IPv6 address"))
+            ("0.0.0.0", format!("  # \"[::]:{port}\" if the name resolves to an IPv6 address"))
         }
     };
     format!(
@@ -203,7 +203,7 @@ ca = \"certificates/ca.pem\"
 cert = \"certificates/node{node}.pem\"
 key = \"certificates/node{node}.key\"
 
-# The same file as on the other nodes; without it this node can't serve pools behind a XAPI.
+# The same file as on the other nodes; without it this node can't manage XCP-ng pools.
 # [secrets]
 # key = \"certificates/cluster.key\"
 

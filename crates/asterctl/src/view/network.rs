@@ -133,7 +133,7 @@ impl NetworkView {
 
     fn vni_text(&self) -> String {
         match (self.vni, self.requested_vni) {
-            (Some(vni), Some(requested)) if vni == requested => format!("{vni} (asked for)"),
+            (Some(vni), Some(requested)) if vni == requested => format!("{vni} (requested)"),
             (Some(vni), _) => vni.to_string(),
             (None, Some(requested)) => format!("{requested} (requested, not in use yet)"),
             (None, None) => String::new(),

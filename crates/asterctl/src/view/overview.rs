@@ -61,7 +61,7 @@ impl OverviewView {
         let xapi = self.pools.iter().filter(|pool| pool.xapi.is_some()).count();
         let pools = match xapi {
             0 => self.pools.len().to_string(),
-            _ => format!("{}, {xapi} behind a XAPI", self.pools.len()),
+            _ => format!("{}, {xapi} managed by XAPI", self.pools.len()),
         };
         pairs(&[
             ("cluster", cluster),

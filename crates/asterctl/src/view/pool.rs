@@ -208,7 +208,7 @@ impl XapiPoolView {
     fn pairs(&self) -> Vec<(&'static str, String)> {
         let trust = match &self.trust {
             TrustView::Unknown => String::new(),
-            TrustView::Authority(_) => "an authority".to_owned(),
+            TrustView::Authority(_) => "a CA".to_owned(),
             TrustView::Fingerprints(known) => {
                 counted(u32::try_from(known.len()).unwrap_or(u32::MAX), "certificate")
             }
@@ -217,7 +217,7 @@ impl XapiPoolView {
             ("uuid", self.uuid.clone()),
             ("addresses", names(&self.addresses)),
             ("user", self.user.clone()),
-            ("known by", trust),
+            ("trusts", trust),
             ("master", self.master.clone()),
         ];
         if self.is_leaving {

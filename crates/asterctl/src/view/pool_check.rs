@@ -136,7 +136,7 @@ impl View for PoolCheckView {
             .collect();
         let verdict = match self.severity.as_str() {
             "blocking" => "no private network can be made here yet",
-            "warning" => "private networks can be made here, and may not work everywhere",
+            "warning" => "private networks can be made here, but may not work everywhere",
             _ => "private networks can be made here",
         };
         format!("{seen}{}{verdict}: {}\n", table(&["SEVERITY", "ABOUT", "WHAT", "DO"], &rows), self.summary())

@@ -29,7 +29,7 @@ impl View for SettingsView {
 
     fn text(&self) -> String {
         pairs(&[
-            ("BFD budget", format!("{} packets/s and host", self.bfd_budget)),
+            ("BFD budget", format!("{} packets/s per host", self.bfd_budget)),
             ("mode", self.mode.replace('_', "-")),
         ])
     }

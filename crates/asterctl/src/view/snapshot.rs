@@ -64,7 +64,7 @@ impl View for SnapshotView {
     fn text(&self) -> String {
         let Self { pools, hosts, networks, .. } = self;
         pairs(&[
-            ("file", format!("{}, {} bytes, whole", self.file, self.bytes)),
+            ("file", format!("{}, {} bytes, intact", self.file, self.bytes)),
             ("cluster", format!("{} ({})", self.cluster, self.cluster_id)),
             ("taken", format!("{} by node {}, version {}", self.taken_at, self.node, self.program)),
             (

@@ -57,7 +57,7 @@ pub fn vlan_mismatch(from: &EndView, to: &EndView) -> Option<ProblemView> {
         let text = format!("port {} has {here}, and port {} {there}", from.port, to.port);
         ProblemView::broken(
             text,
-            "give both the same: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`",
+            "give both the same tag: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`",
         )
     })
 }

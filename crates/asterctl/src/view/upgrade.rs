@@ -91,7 +91,7 @@ impl View for UpgradeView {
         });
         let rows: Vec<Vec<String>> = rows.collect();
         let mut text = pairs(&[("feature level", self.feature_level.to_string())]);
-        text.push_str(&format!("\n{}\n", table(&["NODE", "ADDRESS", "VERSION", "KNOWS LEVEL"], &rows)));
+        text.push_str(&format!("\n{}\n", table(&["NODE", "ADDRESS", "VERSION", "MAX LEVEL"], &rows)));
         if self.opens.is_empty() {
             text.push_str("All features are enabled.\n");
             return text;
@@ -130,7 +130,7 @@ impl View for FinalizedView {
         let opened = if self.opened.is_empty() {
             "all features were already enabled".to_owned()
         } else {
-            format!("open now: {}", self.opened.join(", "))
+            format!("enabled: {}", self.opened.join(", "))
         };
         format!("feature level {}; {opened}\n", self.feature_level)
     }

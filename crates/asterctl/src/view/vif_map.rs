@@ -82,7 +82,7 @@ impl View for VifMapView {
             ("from", self.pool.clone()),
             ("to", self.to.clone()),
         ]);
-        let vifs = table(&["DEVICE", "NETWORK", "VIF", "NETWORK THERE"], &rows);
+        let vifs = table(&["DEVICE", "NETWORK", "VIF", "TARGET NETWORK"], &rows);
         let xe =
             if self.xe.is_empty() { String::new() } else { format!("for `xe vm-migrate`:\n{}\n", self.xe) };
         format!("{head}{vifs}{xe}")

@@ -34,7 +34,7 @@ pub async fn until_rotated(client: &mut Client, timeout: Duration) -> Result<Str
         Ok(Err(failure)) => format!("the outcome is unknown: {failure}"),
         Err(_) => format!("not verified within {timeout:?}: {}", watch.progress_text()),
     };
-    Err(Problem::NotReached(format!("committed, and {why}")).into())
+    Err(Problem::NotReached(format!("committed, but {why}")).into())
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -123,7 +123,7 @@ impl Watch {
     fn interruption_text(&self) -> String {
         match &self.worst {
             Some((time, tunnel)) => {
-                format!("tunnels were down for up to {:.1} s, which was {tunnel}", time.as_secs_f64())
+                format!("tunnels were down for up to {:.1} s; the longest was {tunnel}", time.as_secs_f64())
             }
             None => "no tunnel was seen down".to_owned(),
         }
@@ -184,7 +184,7 @@ mod tests {
         assert!(watch.is_over(began + Duration::from_secs(19)));
         assert_eq!(
             watch.interruption_text(),
-            "tunnels were down for up to 7.0 s, which was from p1/c to p1/a in blue"
+            "tunnels were down for up to 7.0 s; the longest was from p1/c to p1/a in blue"
         );
     }
 

@@ -92,7 +92,7 @@ pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Resul
                 line.show(what.clone());
                 last = what;
             }
-            Ok(Ok(GoalStatus::Cancelled(why))) => break format!("committed, but cancelled since: {why}"),
+            Ok(Ok(GoalStatus::Cancelled(why))) => break format!("committed, but then cancelled: {why}"),
             // An election may be running; retry at the next poll.
             Ok(Err(failure)) if matches!(failure.class, Class::Unavailable | Class::OutcomeUnknown) => {
                 last = failure.to_string();
@@ -174,10 +174,10 @@ fn describe(office: &v1::Office) -> String {
     let rank = word!(Rank, "RANK_", office.rank).replace('_', " ");
     let mut text = format!("{rank} of {}", office.network);
     if office.is_coming {
-        text.insert_str(0, "to be ");
+        text.insert_str(0, "becoming ");
     }
     if let Some(successor) = &office.successor {
-        text.push_str(&format!(", on its way to {successor}"));
+        text.push_str(&format!(", moving to {successor}"));
     }
     if !office.waiting_for.is_empty() {
         text.push_str(&format!(": {}", office.waiting_for));
@@ -197,8 +197,8 @@ fn center_status(topology: &v1::Topology, pool: &Name, host: &str) -> GoalStatus
         )),
         (center, next) => GoalStatus::Cancelled(format!(
             "star-center of {pool} is {}{}; see `asterctl events`",
-            center.unwrap_or("nobody"),
-            next.map(|next| format!(" and {next} becomes it")).unwrap_or_default()
+            center.unwrap_or("none"),
+            next.map(|next| format!(", moving to {next}")).unwrap_or_default()
         )),
     }
 }
@@ -218,7 +218,7 @@ fn pool_center_status(topology: &v1::Topology, pool: &str) -> GoalStatus {
         (center, next) => GoalStatus::Cancelled(format!(
             "pool-center is {}{}; see `asterctl events`",
             center.unwrap_or("none"),
-            next.map(|next| format!(" and {next} becomes it")).unwrap_or_default()
+            next.map(|next| format!(", moving to {next}")).unwrap_or_default()
         )),
     }
 }
@@ -251,8 +251,7 @@ mod tests {
             v1::Office { is_coming: true, ..office("red", v1::Rank::StarCenter) },
         ];
         let GoalStatus::InProgress(line) = remaining_roles(offices.iter()) else { unreachable!() };
-        expect!["root of blue, on its way to p1/b: until nothing arrives over p1/a from p1/c; standby of green; to be \
-            star center of red"].assert_eq(&line);
+        expect!["root of blue, moving to p1/b: until nothing arrives over p1/a from p1/c; standby of green; becoming star center of red"].assert_eq(&line);
         assert_eq!(remaining_roles([].iter()), GoalStatus::Reached);
     }
 

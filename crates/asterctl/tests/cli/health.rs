@@ -160,13 +160,13 @@ async fn a_live_view_prints_one_frame_where_there_is_no_terminal() {
         .check(
             "top hosts --once --filter P1/",
             expect![[r#"
-        exit 0
-        stdout:
-        test: replica 1 leads, 1 of 1 voters answer
-         1 Cluster  2 Networks  3 Hosts  4 Events   with `P1/`
-        HOST    STANDING    OVSDB               TRANSPORTS         SESSION    TARGET    TUNNELS    REMARK
-        p1/a    enabled     tcp:10.10.1.1:6640  storage=10.20.1.1  -          -         -          -
-    "#]],
+                exit 0
+                stdout:
+                test: replica 1 leads, 1 of 1 voters answer
+                 1 Cluster  2 Networks  3 Hosts  4 Events   filter `P1/`
+                HOST    STANDING    OVSDB               TRANSPORTS         SESSION    TARGET    TUNNELS    REMARK
+                p1/a    enabled     tcp:10.10.1.1:6640  storage=10.20.1.1  -          -         -          -
+            "#]],
         )
         .await;
     setup

@@ -225,7 +225,7 @@ test!(a_usage_error_sends_no_request, 1, |setup| {
             expect![[r#"
         exit 2
         stderr:
-        asterctl: nothing to change: see `asterctl network update --help` for what can be
+        asterctl: nothing to change; see `asterctl network update --help`
     "#]],
         )
         .await;
@@ -391,7 +391,7 @@ test!(settings_are_shown_and_changed, 1, |setup| {
             expect![[r#"
         exit 0
         stdout:
-        BFD budget:  4000 packets/s and host
+        BFD budget:  4000 packets/s per host
         mode:        active
     "#]],
         )

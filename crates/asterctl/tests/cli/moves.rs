@@ -161,7 +161,7 @@ async fn a_cancelled_move_is_reported() {
         expect![[r#"
         exit 8
         stderr:
-        asterctl: committed, but cancelled since: star-center of p1 is p1/a; see `asterctl events`
+        asterctl: committed, but then cancelled: star-center of p1 is p1/a; see `asterctl events`
     "#]],
     )
     .await;

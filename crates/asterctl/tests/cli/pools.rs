@@ -168,7 +168,7 @@ test!(missing_options_are_reported_before_any_request, |setup| {
             expect![[r#"
         exit 2
         stderr:
-        asterctl: nothing to change: see `asterctl pool update --help` for what can be
+        asterctl: nothing to change; see `asterctl pool update --help`
     "#]],
         )
         .await;
@@ -231,26 +231,26 @@ test!(a_transport_is_named_as_its_pool_knows_it, |setup| {
         .check(
             "pool show xcp",
             expect![[r#"
-        exit 0
-        stdout:
-        pool:       xcp
-        id:         1
-        kind:       xapi
-        hosts:      xcp/h1, xcp/h2
-        networks:   blue
-        uuid:       00000000-0000-0000-0000-000000000009
-        addresses:  https://10.30.0.1
-        user:       root
-        known by:   1 certificate
-        master:     xcp/h1
-        hosts:
-          HOST    VERSION       REMARK
-          xcp/h1  XCP-ng 8.3.0  -
-          xcp/h2  XCP-ng 8.3.0  disabled in its pool
-        transports:
-          NAME    NETWORK  HOSTS
-          xenbr1  -        2
-    "#]],
+                exit 0
+                stdout:
+                pool:       xcp
+                id:         1
+                kind:       xapi
+                hosts:      xcp/h1, xcp/h2
+                networks:   blue
+                uuid:       00000000-0000-0000-0000-000000000009
+                addresses:  https://10.30.0.1
+                user:       root
+                trusts:     1 certificate
+                master:     xcp/h1
+                hosts:
+                  HOST    VERSION       REMARK
+                  xcp/h1  XCP-ng 8.3.0  -
+                  xcp/h2  XCP-ng 8.3.0  disabled in its pool
+                transports:
+                  NAME    NETWORK  HOSTS
+                  xenbr1  -        2
+            "#]],
         )
         .await;
     setup

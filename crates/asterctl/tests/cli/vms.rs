@@ -125,7 +125,7 @@ async fn a_vif_map_is_printed_for_xe_and_xen_orchestra() {
         VM:    web (a1)
         from:  p1
         to:    p2
-        DEVICE  NETWORK  VIF  NETWORK THERE
+        DEVICE  NETWORK  VIF  TARGET NETWORK
         0       blue     b1   c1
         0       blue     b2   c2
         for `xe vm-migrate`:
@@ -184,13 +184,13 @@ async fn a_vif_map_is_printed_for_xe_and_xen_orchestra() {
         VM:    web (a1)
         from:  p1
         to:    p2
-        DEVICE  NETWORK  VIF  NETWORK THERE
+        DEVICE  NETWORK  VIF  TARGET NETWORK
         0       blue     b1   c1
         0       blue     b2   network blue does not span pool p2
         for `xe vm-migrate`:
         vif:b1=c1
         stderr:
-        asterctl: 1 of its interfaces have no network there
+        asterctl: interfaces without a network in the target pool: 1
     "#]],
         )
         .await;
@@ -324,7 +324,7 @@ async fn the_path_between_two_vms_is_traced() {
         log         p1/a  vif6.0  -
         path: p1/a
         SEVERITY  WHAT
-        broken    port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5; give both the same: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`
+        broken    port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5; give both the same tag: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`
         stderr:
         asterctl: port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5
     "#]]).await;

@@ -59,7 +59,7 @@ impl Caller {
             return Err(PoolCallError::Precondition("no CA is configured to be installed".to_owned()));
         };
         let ours = fingerprint_of_pem(pem).map_err(|error| {
-            PoolCallError::Precondition(format!("our CA is no certificate in PEM: {error}"))
+            PoolCallError::Precondition(format!("the cluster's CA is not a PEM certificate: {error}"))
         })?;
         Ok((pem, ours))
     }

@@ -37,7 +37,7 @@ fn require_pssl(existing: &SdnControllerRecord) -> Result<(), PoolCallError> {
         return Ok(());
     }
     Err(PoolCallError::Precondition(format!(
-        "the pool's hosts dial the SDN controller {}: expected none, or one of protocol pssl",
+        "the pool's hosts connect to the SDN controller {}: expected none, or one of protocol pssl",
         crate::failure::sanitized(&existing.address)
     )))
 }

@@ -51,7 +51,7 @@ impl Caller {
                 match by_bridge(&records, bridge) {
                     Some(network) if has_key(network, &key) => Ok(()),
                     Some(network) => Err(PoolCallError::Precondition(format!(
-                        "bridge {bridge} is that of network `{}`, which is not this cluster's",
+                        "bridge {bridge} belongs to network `{}`, which is not this cluster's",
                         sanitized(&network.label)
                     ))),
                     None => Err(CallError::Failed(failure).into()),
@@ -74,7 +74,7 @@ impl Caller {
             Some(found) if *found == key => return Ok(()),
             Some(found) => {
                 return Err(PoolCallError::Precondition(format!(
-                    "the pool's network is that of another one, {}",
+                    "the pool's network already belongs to private network {}",
                     sanitized(found)
                 )));
             }
@@ -153,7 +153,7 @@ impl Caller {
             && self.is_importing(&ObjectRef(task)).await?
         {
             return Err(PoolCallError::Precondition(
-                "the network is kept: the import that made it goes on".to_owned(),
+                "the network is kept: the import that created it is still running".to_owned(),
             ));
         }
         self.destroy("network.destroy", network, self.deadlines.call).await

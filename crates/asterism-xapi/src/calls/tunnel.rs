@@ -26,7 +26,7 @@ impl Caller {
             Encapsulation::Gre => "gre",
             Encapsulation::Geneve => {
                 return Err(PoolCallError::Precondition(
-                    "XAPI knows no geneve: expected vxlan or gre".to_owned(),
+                    "XAPI does not support geneve: expected vxlan or gre".to_owned(),
                 ));
             }
         };
@@ -35,7 +35,7 @@ impl Caller {
             Err(failure) if failure.is("NETWORK_ALREADY_CONNECTED") => {
                 let existing = failure.params.get(1).map(|pif| ObjectRef(pif.clone()));
                 let existing =
-                    existing.ok_or_else(|| malformed_result("tunnel.create", "the PIF that is there"))?;
+                    existing.ok_or_else(|| malformed_result("tunnel.create", "the existing PIF"))?;
                 self.plug(&existing).await
             }
             Err(failure) => Err(CallError::Failed(failure).into()),

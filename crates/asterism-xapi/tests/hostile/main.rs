@@ -90,7 +90,7 @@ async fn other_servers_are_reported_as_not_xapi() {
         let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(60)]).into_owned();
         let error = survey_of("http", move |_| Reply::Bytes(bytes.clone())).await.unwrap_err();
         assert!(matches!(error, XapiError::NotXapi { .. }), "{shown}: {error:?}");
-        assert!(error.to_string().contains("is no XAPI"), "{error}");
+        assert!(error.to_string().contains("is not a XAPI server"), "{error}");
     }
 }
 

@@ -126,7 +126,7 @@ async fn a_network_is_not_destroyed_under_a_vm_that_no_picture_has_shown() {
     let task = simulator.edit(|database| database.create("task", [("status", Value::text("pending"))]));
     simulator.set_network_key("net1", "import_task", Some(&task));
     let outcome = session.call(destroy.clone()).await;
-    assert!(reason(&outcome).contains("the import that made it goes on"), "{outcome:?}");
+    assert!(reason(&outcome).contains("the import that created it is still running"), "{outcome:?}");
     simulator.edit(|database| database.set("task", &task, "status", Value::text("success")));
     assert_eq!(session.call(destroy).await, CallOutcome::Done);
 }
@@ -154,7 +154,7 @@ async fn a_bridge_that_is_anothers_is_left_alone() {
     connected(&session).await;
     let outcome = session.call(create(1)).await;
     assert!(matches!(outcome, CallOutcome::Refused(_)), "{outcome:?}");
-    assert!(reason(&outcome).contains("bridge ast1 is that of network `theirs`"), "{outcome:?}");
+    assert!(reason(&outcome).contains("bridge ast1 belongs to network `theirs`"), "{outcome:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -363,7 +363,7 @@ async fn hosts_that_dial_another_controller_are_left_alone() {
     let session = open(&config(&simulator, &["h1"]));
     connected(&session).await;
     let outcome = session.call(PoolCall::IntroduceController).await;
-    assert!(reason(&outcome).contains("dial the SDN controller 10.9.9.9"), "{outcome:?}");
+    assert!(reason(&outcome).contains("connect to the SDN controller 10.9.9.9"), "{outcome:?}");
     assert_eq!(count(&simulator, "SDN_controller.introduce"), 0);
 }
 

@@ -65,7 +65,7 @@ async fn a_network_of_the_plugins_is_marked_beside_its_keys_and_unmarked() {
     assert_eq!(count(&simulator, "network.add_to_other_config"), 1);
     let other = PoolCall::MarkNetwork { network: network.clone(), key: key(2) };
     let refused = session.call(other).await;
-    assert!(reason(&refused).contains("another one"), "{refused:?}");
+    assert!(reason(&refused).contains("already belongs to"), "{refused:?}");
 
     let hide = PoolCall::HideNetwork { network: network.clone() };
     for _ in 0..2 {

@@ -16,7 +16,7 @@ use crate::{args::WriteArgs, wait::moves::Goal};
 Examples:
   asterctl host drain p1/a
   asterctl host drain p1/a --wait-timeout 5m
-  asterctl host drain p1/a --wait committed   # return at once; see `asterctl host show p1/a` for how far it is")]
+  asterctl host drain p1/a --wait committed   # return at once; `asterctl host show p1/a` shows the progress")]
 pub struct Drain {
     /// Host to drain
     #[arg(value_name = "POOL/HOST")]

@@ -12,7 +12,7 @@ use crate::args::WriteArgs;
 #[command(after_help = "\
 Examples:
   asterctl host remove p1/a
-  asterctl host remove p1/a --force   # it is broken for good: forget it at once, whatever is left on it")]
+  asterctl host remove p1/a --force   # for a permanently failed host: skip the cleanup")]
 pub struct Remove {
     /// Host to remove
     #[arg(value_name = "POOL/HOST")]

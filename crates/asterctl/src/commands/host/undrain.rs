@@ -12,7 +12,7 @@ use crate::args::WriteArgs;
 #[command(after_help = "\
 Examples:
   asterctl host undrain p1/a
-  asterctl host undrain p1/a && asterctl network move-center blue --pool p1 --to a   # and bring it in on purpose")]
+  asterctl host undrain p1/a && asterctl network move-center blue --pool p1 --to a   # make it center again")]
 pub struct Undrain {
     /// Host to undrain
     #[arg(value_name = "POOL/HOST")]

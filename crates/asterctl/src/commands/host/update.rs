@@ -54,7 +54,7 @@ impl Update {
             remove_transports: self.remove_transports.clone(),
         };
         if change == HostChange::default() {
-            return Err(usage("nothing to change: see `asterctl host update --help` for what can be"));
+            return Err(usage("nothing to change; see `asterctl host update --help`"));
         }
         Ok(Operation::UpdateHost { host: self.host.clone(), change })
     }

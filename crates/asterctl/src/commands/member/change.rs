@@ -44,7 +44,7 @@ impl Promote {
 #[command(after_help = "\
 Examples:
   asterctl member demote 3
-  asterctl member demote 3 --force --yes-remove 3   # though the quorum is lost by it")]
+  asterctl member demote 3 --force --yes-remove 3   # even if the quorum is lost")]
 pub struct Demote {
     /// Node to change
     #[arg(value_name = "ID")]
@@ -76,7 +76,7 @@ impl Demote {
 #[command(after_help = "\
 Examples:
   asterctl member drain 1
-  asterctl member drain 1 --wait 10s   # until it leads no longer")]
+  asterctl member drain 1 --wait 10s   # wait until it no longer leads")]
 pub struct Drain {
     /// Node to drain
     #[arg(value_name = "ID")]

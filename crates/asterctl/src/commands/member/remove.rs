@@ -15,7 +15,7 @@ use crate::{args::ForceArgs, output::OutputArgs};
 #[command(after_help = "\
 Examples:
   asterctl member remove 3
-  asterctl member remove 3 --force --yes-remove 3   # though the quorum is lost by it")]
+  asterctl member remove 3 --force --yes-remove 3   # even if the quorum is lost")]
 pub struct Remove {
     /// Node to remove
     #[arg(value_name = "ID")]

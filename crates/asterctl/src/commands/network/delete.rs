@@ -21,7 +21,7 @@ use crate::{
 #[command(after_help = "\
 Examples:
   asterctl network delete blue
-  asterctl network delete blue --yes   # on a terminal: without a question, though VMs have interfaces on it")]
+  asterctl network delete blue --yes   # don't ask, even if VMs have interfaces on it")]
 pub struct Delete {
     /// Network to delete
     #[arg(value_name = "NETWORK")]

@@ -20,7 +20,7 @@ use crate::{
 #[command(after_help = "\
 Examples:
   asterctl network rotate-keys
-  asterctl network rotate-keys --wait verified --wait-timeout 10m    # tells the gap")]
+  asterctl network rotate-keys --wait verified --wait-timeout 10m    # prints the longest interruption")]
 pub struct RotateKeys {
     #[command(flatten)]
     pub write: WriteArgs,

@@ -30,7 +30,7 @@ Examples:
   asterctl network update blue --mtu 8900
   asterctl network update blue --pool p3:storage --remove-pool p2
   asterctl network update blue --prefer-pool p1 --prefer-host p1/a
-  asterctl network update blue --resilience dual      # loses nothing, back to single neither
+  asterctl network update blue --resilience dual      # no packet loss, also when changing back
   asterctl network update blue --encrypted on --mtu 1413     # IPsec takes 37 bytes of each packet
   asterctl network update blue --no-prefer-pool --no-prefer-host p1")]
 pub struct Update {
@@ -109,7 +109,7 @@ impl Update {
             },
         };
         if change == NetworkChange::default() {
-            return Err(usage("nothing to change: see `asterctl network update --help` for what can be"));
+            return Err(usage("nothing to change; see `asterctl network update --help`"));
         }
         Ok(Operation::UpdateNetwork { network: self.network.clone(), change })
     }
@@ -125,7 +125,11 @@ impl Update {
         }
         let Some(found) = look_at(client, &self.network).await else { return Ok(None) };
         let is_removed = |pool: &str| self.remove_pools.iter().any(|removed| removed.as_str() == pool);
-        self.confirm.confirm(&found, is_removed, &format!("Take network {} from them?", self.network))?;
+        self.confirm.confirm(
+            &found,
+            is_removed,
+            &format!("Disconnect these VMs from network {}?", self.network),
+        )?;
         let pools = self.remove_pools.iter().map(Name::to_string).collect();
         let is_awaited = self.write.wait != Stage::Committed;
         Ok(is_awaited.then_some(Goal::LetGo { network: found.id, pools }))

@@ -43,7 +43,7 @@ impl Init {
 }
 
 fn node(text: &str) -> Result<Subject, String> {
-    let malformed = || format!("`{text}` is not a node: expected ID=ADDRESS, as 1=10.0.0.1");
+    let malformed = || format!("`{text}` is not a node: expected ID=ADDRESS, for example 1=10.0.0.1");
     let (id, addresses) = text.split_once('=').ok_or_else(malformed)?;
     let id: u64 = id.trim().parse().ok().filter(|id| *id > 0).ok_or_else(malformed)?;
     let addresses = addresses.split(',').map(|address| address.parse::<Machine>().map(|it| it.to_string()));

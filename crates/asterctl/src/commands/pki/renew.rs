@@ -59,13 +59,13 @@ impl Renew {
         let dir = &self.dir.dir;
         if name == files::AUTHORITY {
             return Err(usage(
-                "the authority is not renewed: make another in another --dir, have all trust both (OPERATIONS: Certificates and roles), and issue anew",
+                "the CA can't be renewed: create a new CA in another --dir, trust both CAs everywhere, then issue new certificates (OPERATIONS: Certificates and roles)",
             ));
         }
         let old = read(dir, name)?;
         let authority_certificate = read(dir, files::AUTHORITY)?;
         if !old.is_signed_by(&authority_certificate) {
-            let text = format!("{name}.pem is not signed by the authority in {}", dir.display());
+            let text = format!("{name}.pem is not signed by the CA in {}", dir.display());
             return Err(Problem::Certificate(text).into());
         }
         let subject = self.subject(name, &old)?;
@@ -79,10 +79,9 @@ impl Renew {
     }
 
     fn subject(&self, name: &str, old: &Certificate) -> Result<Subject> {
-        let expected = "a node's, a caller's, a host's, or the one for hosts' databases";
-        let subject = Subject::of(old).ok_or_else(|| {
-            usage(format!("{name}.pem is for nobody that is known here; expected {expected}"))
-        })?;
+        let expected = "a node, client, host or OVSDB certificate";
+        let subject = Subject::of(old)
+            .ok_or_else(|| usage(format!("{name}.pem has an unknown kind of holder; expected {expected}")))?;
         match (subject, self.addresses.is_empty()) {
             (subject, true) => Ok(subject),
             (Subject::Node { node, .. }, false) => Ok(Subject::Node {
@@ -96,7 +95,7 @@ impl Renew {
                 | Subject::Host { .. }
                 | Subject::Other { .. },
                 false,
-            ) => Err(usage(format!("--address: {name}.pem is not a node's"))),
+            ) => Err(usage(format!("--address: {name}.pem is not a node certificate"))),
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::{args::WriteArgs, wait::moves::Goal};
 #[command(after_help = "\
 Examples:
   asterctl pool remove p1
-  asterctl pool remove xcp --force   # its hosts are gone for good: forget them at once")]
+  asterctl pool remove xcp --force   # for permanently failed hosts: skip the cleanup")]
 pub struct Remove {
     /// Pool to remove
     #[arg(value_name = "POOL")]

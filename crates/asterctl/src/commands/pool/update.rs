@@ -43,7 +43,7 @@ pub struct Update {
 impl Update {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if !self.password && !self.access.is_any_given() {
-            return Err(usage("nothing to change: see `asterctl pool update --help` for what can be"));
+            return Err(usage("nothing to change; see `asterctl pool update --help`"));
         }
         let access = self.access.change(self.pool.as_str(), self.password)?;
         let request = v1::ChangeXapiAccessRequest {

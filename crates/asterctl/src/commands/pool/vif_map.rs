@@ -52,7 +52,10 @@ impl VifMap {
         output::data(&output::item(self.output.output, None, &view)?)?;
         match view.vifs.iter().filter(|vif| !vif.problem.is_empty()).count() {
             0 => Ok(()),
-            count => Err(Problem::NotWell(format!("{count} of its interfaces have no network there")).into()),
+            count => {
+                Err(Problem::NotWell(format!("interfaces without a network in the target pool: {count}"))
+                    .into())
+            }
         }
     }
 }

@@ -20,7 +20,7 @@ use crate::{
 #[command(after_help = "\
 Examples:
   openssl rand -hex 32 > new.key
-  ssh node1 'cat >> /etc/asterism/certificates/cluster.key' < new.key   # and so on every node
+  ssh node1 'cat >> /etc/asterism/certificates/cluster.key' < new.key   # repeat for every node
   asterctl secrets rotate
   asterctl secrets status")]
 pub struct Rotate {

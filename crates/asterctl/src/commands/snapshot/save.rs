@@ -44,8 +44,9 @@ impl Save {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let request = v1::SaveSnapshotRequest { consistency: self.consistency.to_proto() };
         let answer = context.client.call(request).await?;
-        let backup = Backup::decode(&answer.content)
-            .map_err(|error| Failure::local(Class::Internal, format!("what came: {}", chain(&error))))?;
+        let backup = Backup::decode(&answer.content).map_err(|error| {
+            Failure::local(Class::Internal, format!("the received snapshot is invalid: {}", chain(&error)))
+        })?;
         write(&self.file, &answer.content).with_context(|| format!("writing {}", self.file.display()))?;
         let view = SnapshotView::new(&self.file, answer.content.len(), &backup);
         output::data(&output::item(self.output.output, Some(backup.head.index), &view)?)

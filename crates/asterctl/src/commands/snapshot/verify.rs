@@ -29,7 +29,7 @@ impl Verify {
             if !violations.is_empty() {
                 return Err(Problem::NotWell(format!("{}: {}", file.display(), violations.join("; "))).into());
             }
-            output::data(&format!("{}: whole, digest {}\n", file.display(), backup.head.digest))?;
+            output::data(&format!("{}: intact, digest {}\n", file.display(), backup.head.digest))?;
         }
         Ok(())
     }

@@ -53,7 +53,7 @@ mod tests {
     fn the_subtitle_lists_moves() {
         let svg = render(&moving_pools());
         assert!(svg.contains("the pool-center moves to p3 (moved)"));
-        assert!(svg.contains("p2/b is drained of all below"));
+        assert!(svg.contains("p2/b is drained of traffic from all lower hosts"));
     }
 
     #[test]

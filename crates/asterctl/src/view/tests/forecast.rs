@@ -66,12 +66,12 @@ fn a_forecast() {
         expect![[r#"
             blue:
               killed: p1/a
-              OFFICE             FROM  TO    HOW
+              ROLE               FROM  TO    HOW
               star-center of p1  p1/a  p1/b  by an election
               standby of p1      p1/b  -     by an election
               interrupted for at most 400 ms, restored by the switches alone: 9 of 36 pairs (p1/b - p2/a, p1/b - p2/b, p1/c - p2/a, ..)
               interrupted for at most 2000 ms, restored by an election: 2 of 36 pairs (p1/b - p3/a, p1/c - p3/a)
-              cut for good: 1 of 36 pairs (p1/b - p3/c)
+              permanently disconnected: 1 of 36 pairs (p1/b - p3/c)
             green:
               no pair of live hosts loses a frame
             4 networks stay as they are

@@ -98,12 +98,12 @@ fn hosts_for_people() {
             transports:  storage=10.20.1.1, MTU 9000
             XAPI:        -
             uplinks:     several
-            encryption:  able
+            encryption:  available
             BFD:         2 sessions, every 100 ms, fast ones every 15 ms: 77 of 4000 packets/s
             revision:    3
-            offices:
-              NETWORK  OFFICE        GOES TO  WAITING FOR
-              blue     root standby  -        until p1/c answers
+            roles:
+              NETWORK  ROLE          MOVING TO  WAITING FOR
+              blue     root standby  -          until p1/c answers
             as the leader sees it:
               session:       lost since 2026-02-25T06:14:20Z
               last error:    connection refused

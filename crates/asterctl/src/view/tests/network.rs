@@ -61,7 +61,7 @@ fn networks() {
             id:                1
             bridge:            ast1
             encapsulation:     vxlan
-            vni:               100 (asked for)
+            vni:               100 (requested)
             mtu:               1400 bytes
             resilience:        dual
             detection:         normal

@@ -104,7 +104,7 @@ fn a_pool_behind_a_xapi() {
             uuid:       00000000-0000-0000-0000-000000000009
             addresses:  https://10.30.0.1
             user:       root
-            known by:   1 certificate
+            trusts:     1 certificate
             master:     xcp/a
             hosts:
               HOST   VERSION       REMARK

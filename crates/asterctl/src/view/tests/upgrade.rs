@@ -41,7 +41,7 @@ fn an_upgrade_names_what_it_waits_for() {
         expect![[r#"
             feature level:  1
 
-            NODE  ADDRESS        VERSION      KNOWS LEVEL
+            NODE  ADDRESS        VERSION      MAX LEVEL
             1     10.0.0.1:7400  0.1.0        2
             2     10.0.0.2:7400  0.1.0        1
             3     10.0.0.3:7400  unreachable  -

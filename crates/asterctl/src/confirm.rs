@@ -1,4 +1,4 @@
-//! Questions to whoever sits at the terminal. A script is asked nothing: it is warned, and goes on.
+//! Confirmation prompts. Without a terminal, the command prints a warning and continues.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -6,8 +6,7 @@ use anyhow::{Context as _, Result};
 
 use crate::{exit::usage, output};
 
-/// Tells what a change means, and asks whether it is to be made; `yes` is the answer that was given
-/// beforehand.
+/// Prints the consequence of a change, and asks for confirmation unless `yes` is set.
 ///
 /// # Errors
 /// The answer is no.
@@ -32,7 +31,7 @@ mod tests {
     use super::is_yes;
 
     #[test]
-    fn only_a_yes_is_one() {
+    fn only_y_and_yes_confirm() {
         assert!(["y\n", "Yes\n", " y "].into_iter().all(is_yes));
         assert!(!["", "\n", "n\n", "yea", "delete"].into_iter().any(is_yes));
     }

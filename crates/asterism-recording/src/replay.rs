@@ -1,4 +1,4 @@
-//! Tells a reconciler what stands on record, and compares what it wants.
+//! Replays recorded events to a reconciler, and compares its actions with the recorded ones.
 
 use std::{
     io::{self, BufRead},
@@ -7,19 +7,19 @@ use std::{
 
 use asterism_planner::{Event, Reconciler, Tick};
 
-use super::{Head, Known, Line, in_words, subject};
+use super::{Head, LastEvents, Line, in_words, subject};
 
-/// What came of it.
+/// The result of a replay.
 #[derive(Debug)]
 pub struct Replayed {
     pub head: Head,
     pub events: usize,
     pub actions: usize,
-    /// The first one ends the replay: what follows on record is the answer to something else.
+    /// The first difference ends the replay, since later events depend on the recorded actions.
     pub difference: Option<Difference>,
 }
 
-/// Where a reconciler wants something else than the one on record.
+/// A point at which the replayed actions differ from the recorded ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     /// Counted from 1.
@@ -29,7 +29,7 @@ pub struct Difference {
     pub now: Vec<String>,
 }
 
-/// Why something is no record.
+/// Why a recording can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     #[error(transparent)]
@@ -40,10 +40,10 @@ pub enum ReadError {
     Line { line: usize, problem: String },
 }
 
-/// A last line that was cut short, as a process that was killed leaves it, is no fault.
+/// Replays a recording. A truncated last line, as left by a killed process, is ignored.
 ///
 /// # Errors
-/// It can't be read, or is no record.
+/// The input can't be read, or is not a recording.
 pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
     let mut lines = input.lines().enumerate().peekable();
     let (_, first) = lines.next().ok_or(ReadError::Empty)?;
@@ -54,7 +54,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
     let head: Head = serde_json::from_str(&first?).map_err(|error| malformed(0, &error))?;
     let state = Arc::clone(&head.state);
     let mut reconciler = Reconciler::new(head.settings.clone(), head.cluster, head.epoch, state, head.at);
-    let mut known = Known::of(&head).map_err(|error| malformed(0, &error))?;
+    let mut last_events = LastEvents::of(&head).map_err(|error| malformed(0, &error))?;
     let mut now = head.at;
     let mut replayed = Replayed { head, events: 0, actions: 0, difference: None };
     while let Some((number, text)) = lines.next() {
@@ -66,7 +66,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
         let (at, event) = match line {
             Line::Told { at, event } => (at, event),
             Line::Changed { at, of, by } => {
-                let mut event = known.0.remove(&of).unwrap_or_default();
+                let mut event = last_events.0.remove(&of).unwrap_or_default();
                 json_patch::patch(&mut event, &by).map_err(|error| malformed(number, &error))?;
                 (at, event)
             }
@@ -85,7 +85,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
         now = at;
         let told: Event = serde_json::from_value(event.clone()).map_err(|error| malformed(number, &error))?;
         if let Some(of) = subject(&told) {
-            known.0.insert(of, event);
+            last_events.0.insert(of, event);
         }
         reconciler.handle(told, at);
         replayed.events += 1;
@@ -136,7 +136,7 @@ mod tests {
         ]
     }
 
-    /// A leader that hears of a pool, and then of its host.
+    /// Records a leadership that starts with a pool and then gets a host.
     fn record(settings: Settings) -> String {
         let operations = operations();
         let head = Head {
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_may_end_in_the_middle_of_a_line_and_of_nothing_else() {
+    fn only_a_truncated_last_line_is_tolerated() {
         let text = record(Settings::default());
         let cut = &text[..text.len() - 5];
         assert_eq!(replay(cut.as_bytes()).unwrap().events, 4);

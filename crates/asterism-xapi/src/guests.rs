@@ -1,8 +1,8 @@
-//! What the watched records leave open about networks with our key: who the VMs on them are, and which
-//! networks have just appeared.
+//! Tracks what the watched records don't show about our networks: the names of their VMs, and which networks
+//! are new.
 //!
-//! Pure: says which VM is to be looked up next, and is told what was found. VMs are not watched, since their
-//! records are the largest and change most often.
+//! This module does no I/O: it selects the next VM to look up, and stores the result. VMs are not watched,
+//! since their records are the largest and change most often.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,12 +17,12 @@ use crate::records::{Records, VmRecord};
 /// How long a network counts as new. An import makes the VM's interface within a second of its network,
 /// unless the pool's master is very busy.
 const NEW_FOR: Duration = Duration::from_secs(10);
-/// How many VMs of a network are looked up; operators are told no more names than that.
+/// The maximum number of VMs per network that are looked up and shown by name.
 const NAMED: usize = 100;
-/// When a VM is looked up again: it may have another name.
-const KNOWN_FOR: Duration = Duration::from_secs(600);
+/// How long a VM's record is cached, since the VM may be renamed.
+const CACHED_FOR: Duration = Duration::from_secs(600);
 
-/// What is known besides the records.
+/// Data that supplements the watched records.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Guests {
     /// VMs with an interface on one of our networks, as far as they were looked up.
@@ -31,18 +31,18 @@ pub struct Guests {
     pub new_networks: BTreeSet<ObjectRef>,
 }
 
-/// Keeps [`Guests`] during a session.
+/// Maintains [`Guests`] during a session.
 #[derive(Debug, Default)]
-pub(crate) struct GuestBook {
+pub(crate) struct GuestTracker {
     known: Guests,
     /// When each network with our key was seen for the first time in this session.
     appeared: BTreeMap<ObjectRef, Instant>,
-    /// VMs to be known, and when each was looked up, whatever came of it.
-    asked: BTreeMap<ObjectRef, Option<Instant>>,
+    /// The VMs to look up, each with the time of the last attempt.
+    looked_up: BTreeMap<ObjectRef, Option<Instant>>,
 }
 
-impl GuestBook {
-    /// Takes in the records as they are now.
+impl GuestTracker {
+    /// Updates the networks and VMs from the current records.
     pub(crate) fn update(&mut self, records: &Records, now: Instant) -> &Guests {
         let ours = records.networks.iter().filter(|(_, it)| it.other_config.contains_key(POOL_NETWORK_KEY));
         let mut vms: BTreeMap<&ObjectRef, BTreeSet<&ObjectRef>> =
@@ -62,30 +62,30 @@ impl GuestBook {
         }
         let vms: BTreeSet<&ObjectRef> = vms.into_values().flatten().collect();
         self.known.vms.retain(|vm, _| vms.contains(vm));
-        self.asked.retain(|vm, _| vms.contains(vm));
+        self.looked_up.retain(|vm, _| vms.contains(vm));
         for vm in vms {
-            self.asked.entry(vm.clone()).or_default();
+            self.looked_up.entry(vm.clone()).or_default();
         }
         &self.known
     }
 
-    /// A VM that is to be looked up now; it counts as asked for.
+    /// Returns the next VM that is due for a lookup, and records the attempt.
     pub(crate) fn next(&mut self, now: Instant) -> Option<ObjectRef> {
-        let is_due = |asked: &Option<Instant>| asked.is_none_or(|at| at + KNOWN_FOR <= now);
-        let (vm, asked) = self.asked.iter_mut().find(|(_, asked)| is_due(asked))?;
-        *asked = Some(now);
+        let is_due = |looked_up: &Option<Instant>| looked_up.is_none_or(|at| at + CACHED_FOR <= now);
+        let (vm, looked_up) = self.looked_up.iter_mut().find(|(_, looked_up)| is_due(looked_up))?;
+        *looked_up = Some(now);
         Some(vm.clone())
     }
 
-    /// What a look found; `None` for a VM that is gone.
+    /// Stores the result of a lookup; `None` if the VM no longer exists.
     pub(crate) fn learn(&mut self, vm: ObjectRef, record: Option<VmRecord>) {
         match record {
-            Some(record) if self.asked.contains_key(&vm) => drop(self.known.vms.insert(vm, record)),
+            Some(record) if self.looked_up.contains_key(&vm) => drop(self.known.vms.insert(vm, record)),
             Some(_) | None => drop(self.known.vms.remove(&vm)),
         }
     }
 
-    /// When a network that is new now is so no longer.
+    /// The next time at which a network stops being new.
     pub(crate) fn changes_at(&self) -> Option<Instant> {
         self.known
             .new_networks
@@ -121,38 +121,38 @@ mod tests {
 
     #[test]
     fn a_vm_on_a_network_of_ours_is_looked_up_once_in_a_while() {
-        let (mut book, now) = (GuestBook::default(), Instant::now());
+        let (mut tracker, now) = (GuestTracker::default(), Instant::now());
         let both = records(&[("web", "ours"), ("web", "ours"), ("db", "theirs")]);
-        book.update(&both, now);
-        assert_eq!(book.next(now), Some(reference("web")));
-        assert_eq!(book.next(now), None);
+        tracker.update(&both, now);
+        assert_eq!(tracker.next(now), Some(reference("web")));
+        assert_eq!(tracker.next(now), None);
         let record = VmRecord { uuid: None, label: "web".into(), kind: VmKind::Vm };
-        book.learn(reference("web"), Some(record.clone()));
-        assert_eq!(book.update(&both, now).vms, BTreeMap::from([(reference("web"), record.clone())]));
-        assert_eq!(book.next(now + KNOWN_FOR), Some(reference("web")), "it may have another name");
+        tracker.learn(reference("web"), Some(record.clone()));
+        assert_eq!(tracker.update(&both, now).vms, BTreeMap::from([(reference("web"), record.clone())]));
+        assert_eq!(tracker.next(now + CACHED_FOR), Some(reference("web")), "it may have another name");
 
-        assert!(book.update(&records(&[("db", "ours")]), now).vms.is_empty());
-        book.learn(reference("web"), Some(record));
-        assert!(book.known.vms.is_empty(), "it has left meanwhile");
+        assert!(tracker.update(&records(&[("db", "ours")]), now).vms.is_empty());
+        tracker.learn(reference("web"), Some(record));
+        assert!(tracker.known.vms.is_empty(), "it has left meanwhile");
     }
 
     #[test]
     fn as_many_vms_are_looked_up_as_are_named() {
-        let (mut book, now) = (GuestBook::default(), Instant::now());
+        let (mut tracker, now) = (GuestTracker::default(), Instant::now());
         let names: Vec<String> = (0..2 * NAMED).map(|number| format!("vm{number}")).collect();
         let vifs: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "ours")).collect();
-        book.update(&records(&vifs), now);
-        assert_eq!(std::iter::from_fn(|| book.next(now)).count(), NAMED);
+        tracker.update(&records(&vifs), now);
+        assert_eq!(std::iter::from_fn(|| tracker.next(now)).count(), NAMED);
     }
 
     #[test]
     fn a_network_is_new_for_a_while() {
-        let (mut book, now) = (GuestBook::default(), Instant::now());
+        let (mut tracker, now) = (GuestTracker::default(), Instant::now());
         let new = BTreeSet::from([reference("ours")]);
-        assert_eq!(book.update(&records(&[]), now).new_networks, new);
-        assert_eq!(book.changes_at(), Some(now + NEW_FOR));
-        assert_eq!(book.update(&records(&[]), now + NEW_FOR / 2).new_networks, new);
-        assert!(book.update(&records(&[]), now + NEW_FOR).new_networks.is_empty());
-        assert_eq!(book.changes_at(), None);
+        assert_eq!(tracker.update(&records(&[]), now).new_networks, new);
+        assert_eq!(tracker.changes_at(), Some(now + NEW_FOR));
+        assert_eq!(tracker.update(&records(&[]), now + NEW_FOR / 2).new_networks, new);
+        assert!(tracker.update(&records(&[]), now + NEW_FOR).new_networks.is_empty());
+        assert_eq!(tracker.changes_at(), None);
     }
 }

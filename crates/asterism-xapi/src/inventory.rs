@@ -1,7 +1,7 @@
-//! Makes a [`PoolInventory`] of a pool's records: the hosts, and what can carry their tunnels.
+//! Builds a [`PoolInventory`] from a pool's records: the hosts and their transports.
 //!
-//! Pure. A picture is whole or there is none: without a pool, or with a master that is no host, there is
-//! nothing to say.
+//! The functions are pure. There is no partial inventory: a missing pool record or an unknown master is an
+//! error.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use asterism_model::{
 
 use crate::{
     pool_session::NetworkLabel,
-    records::{Carrier, CertificateKind, HostRecord, NetworkRecord, Records},
+    records::{CertificateKind, HostRecord, NetworkRecord, Records, TransportPif},
 };
 
 /// Longest [`Name`], in bytes.
@@ -19,7 +19,7 @@ const NAME_BYTES: usize = 63;
 /// A network whose MTU is nonsense has Ethernet's.
 const DEFAULT_MTU: u16 = 1500;
 
-/// Why the records give no whole picture.
+/// Why no inventory can be built from the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Incomplete {
     #[error("the records hold no pool with a uuid")]
@@ -28,15 +28,14 @@ pub enum Incomplete {
     Master,
 }
 
-/// What the records say about hosts. A host without uuid or without an address that can be dialled is left
-/// out: nobody could do anything with it.
+/// Builds the inventory. Hosts without a uuid or a valid address are unusable, and are omitted.
 pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
     let pool = records.pool().ok_or(Incomplete::Pool)?;
     let uuid = pool.uuid.ok_or(Incomplete::Pool)?;
     let master = pool.master.as_ref().and_then(|master| records.hosts.get(master));
     let master = master.and_then(|host| host.uuid).ok_or(Incomplete::Master)?;
     let names = names(records);
-    let carriers = records.transports();
+    let pifs = records.transports();
     let hosts = records.hosts.iter().filter_map(|(reference, host)| {
         let uuid = host.uuid?;
         let host = HostInventory {
@@ -44,7 +43,7 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
             address: host.address?,
             is_enabled: host.is_enabled,
             is_live: records.is_live(host),
-            transports: carriers.get(reference).map(|carriers| transports(carriers)).unwrap_or_default(),
+            transports: pifs.get(reference).map(|pifs| transports(pifs)).unwrap_or_default(),
             version: host.version(),
             fingerprint: fingerprint(records, reference),
         };
@@ -55,10 +54,10 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
 
 /// A PIF counts whether it is attached or not: XAPI attaches it before the tunnel, and shows it detached for
 /// a moment while a host boots.
-fn transports(carriers: &[Carrier<'_>]) -> BTreeMap<TransportName, Transport> {
-    let transports = carriers.iter().filter_map(|carrier| {
-        let transport = Transport { address: carrier.pif.tunnel_address()?, mtu: mtu(carrier.network) };
-        Some((carrier.network.bridge.parse().ok()?, transport))
+fn transports(pifs: &[TransportPif<'_>]) -> BTreeMap<TransportName, Transport> {
+    let transports = pifs.iter().filter_map(|candidate| {
+        let transport = Transport { address: candidate.pif.tunnel_address()?, mtu: mtu(candidate.network) };
+        Some((candidate.network.bridge.parse().ok()?, transport))
     });
     transports.collect()
 }
@@ -67,7 +66,7 @@ fn mtu(network: &NetworkRecord) -> u16 {
     u16::try_from(network.mtu).ok().filter(|&mtu| mtu > 0).unwrap_or(DEFAULT_MTU)
 }
 
-/// The certificate that a host shows on 443 and 6640, where the pool tells it.
+/// The fingerprint of the host's certificate on ports 443 and 6640, if the pool reports it.
 pub(crate) fn fingerprint(records: &Records, host: &ObjectRef) -> Option<CertificateFingerprint> {
     let shown = records.certificates.values().find(|certificate| {
         certificate.kind == CertificateKind::Host && certificate.host.as_ref() == Some(host)
@@ -75,9 +74,9 @@ pub(crate) fn fingerprint(records: &Records, host: &ObjectRef) -> Option<Certifi
     shown?.fingerprint
 }
 
-/// One name for each host, unique in the pool. Labels are free text in XAPI, and new hosts often share one:
-/// those that would be equal all carry the beginning of their uuid, so that a name does not depend on who
-/// else came first.
+/// Gives each host a name that is unique in the pool. XAPI labels are free text, and new hosts often share
+/// one. All hosts with the same label get a uuid prefix appended, so that names don't depend on the order of
+/// hosts.
 pub(crate) fn names(records: &Records) -> BTreeMap<XapiUuid, Name> {
     let labels = records.hosts.values().filter_map(|host| {
         let uuid = host.uuid?;
@@ -89,41 +88,41 @@ pub(crate) fn names(records: &Records) -> BTreeMap<XapiUuid, Name> {
         let kept = label.len().min(NAME_BYTES - suffix.len());
         format!("{}{suffix}", &label[..kept])
     });
-    // A label may be what another host was given just now.
+    // A generated name may collide with another host's label.
     rename_shared(&mut names, |uuid, _| uuid.to_string());
     names.into_iter().filter_map(|(uuid, name)| Some((uuid, name.parse().ok()?))).collect()
 }
 
 fn rename_shared(names: &mut BTreeMap<XapiUuid, String>, rename: impl Fn(XapiUuid, &str) -> String) {
-    let mut bearers: BTreeMap<String, usize> = BTreeMap::new();
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for name in names.values() {
-        *bearers.entry(name.clone()).or_default() += 1;
+        *counts.entry(name.clone()).or_default() += 1;
     }
     for (uuid, name) in names {
-        if bearers.get(name).is_some_and(|&bearers| bearers > 1) {
+        if counts.get(name).is_some_and(|&counts| counts > 1) {
             *name = rename(*uuid, name);
         }
     }
 }
 
-/// What of a host's label, else of its hostname, can stand in a name. ASCII only.
+/// Converts a host's label, or else its hostname, to a valid ASCII name.
 fn label(host: &HostRecord) -> Option<String> {
     [&host.label, &host.hostname].into_iter().find_map(|text| {
-        let spelt = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '-' };
-        let text: String = text.chars().map(spelt).collect();
+        let valid_char = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '-' };
+        let text: String = text.chars().map(valid_char).collect();
         let text = text.trim_start_matches(['.', '_', '-']);
         let text = text[..text.len().min(NAME_BYTES)].trim_end_matches('-');
-        // A uuid is what hosts without a label are named by.
+        // Uuids are reserved as names of hosts without a label.
         let is_free = !text.is_empty() && text.parse::<XapiUuid>().is_err();
         is_free.then(|| text.to_owned())
     })
 }
 
-/// What the networks that may carry tunnels are called.
+/// The labels of the networks that may carry tunnels.
 pub(crate) fn labels(records: &Records) -> BTreeMap<TransportName, NetworkLabel> {
-    let carriers = records.transports().into_values().flatten();
-    let labels = carriers.filter_map(|carrier| {
-        let NetworkRecord { uuid, label, bridge, .. } = carrier.network;
+    let pifs = records.transports().into_values().flatten();
+    let labels = pifs.filter_map(|candidate| {
+        let NetworkRecord { uuid, label, bridge, .. } = candidate.network;
         Some((bridge.parse().ok()?, NetworkLabel { uuid: *uuid, label: label.clone() }))
     });
     labels.collect()
@@ -186,8 +185,8 @@ mod tests {
     }
 
     #[test]
-    fn an_unwilling_label_never_hides_a_host() {
-        // One whose own label is what another is given.
+    fn a_label_that_equals_a_generated_name_hides_no_host() {
+        // The third label equals the name generated for the first host.
         let named = names_of(&[("xcp", ""), ("xcp", ""), ("xcp-00000000", "")]);
         assert_eq!(named.len(), 3);
         assert_eq!(named.iter().collect::<std::collections::BTreeSet<_>>().len(), 3, "{named:?}");
@@ -211,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_could_dial_is_left_out() {
+    fn hosts_without_address_or_uuid_are_omitted() {
         let mut records = pool(&[("a", ""), ("b", "")]);
         put(&mut records, Class::Host, "h1", json!({ "uuid": uuid(1), "name_label": "b", "address": "" }));
         put(&mut records, Class::Host, "h2", json!({ "uuid": "no uuid", "address": "10.0.0.2" }));
@@ -220,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn a_picture_is_whole_or_none() {
+    fn an_inventory_needs_a_pool_and_its_master() {
         let mut records = pool(&[("a", "")]);
         assert!(inventory(&records).is_ok());
         put(&mut records, Class::Pool, "p", json!({ "uuid": uuid(99), "master": "gone" }));

@@ -1,37 +1,36 @@
-//! JSON-RPC 2.0, as XAPI speaks it, with the one error that comes in the form of 1.0.
+//! Encodes and decodes XAPI's JSON-RPC 2.0, including the one error that uses the 1.0 format.
 //!
-//! Pure. A request holding a character that XML forbids is answered in the form of 1.0 and with id 0,
-//! whatever was asked; so an answer belongs to the request of its HTTP exchange, and the id is a check of
-//! that and no more.
+//! XAPI answers a request with a character that XML forbids in the 1.0 format, with id 0. Responses are
+//! therefore matched to requests by their HTTP exchange, and the id is only a check.
 
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
-use crate::failure::{XapiFailure, shown};
+use crate::failure::{XapiFailure, sanitized};
 
-/// An answer that is none of XAPI's.
+/// Why a response is not a valid XAPI response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
     #[error("expected JSON, found `{0}`")]
     NotJson(String),
-    #[error("expected an answer of JSON-RPC, with `result` or `error`")]
+    #[error("expected a JSON-RPC answer with `result` or `error`")]
     NotAnAnswer,
-    #[error("expected the answer to request {expected}, found that to {found}")]
+    #[error("expected the answer to request {expected}, found id {found}")]
     WrongId { expected: u64, found: String },
     #[error("expected {expected} from {method}")]
     Result { method: &'static str, expected: &'static str },
 }
 
-/// A request's body.
+/// Encodes a request body.
 pub fn encode(method: &str, params: &[Value], id: u64) -> Bytes {
     let request = json!({ "jsonrpc": "2.0", "method": method, "params": params, "id": id });
     Bytes::from(request.to_string())
 }
 
-/// The answer in `body` to request `id`: a result, or XAPI's refusal.
+/// Decodes the response to request `id`: a result, or XAPI's error.
 pub fn decode(body: &[u8], id: u64) -> Result<Result<Value, XapiFailure>, Malformed> {
     let answer: Value = serde_json::from_slice(body)
-        .map_err(|_| Malformed::NotJson(shown(&String::from_utf8_lossy(&body[..body.len().min(60)]))))?;
+        .map_err(|_| Malformed::NotJson(sanitized(&String::from_utf8_lossy(&body[..body.len().min(60)]))))?;
     let Value::Object(mut answer) = answer else { return Err(Malformed::NotAnAnswer) };
     let is_current = answer.get("jsonrpc").is_some_and(|version| version == "2.0");
     match answer.remove("error") {
@@ -57,7 +56,7 @@ fn check_id(answer: &Map<String, Value>, expected: u64) -> Result<(), Malformed>
     match answer.get("id") {
         Some(id) if id.as_u64() == Some(expected) => Ok(()),
         found => {
-            let found = found.map_or_else(|| "none".to_owned(), |id| shown(&id.to_string()));
+            let found = found.map_or_else(|| "none".to_owned(), |id| sanitized(&id.to_string()));
             Err(Malformed::WrongId { expected, found })
         }
     }
@@ -111,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_that_arrives_is_taken_for_an_answer_unless_it_is_one() {
+    fn malformed_answers_are_rejected() {
         let deep = format!("{}{}", "[".repeat(100_000), "]".repeat(100_000));
         for body in [
             "",
@@ -130,7 +129,7 @@ mod tests {
             r#"{"error":"X","id":7}"#,
             &deep,
         ] {
-            assert!(decode(body.as_bytes(), 7).is_err(), "{}", shown(body));
+            assert!(decode(body.as_bytes(), 7).is_err(), "{}", sanitized(body));
         }
         assert!(decode(&[0xff, 0xfe, 0x00], 7).is_err());
     }

@@ -1,6 +1,6 @@
-//! Makes an [`ObservedPool`] of a pool's records: the objects that networks need there.
+//! Builds an [`ObservedPool`] from a pool's records: the XAPI objects that networks need.
 //!
-//! Pure. Dangling references hide what hangs on them, and nothing else.
+//! The functions are pure. A dangling reference hides only the objects that depend on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,26 +13,26 @@ use asterism_model::{
 use crate::{
     guests::Guests,
     plugin::{identifying_keys, plugin_networks},
-    records::{Carrier, CertificateKind, NetworkRecord, PifRecord, Records},
+    records::{CertificateKind, NetworkRecord, PifRecord, Records, TransportPif},
 };
 
-/// What is known of the pool's CA certificates besides the records.
+/// Data about CA certificates that supplements the records.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Authorities {
-    /// `pool.certificate_list`; `None` while it was not answered.
+    /// The result of `pool.certificate_list`; `None` while it is unknown.
     pub installed: Option<BTreeSet<String>>,
-    /// Of our own CA, if there is one.
+    /// The fingerprint of our own CA, if one is configured.
     pub ours: Option<CertificateFingerprint>,
 }
 
-/// What the records say about networks and what they need. The caller numbers the picture.
+/// Builds the observed pool. The caller sets the picture number.
 pub fn observe(records: &Records, authorities: &Authorities, guests: &Guests) -> ObservedPool {
     let (ours, foreign): (Vec<_>, Vec<_>) =
         records.networks.iter().partition(|(_, network)| network.other_config.contains_key(POOL_NETWORK_KEY));
     let mut tunnels = tunnels(records);
     let plugin_networks = plugin_networks(records, &tunnels);
     let mut vms = vms(records, guests);
-    let carriers = records.transports();
+    let pifs = records.transports();
     let networks = ours.into_iter().filter_map(|(reference, network)| {
         let observed = ObservedPoolNetwork {
             uuid: network.uuid?,
@@ -52,7 +52,7 @@ pub fn observe(records: &Records, authorities: &Authorities, guests: &Guests) ->
             host: reference.clone(),
             is_enabled: host.is_enabled,
             is_live: records.is_live(host),
-            transports: carriers.get(reference).map(|carriers| transports(carriers)).unwrap_or_default(),
+            transports: pifs.get(reference).map(|pifs| transports(pifs)).unwrap_or_default(),
         };
         Some((host.uuid?, observed))
     });
@@ -128,19 +128,19 @@ fn vms<'a>(
     by_network
 }
 
-fn transports(carriers: &[Carrier<'_>]) -> BTreeMap<TransportName, ObservedTransport> {
-    let transports = carriers.iter().filter_map(|carrier| {
+fn transports(pifs: &[TransportPif<'_>]) -> BTreeMap<TransportName, ObservedTransport> {
+    let transports = pifs.iter().filter_map(|candidate| {
         let transport = ObservedTransport {
-            pif: carrier.reference.clone(),
-            has_address: carrier.pif.tunnel_address().is_some(),
-            is_attached: carrier.pif.is_attached,
+            pif: candidate.reference.clone(),
+            has_address: candidate.pif.tunnel_address().is_some(),
+            is_attached: candidate.pif.is_attached,
         };
-        Some((carrier.network.bridge.parse().ok()?, transport))
+        Some((candidate.network.bridge.parse().ok()?, transport))
     });
     transports.collect()
 }
 
-/// Which CA the hosts believe controllers by, where the version tells it.
+/// The fingerprint of the CA with which hosts verify controllers, if this version reports it.
 pub(crate) fn installed_authority(records: &Records) -> Option<CertificateFingerprint> {
     let recorded = records.certificates.values().find(|certificate| {
         certificate.kind == CertificateKind::Authority && certificate.name == AUTHORITY_FILE
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn what_hangs_on_a_dangling_reference_is_hidden_and_nothing_else() {
+    fn a_dangling_reference_hides_only_dependent_objects() {
         let access = |host: &str| json!({ "network": "n", "host": host, "tunnel_access_PIF_of": ["t"], "currently_attached": true });
         let observed = observe(
             &records(vec![

@@ -1,9 +1,8 @@
-//! Finds the pool's master among all addresses that may lead to it.
+//! Finds the pool's master among all known addresses.
 //!
-//! The address that served last, or that the operator gave, has a head start; then all others are asked at
-//! once, and each may point at the master. The first that is the master of the expected pool wins. A pool has
-//! one master only, but old masters, ejected hosts and strangers at a member's old address answer too, so
-//! whoever answers is believed after [`Session::open`] only.
+//! The last master, or else the operator's first address, gets a head start. All other addresses are then
+//! tried in parallel, and slaves redirect to their master. The first master of the expected pool wins. Former
+//! masters, ejected hosts and unrelated servers may answer too, so [`Session::open`] checks each one.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -15,12 +14,12 @@ use tokio::{task::JoinSet, time::timeout};
 
 use crate::{config::XapiConfig, error::XapiError, http::HttpError, refusals::Refusals, session::Session};
 
-/// What one attempt gave.
+/// An address and the result of logging in there.
 type Attempt = (XapiAddress, Result<Session, XapiError>);
 
-/// Asks `last_master`, else the operator's first address, with a head start: a slave names its master, so
-/// that one address is enough on a good day. Then the others of the configuration and `members` too. One that
-/// refused our account is not asked again before its time.
+/// Tries `last_master` or the first configured address, which is usually enough since a slave names its
+/// master. Then also tries the other configured addresses and `members`. Skips addresses that recently
+/// refused the account.
 pub(crate) async fn find_master(
     config: &XapiConfig,
     last_master: Option<&XapiAddress>,
@@ -31,18 +30,18 @@ pub(crate) async fn find_master(
     let mut search = Search {
         config: Arc::new(config.clone()),
         running: JoinSet::new(),
-        asked: BTreeMap::new(),
+        tried: BTreeMap::new(),
         errors: vec![],
     };
     if let Some(first) = last_master.or(config.addresses.first()) {
-        search.ask(first.clone(), 0, refusals);
+        search.try_address(first.clone(), 0, refusals);
         let head_start = search.run(refusals);
         if let Ok(Ok(session)) = timeout(config.deadlines.head_start, head_start).await {
             return Ok(session);
         }
     }
     for address in [&config.addresses, &config.members, members].into_iter().flatten() {
-        search.ask(address.clone(), 0, refusals);
+        search.try_address(address.clone(), 0, refusals);
     }
     match search.run(refusals).await {
         Ok(session) => Ok(session),
@@ -53,8 +52,8 @@ pub(crate) async fn find_master(
 struct Search {
     config: Arc<XapiConfig>,
     running: JoinSet<Attempt>,
-    /// With the number of hints that led there.
-    asked: BTreeMap<XapiAddress, usize>,
+    /// The addresses tried, each with the number of redirects that led to it.
+    tried: BTreeMap<XapiAddress, usize>,
     errors: Vec<XapiError>,
 }
 
@@ -62,12 +61,12 @@ struct Search {
 struct NoneLeft;
 
 impl Search {
-    fn ask(&mut self, address: XapiAddress, hints: usize, refusals: &mut Refusals) {
-        if self.asked.contains_key(&address) {
+    fn try_address(&mut self, address: XapiAddress, hints: usize, refusals: &mut Refusals) {
+        if self.tried.contains_key(&address) {
             return;
         }
-        self.asked.insert(address.clone(), hints);
-        if !refusals.may_ask(&address) {
+        self.tried.insert(address.clone(), hints);
+        if !refusals.may_try(&address) {
             let user = self.config.user.clone();
             self.errors.push(XapiError::LeftAlone { address, user });
             return;
@@ -84,25 +83,25 @@ impl Search {
         });
     }
 
-    /// Takes in attempts until one wins. May be dropped and called again.
+    /// Collects attempts until one succeeds. Cancel-safe.
     async fn run(&mut self, refusals: &mut Refusals) -> Result<Session, NoneLeft> {
         while let Some(attempt) = self.running.join_next().await {
-            // An attempt that was aborted or panicked is none.
+            // Ignore an attempt that was aborted or panicked.
             let Ok((address, result)) = attempt else { continue };
             match result {
                 Ok(session) => return Ok(session),
-                Err(error) => self.learn(&address, error, refusals),
+                Err(error) => self.handle_error(&address, error, refusals),
             }
         }
         Err(NoneLeft)
     }
 
-    fn learn(&mut self, address: &XapiAddress, error: XapiError, refusals: &mut Refusals) {
-        let hints = self.asked.get(address).copied().unwrap_or_default();
+    fn handle_error(&mut self, address: &XapiAddress, error: XapiError, refusals: &mut Refusals) {
+        let hints = self.tried.get(address).copied().unwrap_or_default();
         if let XapiError::Slave { master, .. } = &error
             && hints < self.config.limits.hints
         {
-            self.ask(master.clone(), hints + 1, refusals);
+            self.try_address(master.clone(), hints + 1, refusals);
         }
         if let XapiError::Authentication { .. } | XapiError::Authorization { .. } = &error {
             refusals.note(address, &error, &self.config);

@@ -1,7 +1,7 @@
-//! One session with a pool's master, from login to its end: watches, shows pictures, carries out calls.
+//! Runs one session with a pool's master: watches events, publishes pictures and executes calls.
 //!
-//! The watch and each call are futures of their own, so none waits for another; what they find out is put
-//! together here.
+//! The watch and each call are separate futures, so none waits for another. This module combines their
+//! results.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -14,10 +14,10 @@ use tokio::{
 use tracing::{debug, warn};
 
 use crate::{
-    calls::{Called, Caller},
+    calls::{CallResult, Caller},
     config::XapiConfig,
-    error::{CallError, XapiError, hint},
-    guests::GuestBook,
+    error::{CallError, XapiError, host_address},
+    guests::GuestTracker,
     inventory::{Incomplete, fingerprint, inventory, labels},
     observe::{Authorities, observe},
     pool_session::{Command, ConnectedPool, PoolPicture, PoolSessionState},
@@ -25,11 +25,10 @@ use crate::{
     records::{Class, Fields, HostRecord, Record, Records, VmRecord},
     session::Session,
     tls::fingerprint_of_pem,
-    watch::{Turn, Watch},
+    watch::{Watch, WatchUpdate},
 };
 
-/// How soon after a call's answer the events of what it did are here. XAPI tells them some 50 ms after the
-/// change.
+/// How long to wait for the events of a completed call. XAPI sends them about 50 ms after the change.
 const SETTLING: Duration = Duration::from_millis(250);
 
 pub(crate) struct Serving<'a> {
@@ -41,22 +40,22 @@ pub(crate) struct Serving<'a> {
     since: Instant,
     authority: Option<Arc<str>>,
     authorities: Authorities,
-    /// Whether the list of CA certificates was asked for, and has not come.
+    /// Whether a request for the list of CA certificates is pending.
     is_listing: bool,
-    guests: GuestBook,
+    guests: GuestTracker,
     /// Whether a VM is being looked up.
-    is_looking: bool,
-    /// None before the first turn of the watch.
+    is_looking_up_vm: bool,
+    /// `None` before the first update from the watch.
     records: Option<Arc<Records>>,
     picture: Option<Arc<PoolPicture>>,
     work: JoinSet<Finished>,
-    /// When what the last calls did is certainly shown.
+    /// When the events of the latest calls will have arrived.
     settled_at: Option<Instant>,
 }
 
-/// What came of a future that was set going.
+/// The result of a spawned task.
 enum Finished {
-    Call { call: PoolCall, called: Called, answer: oneshot::Sender<CallOutcome> },
+    Call { call: PoolCall, called: CallResult, answer: oneshot::Sender<CallOutcome> },
     Authorities(Result<Vec<String>, CallError>),
     Vm(ObjectRef, Result<Option<serde_json::Value>, CallError>),
 }
@@ -81,8 +80,8 @@ impl<'a> Serving<'a> {
             authority,
             authorities: Authorities { installed: None, ours },
             is_listing: false,
-            guests: GuestBook::default(),
-            is_looking: false,
+            guests: GuestTracker::default(),
+            is_looking_up_vm: false,
             records: None,
             picture: None,
             work: JoinSet::new(),
@@ -90,14 +89,15 @@ impl<'a> Serving<'a> {
         }
     }
 
-    /// Serves until the session ends; gives the reason.
+    /// Runs until the session ends, and returns the reason.
     pub(crate) async fn run(mut self, commands: &mut mpsc::Receiver<Command>) -> Result<XapiError, Dropped> {
-        let mut turn = Box::pin(Watch::new(Arc::clone(&self.session), self.config.deadlines).turn());
+        let mut next_update =
+            Box::pin(Watch::new(Arc::clone(&self.session), self.config.deadlines).next_update());
         loop {
             let ended = tokio::select! {
-                (watch, result) = &mut turn => {
-                    turn = Box::pin(watch.turn());
-                    self.turned(result)
+                (watch, result) = &mut next_update => {
+                    next_update = Box::pin(watch.next_update());
+                    self.apply_update(result)
                 }
                 command = commands.recv() => {
                     self.begin(command.ok_or(Dropped)?);
@@ -105,16 +105,16 @@ impl<'a> Serving<'a> {
                 }
                 Some(finished) = self.work.join_next() => match finished {
                     Ok(finished) => self.finish(finished),
-                    // It panicked: whoever asked for it is told that nothing is known of it.
+                    // The task panicked. Its sender is dropped, so the caller gets an unknown outcome.
                     Err(_) => Ok(()),
                 },
                 () = passed(self.settled_at) => {
                     self.settled_at = None;
-                    self.show_again();
+                    self.republish();
                     Ok(())
                 }
                 () = passed(self.guests.changes_at()) => {
-                    self.show();
+                    self.publish_if_changed();
                     Ok(())
                 }
             };
@@ -124,52 +124,53 @@ impl<'a> Serving<'a> {
         }
     }
 
-    fn turned(&mut self, turn: Result<Turn, CallError>) -> Result<(), XapiError> {
-        let turn = turn.map_err(|error| self.session.explain("event.from", error))?;
+    fn apply_update(&mut self, next_update: Result<WatchUpdate, CallError>) -> Result<(), XapiError> {
+        let next_update = next_update.map_err(|error| self.session.explain("event.from", error))?;
         self.heard.send_replace(Some(Instant::now()));
-        let is_first = self.records.replace(turn.records).is_none();
-        if self.is_list_due(&turn.changed) {
+        let is_first = self.records.replace(next_update.records).is_none();
+        if self.is_list_due(&next_update.changed) {
             self.list_authorities();
         }
-        if is_first || !turn.changed.is_empty() {
+        if is_first || !next_update.changed.is_empty() {
             self.learn();
-            self.show();
+            self.publish_if_changed();
         }
-        self.look_at_vms();
+        self.look_up_next_vm();
         Ok(())
     }
 
-    /// Versions without records of CA certificates make no event when ours goes, so the list is asked for
-    /// again whenever nothing else happens.
+    /// Whether to list the CA certificates again. Versions without CA records send no event when ours is
+    /// removed, so they are polled whenever the watch is idle.
     fn is_list_due(&self, changed: &BTreeSet<Class>) -> bool {
         let (Some(records), Some(installed)) = (&self.records, &self.authorities.installed) else {
             return true;
         };
-        let may_go_unseen = installed.contains(AUTHORITY_FILE) && !records.tells_authorities();
+        let may_go_unseen = installed.contains(AUTHORITY_FILE) && !records.has_authority_records();
         changed.contains(&Class::Certificate) || (changed.is_empty() && may_go_unseen)
     }
 
-    /// Remembers what the next search needs.
+    /// Stores the members' addresses and certificates for the next search.
     fn learn(&mut self) {
         let Some(records) = &self.records else { return };
         let members = records.hosts.values().filter_map(|host| host.address);
-        self.known.members =
-            members.filter_map(|address| hint(self.session.address(), &address.to_string())).collect();
+        self.known.members = members
+            .filter_map(|address| host_address(self.session.address(), &address.to_string()))
+            .collect();
         let shown = records.hosts.keys().filter_map(|host| fingerprint(records, host));
         self.known.certificates = shown.collect::<BTreeSet<_>>();
     }
 
-    /// Shows the pool if it is another than shown.
-    fn show(&mut self) {
+    /// Builds a picture, and publishes it if it has changed.
+    fn publish_if_changed(&mut self) {
         let Some(records) = self.records.clone() else { return };
-        // First, since it tells when it changes by itself.
+        // Update the tracker before any early return, so that its next deadline advances.
         let guests = self.guests.update(&records, Instant::now()).clone();
         let inventory = match inventory(&records) {
             Ok(inventory) => inventory,
             Err(reason) => return self.incomplete(reason),
         };
         let mut observed = observe(&records, &self.authorities, &guests);
-        // Numbered like the picture that stands, so that they compare equal if nothing else differs.
+        // Use the current picture's number, so that only the content is compared.
         observed.picture = self.known.pictures;
         let picture = PoolPicture { inventory, observed, networks: labels(&records) };
         if self.picture.as_deref() != Some(&picture) {
@@ -177,9 +178,9 @@ impl<'a> Serving<'a> {
         }
     }
 
-    /// Shows the pool as it was shown, for those who wait for a picture later than a call's answer: the
-    /// events of what the call did may have come before.
-    fn show_again(&mut self) {
+    /// Publishes the same picture with a new number. Callers wait for a picture after a call's result, and
+    /// the call's events may have arrived before that result.
+    fn republish(&mut self) {
         if let Some(picture) = self.picture.as_deref().cloned() {
             self.publish(picture);
         }
@@ -201,9 +202,9 @@ impl<'a> Serving<'a> {
         }));
     }
 
-    /// The last picture stands, if there was one.
+    /// Reports incomplete records. The previous picture, if any, stays valid.
     fn incomplete(&self, reason: Incomplete) {
-        warn!(%reason, "the pool's records give no picture");
+        warn!(%reason, "the pool's records are incomplete");
         if self.picture.is_none() {
             let address = self.session.address().clone();
             let last_error = Some(Arc::new(XapiError::Incomplete { address, source: reason }));
@@ -214,7 +215,7 @@ impl<'a> Serving<'a> {
     fn begin(&mut self, command: Command) {
         let Some(records) = self.records.clone() else { return command.refuse("its records are being read") };
         if self.work.len() >= self.config.limits.calls {
-            return command.refuse("too many calls are under way");
+            return command.refuse("too many calls are in progress");
         }
         let caller = self.caller(records);
         let Command { call, answer } = command;
@@ -229,9 +230,9 @@ impl<'a> Serving<'a> {
             Finished::Call { call, called, answer } => {
                 debug!(?call, outcome = ?called.outcome, "call finished");
                 self.settled_at = Some(Instant::now() + SETTLING);
-                // A caller that waits no longer is no error.
+                // The caller may have stopped waiting.
                 drop(answer.send(called.outcome));
-                // Versions without records of CA certificates make no event of this.
+                // Versions without CA records send no event for these calls.
                 if matches!(
                     call,
                     PoolCall::InstallAuthority | PoolCall::ReplaceAuthority | PoolCall::SyncCertificates
@@ -245,25 +246,26 @@ impl<'a> Serving<'a> {
             }
             Finished::Authorities(names) => {
                 self.is_listing = false;
-                // Unknown is a value, and asked for again; the watch finds out about the session.
+                // After an error the list is unknown, and is requested again. The watch detects a lost
+                // session.
                 if let Err(error) = &names {
-                    debug!(error = chain(error), "no list of CA certificates");
+                    debug!(error = chain(error), "listing the CA certificates failed");
                 }
                 self.authorities.installed = names.ok().map(|names| names.into_iter().collect());
-                self.show();
+                self.publish_if_changed();
                 Ok(())
             }
             Finished::Vm(vm, record) => {
-                self.is_looking = false;
+                self.is_looking_up_vm = false;
                 if let Err(error) = &record {
                     debug!(error = chain(error), %vm, "a VM can't be looked up");
                 }
                 let record = record.ok().flatten();
                 self.guests.learn(vm, record.map(|record| VmRecord::read(&Fields::of(&record))));
-                self.look_at_vms();
-                // All names at once: each picture is work for whoever sees it.
-                if !self.is_looking {
-                    self.show();
+                self.look_up_next_vm();
+                // Publish only after the last lookup, since each picture causes work for the reconciler.
+                if !self.is_looking_up_vm {
+                    self.publish_if_changed();
                 }
                 Ok(())
             }
@@ -277,13 +279,13 @@ impl<'a> Serving<'a> {
         self.work.spawn(async move { Finished::Authorities(caller.list_authorities().await) });
     }
 
-    /// Looks up the VMs that are to be known, one after the other.
-    fn look_at_vms(&mut self) {
-        if self.is_looking {
+    /// Starts the next VM lookup, unless one is running.
+    fn look_up_next_vm(&mut self) {
+        if self.is_looking_up_vm {
             return;
         }
         let Some(vm) = self.guests.next(Instant::now()) else { return };
-        self.is_looking = true;
+        self.is_looking_up_vm = true;
         let (session, deadline) = (Arc::clone(&self.session), self.config.deadlines.call);
         self.work.spawn(async move {
             let record = session.record("VM.get_record", &vm, deadline).await;
@@ -301,7 +303,7 @@ impl<'a> Serving<'a> {
     }
 }
 
-/// Waits until then, or for ever.
+/// Sleeps until `at`, or for ever if it is `None`.
 async fn passed(at: Option<Instant>) {
     match at {
         Some(at) => sleep_until(at).await,

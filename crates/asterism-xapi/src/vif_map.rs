@@ -1,7 +1,6 @@
-//! What a VM's migration to another pool needs: the VM's interfaces here, and the networks there that take
-//! their networks' places.
+//! Maps a VM's interfaces to the networks of another pool, for a migration.
 //!
-//! Looks at each pool once, and changes nothing. XAPI wants an entry for each interface of the VM and of its
+//! Reads each pool once, and changes nothing. XAPI requires an entry for each interface of the VM and of its
 //! snapshots.
 
 use asterism_model::{ObjectRef, VmKind, XapiUuid, pool_objects::POOL_NETWORK_KEY};
@@ -23,7 +22,7 @@ use crate::{
 pub struct MigratingVm {
     pub uuid: XapiUuid,
     pub label: String,
-    /// Those of its snapshots among them.
+    /// Includes the interfaces of the VM's snapshots.
     pub vifs: Vec<MigratingVif>,
 }
 
@@ -31,7 +30,7 @@ pub struct MigratingVm {
 pub struct MigratingVif {
     pub uuid: XapiUuid,
     pub device: String,
-    /// The snapshot that has it, by name; empty for the VM's own.
+    /// The name of the snapshot that owns the interface; empty if the VM owns it.
     pub snapshot: String,
     pub network: PoolNetwork,
 }
@@ -45,20 +44,20 @@ pub struct PoolNetwork {
     pub key: Option<String>,
 }
 
-/// Why no network takes another's place.
+/// Why the target pool has no matching network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoPlace {
     /// A private network of a cluster does not span the pool.
     NotSpanned,
-    /// The pool has none of that name.
+    /// The pool has no network of that name.
     Unknown,
-    /// The pool has several of that name.
+    /// The pool has several networks of that name.
     Several,
 }
 
-/// The VMs of a pool that have this name or uuid. Templates and snapshots are none.
+/// The VMs of a pool with this name or uuid, excluding templates and snapshots.
 pub async fn find_vms(config: &XapiConfig, vm: &str) -> Result<Vec<MigratingVm>, XapiError> {
-    let pool = Look::at(config).await?;
+    let pool = PoolReader::connect(config).await?;
     let networks = pool.records(Class::Network).await?.networks;
     let mut found = Vec::new();
     for reference in pool.vms(vm).await? {
@@ -79,7 +78,7 @@ pub async fn find_vms(config: &XapiConfig, vm: &str) -> Result<Vec<MigratingVm>,
 
 /// All networks of a pool.
 pub async fn list_networks(config: &XapiConfig) -> Result<Vec<PoolNetwork>, XapiError> {
-    let networks = Look::at(config).await?.records(Class::Network).await?.networks;
+    let networks = PoolReader::connect(config).await?.records(Class::Network).await?.networks;
     Ok(networks.values().map(PoolNetwork::of).collect())
 }
 
@@ -89,8 +88,7 @@ impl PoolNetwork {
         Self { uuid: record.uuid, label: record.label.clone(), key }
     }
 
-    /// The network of another pool that takes this one's place: the same private network, else the one of the
-    /// same name.
+    /// Finds the matching network of another pool: by key for a private network, else by name.
     pub fn choose<'a>(&self, there: &'a [PoolNetwork]) -> Result<&'a PoolNetwork, NoPlace> {
         let fits = |network: &&PoolNetwork| match &self.key {
             Some(_) => network.key == self.key,
@@ -106,14 +104,14 @@ impl PoolNetwork {
     }
 }
 
-/// A session for a few questions.
-struct Look<'a> {
+/// A short-lived session for reading a pool.
+struct PoolReader<'a> {
     session: Session,
     config: &'a XapiConfig,
 }
 
-impl<'a> Look<'a> {
-    async fn at(config: &'a XapiConfig) -> Result<Self, XapiError> {
+impl<'a> PoolReader<'a> {
+    async fn connect(config: &'a XapiConfig) -> Result<Self, XapiError> {
         let session = find_master(config, None, &config.members, &mut Refusals::default()).await?;
         Ok(Self { session, config })
     }

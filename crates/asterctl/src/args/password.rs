@@ -1,5 +1,5 @@
-//! A password from where others can't see it: a file, the environment, or a terminal without echo. Never an
-//! argument, which every user of the machine could read.
+//! Reads a password from a file, the environment, or a terminal without echo. Passwords are never arguments,
+//! which every user of the machine could read.
 
 use std::{
     env,
@@ -17,19 +17,19 @@ use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 
 use crate::{exit::usage, output};
 
-/// Holds a password for commands that nobody watches.
+/// The environment variable with the password, for scripts.
 const VARIABLE: &str = "ASTERISM_XAPI_PASSWORD";
 
-/// From the file if there is one, else from the environment, else from whoever sits at the terminal.
+/// Reads the password from `file` if given, else from the environment, else from the terminal.
 ///
 /// # Errors
-/// There is none to be had.
+/// No password is available.
 pub fn get(file: Option<&Path>, user: &str, place: &dyn Display) -> Result<String> {
     if let Some(file) = file {
         return from_file(file);
     }
     if let Some(content) = env::var_os(VARIABLE) {
-        return of(VARIABLE, content.as_bytes());
+        return first_line(VARIABLE, content.as_bytes());
     }
     let Ok(terminal) = OpenOptions::new().read(true).write(true).open("/dev/tty") else {
         return Err(usage(format!(
@@ -43,56 +43,56 @@ pub fn get(file: Option<&Path>, user: &str, place: &dyn Display) -> Result<Strin
 /// The file's first line.
 ///
 /// # Errors
-/// It can't be read, or is empty.
+/// The file can't be read, or its first line is empty.
 pub fn from_file(file: &Path) -> Result<String> {
     let shown = format!("--password-file: {}", file.display());
     let content = fs::read(file).map_err(|error| usage(format!("{shown} can't be read: {error}")))?;
     if let Err(exposed) = require_private(file) {
         output::notice(&format!("note: --password-file: {exposed}"));
     }
-    of(&shown, &content)
+    first_line(&shown, &content)
 }
 
-/// The first line of what a file or a variable holds, as editors and scripts leave it.
-fn of(place: &str, content: &[u8]) -> Result<String> {
+/// The first line of a file or variable, without byte order mark and line ending.
+fn first_line(place: &str, content: &[u8]) -> Result<String> {
     let content = text::decode(content).map_err(|error| usage(format!("{place}: {error}")))?;
     let password = text::first_line(&content);
     password.map(str::to_owned).ok_or_else(|| usage(format!("{place} has no password in the first line")))
 }
 
-/// A terminal that shows nothing of what is typed, until this is dropped.
-struct Blind {
+/// Turns off a terminal's echo until it is dropped.
+struct NoEcho {
     terminal: File,
     before: Termios,
 }
 
-impl Blind {
-    /// Signals are typed too: one that ended us here would leave the terminal blind.
+impl NoEcho {
+    /// Also disables signal keys: a signal would end the process and leave the echo off.
     fn new(terminal: File) -> io::Result<Self> {
         let before = tcgetattr(&terminal)?;
-        let mut blind = before.clone();
-        blind.local_flags.remove(LocalFlags::ECHO | LocalFlags::ICANON | LocalFlags::ISIG);
-        tcsetattr(&terminal, SetArg::TCSAFLUSH, &blind)?;
+        let mut no_echo = before.clone();
+        no_echo.local_flags.remove(LocalFlags::ECHO | LocalFlags::ICANON | LocalFlags::ISIG);
+        tcsetattr(&terminal, SetArg::TCSAFLUSH, &no_echo)?;
         Ok(Self { terminal, before })
     }
 }
 
-impl Drop for Blind {
+impl Drop for NoEcho {
     fn drop(&mut self) {
-        // What could be done about a terminal that is gone?
+        // A closed terminal can't be restored, so the error is ignored.
         let _ = tcsetattr(&self.terminal, SetArg::TCSAFLUSH, &self.before);
     }
 }
 
 fn ask(terminal: File, prompt: &str) -> io::Result<String> {
-    let mut blind = Blind::new(terminal)?;
-    blind.terminal.write_all(prompt.as_bytes())?;
-    let typed = read_line(&mut blind.terminal);
-    blind.terminal.write_all(b"\n")?;
+    let mut no_echo = NoEcho::new(terminal)?;
+    no_echo.terminal.write_all(prompt.as_bytes())?;
+    let typed = read_line(&mut no_echo.terminal);
+    no_echo.terminal.write_all(b"\n")?;
     typed
 }
 
-/// A line as a terminal would edit it.
+/// Reads a line, and handles the terminal's editing keys.
 fn read_line(keys: &mut impl Read) -> io::Result<String> {
     const INTERRUPT: u8 = 3;
     const END: u8 = 4;
@@ -107,10 +107,10 @@ fn read_line(keys: &mut impl Read) -> io::Result<String> {
         }
         match key[0] {
             b'\n' | b'\r' => break,
-            INTERRUPT | END => return Err(io::Error::other("given up")),
+            INTERRUPT | END => return Err(io::Error::other("cancelled")),
             CLEAR => line.clear(),
             BACKSPACE | DELETE => {
-                // A character of several bytes goes as a whole.
+                // Remove all bytes of the last UTF-8 character.
                 while line.pop().is_some_and(|byte: u8| byte & 0xc0 == 0x80) {}
             }
             other => line.push(other),
@@ -131,7 +131,7 @@ mod tests {
         assert_eq!(typed("xé\x7f\n".as_bytes()).unwrap(), "x");
         assert_eq!(typed(b"wrong\x15right\n").unwrap(), "right");
         assert_eq!(typed(b"\x7f\n").unwrap(), "");
-        assert_eq!(typed(b"hunter\x03").unwrap_err(), "given up");
+        assert_eq!(typed(b"hunter\x03").unwrap_err(), "cancelled");
         assert!(typed(b"hunter").is_err());
     }
 
@@ -147,9 +147,9 @@ mod tests {
         ] {
             fs::write(&path, content).unwrap();
             assert_eq!(from_file(&path).unwrap(), password);
-            assert_eq!(of(VARIABLE, content.as_bytes()).unwrap(), password);
+            assert_eq!(first_line(VARIABLE, content.as_bytes()).unwrap(), password);
         }
-        let refused = |content: &[u8]| of(VARIABLE, content).unwrap_err().to_string();
+        let refused = |content: &[u8]| first_line(VARIABLE, content).unwrap_err().to_string();
         assert_eq!(refused(b""), "ASTERISM_XAPI_PASSWORD has no password in the first line");
         assert!(refused(b"\nhunter2").contains("first line"));
         assert!(refused(b"caf\xe9").contains("line 1 is in another encoding than UTF-8; save it as UTF-8"));

@@ -22,9 +22,10 @@ use crate::{
 /// star-center.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The pools must have been added, and their hosts must answer. Unload Xen Orchestra's plugin sdn-controller before, since it
-would rebuild the tunnels, and load it again afterwards: it leaves adopted networks alone. Whether it is loaded is tested
-by marking one of its tunnels, which takes some seconds; --plugin-is-off skips that.
+The pools must have been added, and their hosts must answer. First unload Xen Orchestra's plugin
+sdn-controller, which would rebuild the tunnels. You can load it again afterwards: it ignores adopted
+networks. The command tests whether the plugin is loaded by marking one of its tunnels for some seconds;
+--plugin-is-off skips the test.
 
 Examples:
   asterctl adopt --pool xcp                                   # shows, changes nothing
@@ -45,7 +46,7 @@ pub struct Adopt {
     #[arg(long = "name", value_name = "UUID=NAME")]
     names: Vec<NameArg>,
 
-    /// Confirm that the plugin is unloaded, and don't test that
+    /// Confirm that the plugin is unloaded in this pool, and skip the test
     #[arg(long, value_name = "POOL")]
     plugin_is_off: Vec<Name>,
 
@@ -96,7 +97,7 @@ impl Adopt {
         context.reach(&self.write, &receipt, None, done).await
     }
 
-    /// With an identity: to take them over.
+    /// Builds the request. Only a request that commits needs a `request_id`.
     pub fn request(&self, request_id: Option<v1::RequestId>) -> v1::AdoptRequest {
         let text = |names: &[Name]| names.iter().map(ToString::to_string).collect();
         let names: BTreeMap<String, String> =

@@ -26,7 +26,7 @@ use crate::{
     },
 };
 
-/// How much of a log's end is taken, in bytes.
+/// How many bytes of the end of each log are included.
 const LOG_TAIL: u64 = 4 << 20;
 
 /// Collect diagnostics in a tar archive, without secrets.
@@ -59,7 +59,7 @@ impl SupportBundle {
         let writing = self.write(Bundle::new(file), &mut context.client);
         let written = interruptible(writing, || format!("{shown} was not written")).await;
         let Written { files, unanswered } = written.inspect_err(|_| {
-            // Half an archive is of no use, and would stand in the way of the next try.
+            // An incomplete archive is useless, and would block the next attempt.
             let _ = std::fs::remove_file(&self.file);
         })?;
         output::data(&format!("{shown}: {}\n", counted(files, "file")))?;
@@ -80,7 +80,7 @@ impl SupportBundle {
                 None
             }
             Err(error) => {
-                bundle.miss("the cluster", &error);
+                bundle.record_error("the cluster", &error);
                 Some(error)
             }
         };
@@ -92,10 +92,10 @@ impl SupportBundle {
     }
 }
 
-/// What is in an archive.
+/// A summary of the written archive.
 struct Written {
     files: usize,
-    /// Why there is nothing of the cluster in it.
+    /// The reason why the archive has no cluster data, if so.
     unanswered: Option<anyhow::Error>,
 }
 
@@ -103,7 +103,7 @@ fn file_name(path: &Path) -> String {
     path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
 }
 
-/// The archive as it grows.
+/// The archive being written.
 struct Bundle {
     archive: tar::Builder<File>,
     files: usize,
@@ -126,8 +126,8 @@ impl Bundle {
         Ok(())
     }
 
-    /// Something that can't be had; the rest is worth having.
-    fn miss(&mut self, what: &str, why: &dyn std::fmt::Display) {
+    /// Records in errors.txt that an item could not be collected.
+    fn record_error(&mut self, what: &str, why: &dyn std::fmt::Display) {
         self.errors.push_str(&format!("{what}: {why:#}\n"));
     }
 
@@ -145,12 +145,12 @@ impl Bundle {
         let index = match &facts.seen {
             Ok(seen) => index_of(seen.verification.mark),
             Err(why) => {
-                self.miss("what the leader sees", why);
+                self.record_error("what the leader sees", why);
                 0
             }
         };
         let diagnosis = DiagnosisView::of(&Check::ALL, examine(&facts));
-        self.add("doctor.txt", &diagnosis.prescription())?;
+        self.add("doctor.txt", &diagnosis.text_with_remedies())?;
         self.add_item("cluster.json", None, &ClusterView::from(facts.cluster.clone()))?;
         self.add_list(
             "pools.json",
@@ -193,7 +193,7 @@ impl Bundle {
                 self.add_item("plan.json", Some(index), &PlanView::from(plan))
             }
             Err(failure) => {
-                self.miss("the plan", &failure);
+                self.record_error("the plan", &failure);
                 Ok(())
             }
         }
@@ -213,7 +213,7 @@ impl Bundle {
                 self.add(&format!("explain/{network}.txt"), &view.text())
             }
             Err(failure) => {
-                self.miss(&format!("the explanation of network {network}"), &failure);
+                self.record_error(&format!("the explanation of network {network}"), &failure);
                 Ok(())
             }
         }
@@ -222,15 +222,15 @@ impl Bundle {
     async fn add_events(&mut self, client: &mut Client, consistency: v1::Consistency) -> Result<()> {
         let request = v1::WatchEventsRequest { consistency: consistency.into(), after: 0, follow: false };
         let mut text = String::new();
-        let told = async {
+        let reading = async {
             let mut events = client.follow(request).await?;
             while let Some(event) = events.next().await? {
                 text.push_str(&Document::one(EventView::KIND, None, &EventView::from(event)).to_json_line()?);
             }
             anyhow::Ok(())
         };
-        if let Err(failure) = told.await {
-            self.miss("events", &failure);
+        if let Err(failure) = reading.await {
+            self.record_error("events", &failure);
         }
         self.add("events.jsonl", &text)
     }
@@ -239,7 +239,7 @@ impl Bundle {
         match client.call(v1::GetMetricsRequest { node }).await {
             Ok(answer) => self.add(&format!("metrics/replica{node}.txt"), &answer.openmetrics),
             Err(failure) => {
-                self.miss(&format!("metrics of replica {node}"), &failure);
+                self.record_error(&format!("metrics of replica {node}"), &failure);
                 Ok(())
             }
         }
@@ -257,13 +257,13 @@ impl Bundle {
         match read() {
             Ok(text) => self.add(name, &text),
             Err(error) => {
-                self.miss(&path.display().to_string(), &error);
+                self.record_error(&path.display().to_string(), &error);
                 Ok(())
             }
         }
     }
 
-    /// How many files there are in it.
+    /// Completes the archive, and returns the number of files.
     fn finish(mut self) -> Result<usize> {
         if !self.errors.is_empty() {
             let errors = std::mem::take(&mut self.errors);

@@ -1,6 +1,6 @@
-//! Arguments make the requests that they say, and wrong ones are told before anybody is asked.
+//! Tests of the requests that arguments produce, and of usage errors.
 
-// A command that is not the expected one fails the test, whichever it is.
+// Any unexpected command fails the test.
 #![allow(clippy::wildcard_enum_match_arm)]
 
 use std::time::Duration;
@@ -32,15 +32,19 @@ fn operation(words: &str) -> Result<Operation> {
         Noun::Network(network::Verb::MovePoolCenter(verb)) => Ok(verb.operation()),
         Noun::Release(verb) => Ok(verb.operation()),
         Noun::Cluster(cluster::Verb::Settings(verb)) => Ok(verb.operation().expect("something to change")),
-        Noun::Network(network::Verb::Create(verb)) => alone(async |client| verb.operation(client).await),
-        Noun::Network(network::Verb::Update(verb)) => alone(async |client| verb.operation(client).await),
+        Noun::Network(network::Verb::Create(verb)) => {
+            without_replicas(async |client| verb.operation(client).await)
+        }
+        Noun::Network(network::Verb::Update(verb)) => {
+            without_replicas(async |client| verb.operation(client).await)
+        }
         Noun::Network(network::Verb::Delete(verb)) => Ok(verb.operation()),
         other => panic!("{other:?} writes nothing"),
     }
 }
 
-/// With a client that has nobody to ask.
-fn alone(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Operation> {
+/// Builds an operation with a client that has no reachable replica.
+fn without_replicas(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Operation> {
     let mut client = Client::new(ClientConfig {
         endpoints: vec!["127.0.0.1:1".into()],
         security: Security::Plaintext,
@@ -50,7 +54,7 @@ fn alone(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Oper
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(ask(&mut client))
 }
 
-/// The request in JSON of the model: shorter than the message's debug form, and the message holds no more.
+/// Compares the operation as JSON, which has the same content as the message's debug form and is shorter.
 fn check(words: &str, expected: Expect) {
     let operation = operation(words).unwrap();
     assert!(operation_to_proto(&operation).is_some(), "operators may ask for it");
@@ -58,14 +62,14 @@ fn check(words: &str, expected: Expect) {
 }
 
 fn check_usage(words: &str, expected: Expect) {
-    let told = match Cli::try_parse_from(words.split_whitespace()) {
+    let message = match Cli::try_parse_from(words.split_whitespace()) {
         Ok(_) => operation(words).unwrap_err().to_string(),
         Err(error) => {
             assert_eq!(error.exit_code(), 2);
             error.to_string().lines().next().unwrap_or_default().to_owned()
         }
     };
-    expected.assert_eq(&told);
+    expected.assert_eq(&message);
 }
 
 #[test]
@@ -174,7 +178,7 @@ fn moves() {
 }
 
 #[test]
-fn lengths_of_time_are_said_with_their_unit() {
+fn an_invalid_duration_is_refused_with_examples() {
     check_usage(
         "asterctl audit --since yesterday",
         expect![
@@ -208,7 +212,7 @@ fn settings() {
 }
 
 #[test]
-fn what_dies_is_told_by_its_kind() {
+fn kill_arguments_need_a_known_kind() {
     let words = "asterctl whatif --kill host:p1/a --kill link:p1/a,p2/a --kill controller:2";
     let Noun::Whatif(whatif) = parse(words) else { unreachable!() };
     assert_eq!(whatif.request().kill.len(), 3);
@@ -222,7 +226,7 @@ fn what_dies_is_told_by_its_kind() {
 }
 
 #[test]
-fn what_makes_no_sense_is_wrong_usage() {
+fn invalid_arguments_are_usage_errors() {
     check_usage("asterctl pool add -p", expect!["error: unexpected argument '-p' found"]);
     check_usage(
         "asterctl pool add p/1",
@@ -244,10 +248,7 @@ fn what_makes_no_sense_is_wrong_usage() {
         "asterctl host add p1/a --ovsdb tcp:10.0.0.1",
         expect!["error: the following required arguments were not provided:"],
     );
-    check_usage(
-        "asterctl host update p1/a",
-        expect!["nothing to change: see `asterctl host update --help` for what can be"],
-    );
+    check_usage("asterctl host update p1/a", expect!["nothing to change; see `asterctl host update --help`"]);
     check_usage(
         "asterctl host update p1/a --transport s=10.0.0.1 --transport s,mtu=9000",
         expect!["--transport: `s` is given twice; expected each name once"],
@@ -272,7 +273,7 @@ fn what_makes_no_sense_is_wrong_usage() {
     );
     check_usage(
         "asterctl network update blue",
-        expect!["nothing to change: see `asterctl network update --help` for what can be"],
+        expect!["nothing to change; see `asterctl network update --help`"],
     );
     check_usage(
         "asterctl network update blue --prefer-host p1/a --no-prefer-host p1",

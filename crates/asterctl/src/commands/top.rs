@@ -21,7 +21,7 @@ use crate::{
     connection::ConnectionArgs,
     exit::usage,
     output,
-    top::{Screen, Tab, Wish, ask::Asker, frame},
+    top::{KeyAction, Screen, Tab, frame, poller::Poller},
 };
 
 /// Show replicas, alarms, networks, hosts and events live.
@@ -63,19 +63,19 @@ impl Top {
                 "top needs a terminal: `asterctl top --once` prints one frame, `asterctl status -o json` prints JSON",
             ));
         }
-        let mut asker = Asker::new(connection.client()?);
+        let mut poller = Poller::new(connection.client()?);
         let mut screen = Screen::of(self.tab, self.filter);
         if self.once {
-            screen.take(Ok(asker.ask(self.tab).await?), Instant::now());
+            screen.update(Ok(poller.poll(self.tab).await?), Instant::now());
             return output::data(&frame::text(&screen, Instant::now()));
         }
-        let (shown, looked_at) = watch::channel(self.tab);
+        let (shown, open_tab) = watch::channel(self.tab);
         let (answer, answers) = mpsc::channel(1);
         let mut terminal = ratatui::try_init().context("setting up the terminal")?;
         let ended = tokio::select! {
             ended = watch_live(&mut terminal, screen, &shown, answers) => ended,
-            // Only when nobody listens any more.
-            () = asker.run(self.every, looked_at, answer) => Ok(()),
+            // The poller ends only when the receiver is dropped.
+            () = poller.run(self.every, open_tab, answer) => Ok(()),
         };
         ratatui::restore();
         ended
@@ -89,7 +89,7 @@ async fn watch_live(
     mut answers: mpsc::Receiver<Result<crate::top::Answer>>,
 ) -> Result<()> {
     let mut events = terminal_events()?;
-    // The age of an answer is told in seconds.
+    // Redraw every second to update the age of the data.
     let mut seconds = interval(Duration::from_secs(1));
     loop {
         terminal.draw(|frame| frame::draw(&screen, Instant::now(), frame.area(), frame.buffer_mut()))?;
@@ -97,21 +97,21 @@ async fn watch_live(
             event = events.recv() => match event.context("the terminal was closed")?? {
                 Event::Key(key) => {
                     let room = frame::room(&screen, terminal.get_frame().area());
-                    if screen.press(key, room) == Wish::Quit {
+                    if screen.press(key, room) == KeyAction::Quit {
                         return Ok(());
                     }
                     shown.send_if_modified(|tab| std::mem::replace(tab, screen.tab) != screen.tab);
                 }
-                // It is drawn anew in any case.
+                // The loop redraws after every event.
                 Event::Resize(..) | Event::FocusGained | Event::FocusLost | Event::Mouse(_) | Event::Paste(_) => {}
             },
-            Some(answer) = answers.recv() => screen.take(answer, Instant::now()),
+            Some(answer) = answers.recv() => screen.update(answer, Instant::now()),
             _ = seconds.tick() => {}
         }
     }
 }
 
-/// Keys are waited for in a thread of their own, which ends with the process.
+/// Reads terminal events in a separate thread, which ends with the process.
 fn terminal_events() -> Result<mpsc::Receiver<io::Result<Event>>> {
     let (sender, events) = mpsc::channel(16);
     let read = move || {

@@ -14,7 +14,7 @@ use crate::{
     trace::Path,
     view::{
         View as _, index_of,
-        trace::{EndView, TraceView, other_vlan},
+        trace::{EndView, TraceView, vlan_mismatch},
         verification::ProblemView,
     },
 };
@@ -34,7 +34,7 @@ pub struct Trace {
     #[arg(value_name = "FROM")]
     from: String,
 
-    /// The same
+    /// Destination, in the same forms as FROM
     #[arg(value_name = "TO")]
     to: String,
 
@@ -42,7 +42,7 @@ pub struct Trace {
     output: OutputArgs,
 }
 
-/// What an argument names.
+/// The source or destination of a trace.
 enum End {
     /// The interfaces of one VM; never empty.
     Vm(Vec<v1::VmInterface>),
@@ -53,7 +53,7 @@ impl Trace {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let from = find(context, &self.from).await?;
         let to = find(context, &self.to).await?;
-        let (index, topologies) = shared(context, &from, &to).await?;
+        let (index, topologies) = common_topologies(context, &from, &to).await?;
         let mut traces = Vec::new();
         for topology in &topologies {
             let pairs = pairs(topology, &from, &to);
@@ -64,7 +64,7 @@ impl Trace {
             }
         }
         if traces.is_empty() {
-            let (from, to) = (from.place(&self.from), to.place(&self.to));
+            let (from, to) = (from.describe(&self.from), to.describe(&self.to));
             return Err(Problem::NotWell(format!("no network connects {from} and {to}")).into());
         }
         output::data(&match self.output.output {
@@ -103,8 +103,8 @@ async fn find(context: &mut Context, what: &str) -> Result<End> {
     Err(Failure::local(Class::NotFound, format!("no VM `{what}` is on a private network: {unseen}")).into())
 }
 
-/// The networks on which both may be, and the log index of the answer.
-async fn shared(context: &mut Context, from: &End, to: &End) -> Result<(u64, Vec<v1::Topology>)> {
+/// The log index, and the topologies of the networks that may connect both ends.
+async fn common_topologies(context: &mut Context, from: &End, to: &End) -> Result<(u64, Vec<v1::Topology>)> {
     let networks = match (from.networks(), to.networks()) {
         (Some(from), Some(to)) => from.intersection(&to).cloned().map(Some).collect(),
         (Some(networks), None) | (None, Some(networks)) => networks.into_iter().map(Some).collect(),
@@ -119,7 +119,7 @@ async fn shared(context: &mut Context, from: &End, to: &End) -> Result<(u64, Vec
     Ok((index, topologies))
 }
 
-/// Each interface of the one with each of the other on that network.
+/// All pairs of a source and a destination interface on this network.
 fn pairs(topology: &v1::Topology, from: &End, to: &End) -> Vec<(EndView, EndView)> {
     let to = to.on(topology);
     let from = from.on(topology).into_iter();
@@ -134,7 +134,7 @@ fn trace(topology: &v1::Topology, found: &[v1::Problem], (from, to): (EndView, E
         let text = format!("no tunnels that are up connect {} and {}", from.host, to.host);
         problems.push(ProblemView::broken(text, ""));
     }
-    problems.splice(0..0, other_vlan(&from, &to));
+    problems.splice(0..0, vlan_mismatch(&from, &to));
     let path = match path {
         Path::Whole(hosts) => hosts.into_iter().map(str::to_owned).collect(),
         Path::Broken(_) => Vec::new(),
@@ -152,7 +152,7 @@ fn verdict(traces: &[TraceView]) -> Result<()> {
 }
 
 impl End {
-    /// Nothing is known of a host's.
+    /// The networks of a VM; `None` for a host, which may be in any network.
     fn networks(&self) -> Option<BTreeSet<String>> {
         match self {
             Self::Vm(interfaces) => Some(interfaces.iter().map(|it| it.network.clone()).collect()),
@@ -174,7 +174,7 @@ impl End {
     }
 
     /// `web (on blue, green)`
-    fn place(&self, name: &str) -> String {
+    fn describe(&self, name: &str) -> String {
         self.networks().map_or_else(
             || name.to_owned(),
             |networks| format!("{name} (on {})", networks.into_iter().collect::<Vec<_>>().join(", ")),

@@ -14,15 +14,15 @@ use crate::{
 
 /// Verify that tunnels are up at both ends and hosts are configured as planned.
 ///
-/// Exit code 0: no problems (notes included). 8: some links are still coming up. 9: something is broken or
+/// Exit code 0: no problems, or only notes. 8: some links are still coming up. 9: something is broken or
 /// degraded.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Severities:
-  broken     frames don't get through, or nobody can tell whether they do
-  degraded   frames get through; the next failure costs more than it should
-  coming up  a tunnel was made less than 10 s ago and has not been up yet: ask again in a moment
-  note       to be known, and in order
+  broken     traffic is blocked, or its state is unknown
+  degraded   traffic passes, but with reduced redundancy
+  coming up  a tunnel is less than 10 s old and not up yet; check again in a moment
+  note       information, not a problem
 
 Examples:
   asterctl verify
@@ -45,7 +45,7 @@ impl Verify {
         let index = index_of(answer.mark);
         let view = VerificationView::from(answer);
         output::data(&output::item(self.output.output, Some(index), &view)?)?;
-        match (view.is_well, view.is_ill()) {
+        match (view.is_well, view.has_faults()) {
             (true, _) => Ok(()),
             (false, false) => Err(Problem::NotReached(view.summary()).into()),
             (false, true) => Err(Problem::NotWell(view.summary()).into()),

@@ -1,4 +1,4 @@
-//! The machines under the replicas: their disks, backups, clocks and certificates.
+//! Checks of the replicas' machines: disks, backups, clocks and certificates.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +11,14 @@ use asterism_model::{
 use super::{Check, Severity, Symptom};
 use crate::view::time;
 
-/// Time to act, where certificates are issued by hand.
+/// Leaves enough time to renew a certificate by hand.
 const CERTIFICATE_WARNING_DAYS: i64 = 14;
 const CERTIFICATE_CRITICAL_DAYS: i64 = 3;
 const DAY_MS: i64 = 86_400_000;
 
-/// Consensus does not need clocks that agree; the times of events and the validity of certificates do.
+/// Event timestamps and certificate validity depend on the clocks; consensus does not.
 const CLOCK_WARNING_MS: i64 = 500;
-/// A certificate that was made on another machine a moment ago is not valid yet.
+/// At this offset, a certificate just issued on another machine may not be valid yet.
 const CLOCK_CRITICAL_MS: i64 = 60_000;
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
@@ -60,18 +60,18 @@ fn backups(about: &str, vitals: &v1::Vitals) -> Option<Symptom> {
     let backups = vitals.backups.as_ref().filter(|backups| !backups.overdue.is_empty())?;
     let last = match backups.last_ms {
         0 => "it has no backup of the state".to_owned(),
-        last => format!("its last backup of the state is of {}", time(last)),
+        last => format!("its last backup of the state is from {}", time(last)),
     };
     let what = format!("{last}: {}", backups.overdue);
     let remedy = "fix `snapshots.dir` in its configuration; until then, run `asterctl snapshot save`";
     Some(Symptom::new(Check::Backups, Severity::Warning, about, what).remedy(remedy))
 }
 
-/// The voters' clocks beside one another.
+/// A comparison of the voters' clocks.
 struct Clocks {
-    /// Who is too far from the majority's time.
+    /// The nodes that are too far from the majority's time.
     off: BTreeSet<u64>,
-    /// What clocks are held against, and how far it is ahead of the replica that was asked.
+    /// The name of the reference clock. `ahead` is its offset from the contacted replica.
     reference: &'static str,
     ahead: i64,
 }
@@ -90,20 +90,20 @@ impl Clocks {
 
     fn examine(&self, about: &str, replica: &v1::Replica) -> Option<Symptom> {
         let ahead = replica.clock_ahead_ms?.saturating_sub(self.ahead);
-        let doubt = i64::from(replica.round_trip_ms.unwrap_or(0) / 2);
-        let sure = (ahead.saturating_abs() - doubt).max(0);
+        let uncertainty = i64::from(replica.round_trip_ms.unwrap_or(0) / 2);
+        let least_offset = (ahead.saturating_abs() - uncertainty).max(0);
         let is_off = self.off.contains(&replica.node);
-        let severity = if is_off || sure >= CLOCK_CRITICAL_MS {
+        let severity = if is_off || least_offset >= CLOCK_CRITICAL_MS {
             Severity::Critical
-        } else if sure >= CLOCK_WARNING_MS {
+        } else if least_offset >= CLOCK_WARNING_MS {
             Severity::Warning
         } else {
             return None;
         };
-        let way = if ahead > 0 { "ahead of" } else { "behind" };
+        let direction = if ahead > 0 { "ahead of" } else { "behind" };
         let consequence = if is_off { ": it does not lead while another can" } else { "" };
         let what =
-            format!("its clock is {} {way} {}{consequence}", Gap(ahead.unsigned_abs()), self.reference);
+            format!("its clock is {} {direction} {}{consequence}", Gap(ahead.unsigned_abs()), self.reference);
         Some(
             Symptom::new(Check::Clock, severity, about, what)
                 .remedy("run chrony or another NTP client on every node"),
@@ -111,13 +111,13 @@ impl Clocks {
     }
 }
 
-/// It dates events and the audit trail.
+/// Checks the clock of the replicated state, which dates events and the audit trail.
 fn replicated_clock(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     let now = cluster.replicas.iter().filter_map(|replica| match &replica.status {
         Some(Status::Reachable(status)) => status.vitals.as_ref().map(|vitals| vitals.now_ms),
         Some(Status::Unreachable(_)) | None => None,
     });
-    // A wrong clock that is ahead must not hide it.
+    // Use the earliest clock, so that a replica whose clock is ahead can't hide the problem.
     let ahead = cluster.clock_ms.saturating_sub(now.min()?);
     if ahead <= CLOCK_TOLERANCE_MS {
         return None;
@@ -132,7 +132,7 @@ fn days_left(now_ms: u64, ends_ms: u64) -> i64 {
     (ms(ends_ms) - ms(now_ms)).div_euclid(DAY_MS)
 }
 
-/// `None` while there is time.
+/// `None` unless the certificate has expired or expires soon.
 pub(super) fn certificate_severity(now_ms: u64, ends_ms: u64) -> Option<Severity> {
     match days_left(now_ms, ends_ms) {
         ..CERTIFICATE_CRITICAL_DAYS => Some(Severity::Critical),
@@ -141,26 +141,26 @@ pub(super) fn certificate_severity(now_ms: u64, ends_ms: u64) -> Option<Severity
     }
 }
 
-pub(super) fn certificate_when(now_ms: u64, ends_ms: u64) -> String {
+pub(super) fn expiry_text(now_ms: u64, ends_ms: u64) -> String {
     match days_left(now_ms, ends_ms) {
-        ..0 => "ended".to_owned(),
-        0 => "ends today".to_owned(),
-        1 => "ends tomorrow".to_owned(),
+        ..0 => "has expired".to_owned(),
+        0 => "expires today".to_owned(),
+        1 => "expires tomorrow".to_owned(),
         days => format!("expires in {days} days"),
     }
 }
 
 fn certificate(about: &str, now_ms: u64, certificate: &v1::CertificateEnd) -> Option<Symptom> {
     let severity = certificate_severity(now_ms, certificate.ends_ms)?;
-    let when = certificate_when(now_ms, certificate.ends_ms);
+    let when = expiry_text(now_ms, certificate.ends_ms);
     let what = format!("the certificate `{}` {when}", certificate.key);
     let remedy =
         "run `asterctl pki renew`, and replace the old certificate; OPERATIONS: Certificates and roles";
     Some(Symptom::new(Check::Certs, severity, about, what).remedy(remedy))
 }
 
-/// What is wrong with the files: newer ones than those in use, or keys that others can read. That one ends is
-/// told from the certificates themselves.
+/// Reports new certificate files that were not loaded, and keys that other users can read. [`certificate`]
+/// reports expiry.
 fn file(about: &str, alarm: &str) -> Option<Symptom> {
     let symptom = Symptom::new(Check::Certs, Severity::Warning, about, alarm);
     if alarm.starts_with("newer certificates") {

@@ -1,4 +1,4 @@
-//! Hosts, pools and networks, as the leader sees them and as `verify` judges them.
+//! Checks of hosts, pools and networks, based on the leader's status and on `verify`.
 
 use std::collections::BTreeSet;
 
@@ -14,16 +14,16 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     };
     let problems = &seen.verification.problems;
     let mut found: Vec<Symptom> = problems.iter().map(problem).collect();
-    // Said once, by whoever says more of it.
-    let told: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
-    let silent = facts.hosts.iter().filter(|host| !told.contains(host.name.as_str()));
+    // Skip hosts that `verify` has already reported in more detail.
+    let reported: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
+    let silent = facts.hosts.iter().filter(|host| !reported.contains(host.name.as_str()));
     found.extend(silent.filter_map(host));
     found.extend(facts.pools.iter().filter_map(pool));
     found.extend(facts.pools.iter().flat_map(unserved_vms));
     found
 }
 
-/// Only the leader can tell.
+/// The result of these checks when no leader answers.
 fn unknown(why: &str) -> Vec<Symptom> {
     [(Check::Hosts, "hosts"), (Check::Pools, "pools"), (Check::Networks, "networks")]
         .map(|(check, about)| {
@@ -34,11 +34,11 @@ fn unknown(why: &str) -> Vec<Symptom> {
 }
 
 fn problem(problem: &v1::Problem) -> Symptom {
-    use v1::problem::Severity as Told;
+    use v1::problem::Severity as ProblemSeverity;
     let severity = match problem.severity() {
-        Told::Broken => Severity::Critical,
-        Told::Degraded => Severity::Warning,
-        Told::ComingUp | Told::Note | Told::Unspecified => Severity::Note,
+        ProblemSeverity::Broken => Severity::Critical,
+        ProblemSeverity::Degraded => Severity::Warning,
+        ProblemSeverity::ComingUp | ProblemSeverity::Note | ProblemSeverity::Unspecified => Severity::Note,
     };
     let check = match problem.kind() {
         Kind::Unreachable
@@ -68,7 +68,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
     Symptom::new(check, severity, about, what).remedy(remedy(problem))
 }
 
-/// What is said of a thing whose name stands before it.
+/// Removes the object's name from the start of a message, since the name is printed separately.
 fn without_name<'a>(text: &'a str, about: &str) -> &'a str {
     let name = about.split_once(' ').map_or(about, |(_, name)| name);
     let rest = text.strip_prefix(about).or_else(|| text.strip_prefix(name));
@@ -88,7 +88,7 @@ fn remedy(problem: &v1::Problem) -> String {
         ),
         Kind::Dead => format!("check {host}; other hosts have taken over its roles"),
         Kind::Blocked => "OPERATIONS: A host is `blocked`, and `the name ... is taken`".to_owned(),
-        Kind::Drift => format!("`asterctl explain {host}` shows why it stays so"),
+        Kind::Drift => format!("`asterctl explain {host}` shows why it is not repaired"),
         Kind::InterfaceError => format!("check the log of ovs-vswitchd on {host}"),
         Kind::LinkDown | Kind::CutOff => {
             format!("check the transport network and its firewall; `asterctl topology {network}`")
@@ -108,14 +108,14 @@ fn remedy(problem: &v1::Problem) -> String {
 fn host(host: &v1::Host) -> Option<Symptom> {
     let status = host.status.as_ref()?;
     let about = format!("host {}", host.name);
-    let told = |severity, what: String| Symptom::new(Check::Hosts, severity, about, what);
+    let symptom = |severity, what: String| Symptom::new(Check::Hosts, severity, about, what);
     if status.phase() == v1::LanePhase::Blocked {
         let what = format!("Asterism can't change it: {}", status.waiting_for);
-        return Some(told(Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
+        return Some(symptom(Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
     }
     if status.session() == v1::Session::Lost {
         let what = format!("its OVSDB does not answer: {}", status.last_error);
-        return Some(told(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"));
+        return Some(symptom(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"));
     }
     None
 }
@@ -124,7 +124,7 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
     let status = pool.xapi.as_ref()?.status.as_ref()?;
     let about = format!("pool {}", pool.name);
     if status.refuses_account {
-        let what = format!("it refuses the cluster's account, networks go on: {}", status.last_error);
+        let what = format!("it refuses the cluster's account; networks keep working: {}", status.last_error);
         let remedy =
             format!("`asterctl pool update {} --password`; with `--user` for another user", pool.name);
         return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));
@@ -144,7 +144,7 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
                 .remedy(format!("`asterctl pool check {}`", pool.name)),
         );
     }
-    // What is said of VMs is a warning of its own.
+    // `unserved_vms` reports the problems of VMs separately.
     let waits = PoolStatusView::from(status.clone()).awaited().join("; ");
     (!waits.is_empty()).then(|| {
         Symptom::new(Check::Pools, Severity::Note, about, format!("waits for: {waits}"))
@@ -152,14 +152,14 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
     })
 }
 
-/// VMs whose network is not there for them.
+/// Warnings about VMs on networks that are deleted or don't span the pool.
 fn unserved_vms(pool: &v1::Pool) -> Vec<Symptom> {
     let status = pool.xapi.as_ref().and_then(|xapi| xapi.status.as_ref());
     let left =
         status.into_iter().flat_map(|status| &status.leftovers).filter(|left| !left.problem.is_empty());
     let warning = |left: &v1::PoolLeftover| {
         let about = format!("pool {}", pool.name);
-        // With the command, which tables of symptoms leave out otherwise.
+        // Include the remedy, because symptom tables have no column for it.
         let what = format!("{}: {}", left.problem, left.remedy);
         Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(&left.remedy)
     };

@@ -1,4 +1,4 @@
-//! A topology as a tree for eyes: the root, its own pool's hosts, and each other star under its star-center.
+//! A topology as a text tree: the root, its own pool's hosts, and each other star under its star-center.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use asterism_api::v1;
 
 use crate::view::{time, time_short, topology::root_of, word};
 
-/// One network. Ends with a newline.
+/// Renders one network, with a final newline.
 pub fn render(topology: &v1::Topology) -> String {
     let mut text = heading(topology);
     match root_of(topology) {
@@ -24,7 +24,7 @@ pub fn render(topology: &v1::Topology) -> String {
     text
 }
 
-/// What is under way, a sentence each.
+/// One sentence for each move or drain in progress.
 pub fn moves(topology: &v1::Topology) -> Vec<String> {
     let mut moves = Vec::new();
     if let Some(next) = &topology.next_pool {
@@ -41,19 +41,19 @@ pub fn moves(topology: &v1::Topology) -> Vec<String> {
         }
     }
     if topology.next_pool.as_ref().is_some_and(|next| next.is_drained) {
-        moves.push("the root and its standby are drained of other pools".into());
+        moves.push("the root and its standby are drained of traffic from other pools".into());
     }
     moves
 }
 
 fn drained(drain: &v1::Drain) -> String {
     let extent = match drain.extent() {
-        // Of a newer server.
+        // A newer server may send an unknown extent.
         v1::DrainExtent::Unspecified => "",
         v1::DrainExtent::Announced => return format!("{} is about to be drained", drain.host),
-        v1::DrainExtent::Standby => " of its standby",
-        v1::DrainExtent::All => " of all below",
-        v1::DrainExtent::Cut => " of all below, and has no tunnels to them for now",
+        v1::DrainExtent::Standby => " of traffic from its standby",
+        v1::DrainExtent::All => " of traffic from all lower hosts",
+        v1::DrainExtent::Cut => " of traffic from all lower hosts, and has no tunnels to them for now",
     };
     format!("{} is drained{extent}", drain.host)
 }
@@ -63,7 +63,7 @@ pub fn heading(topology: &v1::Topology) -> String {
     format!("{}: {}\n", topology.network, properties(topology).join(", "))
 }
 
-/// What a network is, a few words each.
+/// The network's settings, as short phrases.
 pub fn properties(topology: &v1::Topology) -> Vec<String> {
     let mut properties = vec![
         word!(Encapsulation, "ENCAPSULATION_", topology.encapsulation),
@@ -77,7 +77,7 @@ pub fn properties(topology: &v1::Topology) -> Vec<String> {
     properties
 }
 
-/// A line of the tree, with those under it.
+/// A line of the tree, with its children.
 struct Node {
     line: String,
     below: Vec<Node>,
@@ -90,7 +90,7 @@ fn write_root(text: &mut String, topology: &v1::Topology, root: &str) {
         let Some(center) = &star.center else { continue };
         let mut members: Vec<&v1::Member> =
             star.members.iter().filter(|member| member.host != center.holder).collect();
-        // The standby is named before those whose other way up it is.
+        // List the standby before the leaves.
         members.sort_by_key(|member| star.standby.as_ref() != Some(&member.host));
         let leaves = members.into_iter().map(|member| {
             let mark = if star.standby.as_ref() == Some(&member.host) { "☆ " } else { "" };
@@ -133,7 +133,7 @@ fn center_line(
     format!("{mark} {host}  {rank} of {} ({chosen})", star.pool)
 }
 
-/// Why it was chosen, so that nobody takes the cause for its own state.
+/// Why the center was chosen. The wording makes clear when the cause is about its predecessor.
 fn cause(center: &v1::Choice) -> &'static str {
     match center.cause() {
         v1::Cause::First | v1::Cause::Unspecified => "the first,",
@@ -146,7 +146,7 @@ fn cause(center: &v1::Choice) -> &'static str {
     }
 }
 
-/// A host with its address and what is wrong with it.
+/// A host with its address and its problems.
 fn leaf(topology: &v1::Topology, member: &v1::Member) -> String {
     let mut line = format!("{}  {}", member.host, member.address);
     let remarks = remarks(topology, member);
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn standbys_have_a_mark_and_whoever_uses_his_second_way_says_so() {
+    fn standbys_and_active_backup_links_are_marked() {
         expect![[r#"
             blue: vxlan, VNI 100, MTU 1400, dual, fast
             ★ p1/a  10.20.1.1  root of p1 (preferred, since 2026-02-25T06:13:20Z)
@@ -235,26 +235,26 @@ mod tests {
     }
 
     #[test]
-    fn what_is_under_way_stands_below_the_tree() {
+    fn moves_are_listed_below_the_tree() {
         let text = render(&moving_pools());
         let below: Vec<&str> = text.lines().filter(|line| line.starts_with('→')).collect();
         expect![[r#"
             → the pool-center moves to p3 (moved)
             → the star-center of p2 moves to p2/c (moved)
-            → p2/b is drained of all below
-            → the root and its standby are drained of other pools
+            → p2/b is drained of traffic from all lower hosts
+            → the root and its standby are drained of traffic from other pools
             → pool p2's change of standby from p2/b to p2/c waits: until p1/a answers"#]]
         .assert_eq(&below.join("\n"));
     }
 
     #[test]
-    fn a_drain_says_from_whom() {
+    fn a_drain_shows_its_extent() {
         let drain = |extent: i32| drained(&v1::Drain { host: "p2/b".into(), extent });
         let of = |extent: v1::DrainExtent| drain(extent.into());
-        assert_eq!(of(v1::DrainExtent::Standby), "p2/b is drained of its standby");
+        assert_eq!(of(v1::DrainExtent::Standby), "p2/b is drained of traffic from its standby");
         assert_eq!(
             of(v1::DrainExtent::Cut),
-            "p2/b is drained of all below, and has no tunnels to them for now"
+            "p2/b is drained of traffic from all lower hosts, and has no tunnels to them for now"
         );
         assert_eq!(drain(99), "p2/b is drained", "as a newer server may say");
     }

@@ -1,4 +1,4 @@
-//! What the operator wants to see, and what is known.
+//! The state of the live view: tab, filter, sorting, scrolling and the latest data.
 
 use std::cmp::Ordering;
 
@@ -10,33 +10,33 @@ use super::{Answer, Tab};
 #[derive(Debug, Default)]
 pub struct Screen {
     pub tab: Tab,
-    /// Of the tab that is shown, once it came.
+    /// The latest data; `None` before the first response.
     pub answer: Option<Answer>,
     pub answered_at: Option<Instant>,
-    /// Why the last question has no answer.
+    /// Why the last poll failed.
     pub problem: Option<String>,
-    /// Only rows that hold it, in whatever case.
+    /// Only rows that contain this text are shown, ignoring case.
     pub filter: String,
-    /// Keys go to the filter.
+    /// Whether keys edit the filter.
     pub is_typing: bool,
     arrangements: [Arrangement; Tab::ALL.len()],
 }
 
-/// How a tab's rows stand.
+/// The sorting and scrolling of a tab.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Arrangement {
-    /// A column; none: as they were answered.
+    /// The sort column; `None` keeps the order of the response.
     pub sorted_by: Option<usize>,
     pub is_reversed: bool,
     /// Rows above the first that is shown.
     pub above: usize,
-    /// Columns behind the first that are left out, to make room for the others.
+    /// How many columns after the first are scrolled out.
     pub left_out: usize,
 }
 
-/// What a key asks for beyond the screen itself.
+/// What the caller must do after a key press.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wish {
+pub enum KeyAction {
     Nothing,
     Quit,
 }
@@ -47,11 +47,11 @@ impl Screen {
     }
 
     pub fn arrangement(&self) -> Arrangement {
-        self.arrangements[self.tab.place()]
+        self.arrangements[self.tab.index()]
     }
 
-    /// An answer to a question that is no longer asked is of no use.
-    pub fn take(&mut self, answer: anyhow::Result<Answer>, now: Instant) {
+    /// Stores the result of a poll. Data for a tab that is no longer open is ignored.
+    pub fn update(&mut self, answer: anyhow::Result<Answer>, now: Instant) {
         match answer {
             Ok(answer) if answer.tab == self.tab => {
                 self.answer = Some(answer);
@@ -63,27 +63,27 @@ impl Screen {
         }
     }
 
-    /// `room`: how many rows of the table are on the screen.
+    /// Handles a key. `room` is the number of visible table rows.
     #[allow(clippy::wildcard_enum_match_arm)] // most keys mean nothing
-    pub fn press(&mut self, key: KeyEvent, room: usize) -> Wish {
+    pub fn press(&mut self, key: KeyEvent, room: usize) -> KeyAction {
         if key.kind == KeyEventKind::Release {
-            return Wish::Nothing;
+            return KeyAction::Nothing;
         }
         if key.modifiers.contains(KeyModifiers::CONTROL) {
-            return if key.code == KeyCode::Char('c') { Wish::Quit } else { Wish::Nothing };
+            return if key.code == KeyCode::Char('c') { KeyAction::Quit } else { KeyAction::Nothing };
         }
         if self.is_typing {
             self.type_filter(key.code);
-            return Wish::Nothing;
+            return KeyAction::Nothing;
         }
         let last = self.rows().len().saturating_sub(room);
         let columns = self.answer.as_ref().map_or(0, |answer| answer.page.columns.len());
-        let at = &mut self.arrangements[self.tab.place()];
+        let at = &mut self.arrangements[self.tab.index()];
         match key.code {
-            KeyCode::Char('q') => return Wish::Quit,
-            KeyCode::Tab => self.turn_to((self.tab.place() + 1) % Tab::ALL.len()),
-            KeyCode::BackTab => self.turn_to((self.tab.place() + Tab::ALL.len() - 1) % Tab::ALL.len()),
-            KeyCode::Char(digit @ '1'..='4') => self.turn_to(digit as usize - '1' as usize),
+            KeyCode::Char('q') => return KeyAction::Quit,
+            KeyCode::Tab => self.select_tab((self.tab.index() + 1) % Tab::ALL.len()),
+            KeyCode::BackTab => self.select_tab((self.tab.index() + Tab::ALL.len() - 1) % Tab::ALL.len()),
+            KeyCode::Char(digit @ '1'..='4') => self.select_tab(digit as usize - '1' as usize),
             KeyCode::Up | KeyCode::Char('k') => at.above = at.above.min(last).saturating_sub(1),
             KeyCode::Down | KeyCode::Char('j') => at.above = last.min(at.above + 1),
             KeyCode::PageUp => at.above = at.above.min(last).saturating_sub(room),
@@ -103,13 +103,13 @@ impl Screen {
             KeyCode::Esc => self.filter.clear(),
             _ => {}
         }
-        Wish::Nothing
+        KeyAction::Nothing
     }
 
-    fn turn_to(&mut self, place: usize) {
-        if Tab::ALL[place] != self.tab {
-            self.tab = Tab::ALL[place];
-            // What is known of the cluster stays until the answer comes.
+    fn select_tab(&mut self, index: usize) {
+        if Tab::ALL[index] != self.tab {
+            self.tab = Tab::ALL[index];
+            // Keep the cluster summary until the new data arrives.
             if let Some(answer) = &mut self.answer {
                 answer.page = super::Page::default();
             }
@@ -130,7 +130,7 @@ impl Screen {
         }
     }
 
-    /// The rows that pass the filter, in the order that was asked for.
+    /// The rows that pass the filter, in the selected order.
     pub fn rows(&self) -> Vec<&[String]> {
         let Some(answer) = &self.answer else { return Vec::new() };
         let wanted = self.filter.to_lowercase();
@@ -148,7 +148,7 @@ impl Screen {
     }
 }
 
-/// By words, and by numbers where both have one in the same place: `p2/a` stands before `p10/a`.
+/// Compares in natural order: `p2/a` comes before `p10/a`.
 fn natural(mut a: &str, mut b: &str) -> Ordering {
     loop {
         let number = |text: &str| {

@@ -1,4 +1,4 @@
-//! What is set for the whole cluster, as it is shown.
+//! The view of the cluster-wide settings.
 
 use asterism_api::v1;
 use serde::Serialize;
@@ -29,7 +29,7 @@ impl View for SettingsView {
 
     fn text(&self) -> String {
         pairs(&[
-            ("BFD budget", format!("{} packets/s and host", self.bfd_budget)),
+            ("BFD budget", format!("{} packets/s per host", self.bfd_budget)),
             ("mode", self.mode.replace('_', "-")),
         ])
     }

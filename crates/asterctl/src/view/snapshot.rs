@@ -1,4 +1,4 @@
-//! A snapshot file as it is shown.
+//! The view of a snapshot file.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ pub struct SnapshotView {
     pub cluster_id: String,
     pub cluster: String,
     pub taken_at: String,
-    /// Whose state it is.
+    /// The replica that took the snapshot.
     pub node: u64,
     pub members: Vec<String>,
     pub index: u64,
@@ -64,7 +64,7 @@ impl View for SnapshotView {
     fn text(&self) -> String {
         let Self { pools, hosts, networks, .. } = self;
         pairs(&[
-            ("file", format!("{}, {} bytes, whole", self.file, self.bytes)),
+            ("file", format!("{}, {} bytes, intact", self.file, self.bytes)),
             ("cluster", format!("{} ({})", self.cluster, self.cluster_id)),
             ("taken", format!("{} by node {}, version {}", self.taken_at, self.node, self.program)),
             (

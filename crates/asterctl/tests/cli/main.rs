@@ -1,6 +1,6 @@
-//! The program itself, against replicas on loopback that speak TLS and fail on request.
+//! Runs the program against fake replicas on loopback, with TLS and injected faults.
 
-// Clippy takes only functions with #[test] for tests; all of this is one.
+// Clippy treats only #[test] functions as tests, not their helpers.
 #![allow(clippy::unwrap_used)]
 
 mod audit;
@@ -16,7 +16,7 @@ use asterism_api::{testing::Fault, v1};
 use expect_test::expect;
 use setup::Setup;
 
-/// Threads, so that the replicas answer while the program runs.
+/// Uses several threads, so that the replicas answer while the program runs.
 macro_rules! test {
     ($name:ident, $replicas:literal, |$setup:ident| $body:block) => {
         #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -218,14 +218,14 @@ test!(a_refusal_tells_the_rule_and_changes_nothing, 1, |setup| {
         .await;
 });
 
-test!(wrong_usage_asks_nobody, 1, |setup| {
+test!(a_usage_error_sends_no_request, 1, |setup| {
     setup
         .check(
             "network update blue",
             expect![[r#"
         exit 2
         stderr:
-        asterctl: nothing to change: see `asterctl network update --help` for what can be
+        asterctl: nothing to change; see `asterctl network update --help`
     "#]],
         )
         .await;
@@ -288,7 +288,7 @@ test!(an_unknown_outcome_is_learnt_with_the_request_id, 1, |setup| {
     let output = setup.run("pool add p1 --timeout 2s").await;
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(6), "{said}");
-    // Between them stands what the last attempt met, which is a matter of moments.
+    // The text between these parts is the last attempt's error, which depends on timing.
     let parts = [
         "no answer within 2s, and the request may have taken effect (",
         "); run it again with --request-id 1:1 to learn the outcome",
@@ -336,7 +336,7 @@ test!(hosts_that_do_not_answer_are_named_and_not_waited_for, 1, |setup| {
         .await;
 });
 
-test!(what_is_not_reached_in_time_is_committed_all_the_same, 1, |setup| {
+test!(a_change_stays_committed_when_the_wait_times_out, 1, |setup| {
     let forever = v1::Progress { planner: "forever".into(), hosts: 2, ..Default::default() };
     setup.cluster.set_progress([forever]);
     setup
@@ -391,7 +391,7 @@ test!(settings_are_shown_and_changed, 1, |setup| {
             expect![[r#"
         exit 0
         stdout:
-        BFD budget:  4000 packets/s and host
+        BFD budget:  4000 packets/s per host
         mode:        active
     "#]],
         )
@@ -424,7 +424,7 @@ test!(settings_are_shown_and_changed, 1, |setup| {
         .await;
 });
 
-test!(a_forecast_asks_about_all_that_dies, 1, |setup| {
+test!(whatif_sends_every_kill_argument, 1, |setup| {
     let network = v1::NetworkForecast { network: "blue".into(), pairs: 3, ..Default::default() };
     setup.cluster.set_forecast(v1::Forecast { networks: vec![network], ..Default::default() });
     setup

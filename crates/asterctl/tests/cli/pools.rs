@@ -1,4 +1,4 @@
-//! Pools behind a XAPI, which is scripted.
+//! XCP-ng pools, with scripted XAPI results.
 
 use asterism_api::{
     testing::Fault,
@@ -11,7 +11,7 @@ use crate::setup::Setup;
 
 const ADD: &str = "pool add xcp --xapi https://10.30.0.1 --wait committed";
 
-/// A pool of two hosts, of which something is to be said.
+/// A check of a pool with two hosts and one finding.
 fn pool_check(severity: v1::Severity) -> v1::PoolCheck {
     let host = |name: &str| v1::SurveyedHost { name: name.into(), is_live: true, ..Default::default() };
     let survey = v1::PoolSurvey {
@@ -80,7 +80,7 @@ macro_rules! test {
     };
 }
 
-test!(a_pool_is_added_by_what_it_shows_and_its_password_is_nowhere, |setup| {
+test!(a_pool_is_trusted_on_first_use_and_its_password_is_never_shown, |setup| {
     let add = with_password(&setup, &format!("{ADD} --trust-on-first-use"));
     setup.check(&add, expect![[r#"
         exit 0
@@ -136,7 +136,7 @@ test!(a_password_comes_from_the_environment_and_never_from_an_argument, |setup| 
     assert_eq!(refused.status.code(), Some(2), "there is no such option");
 });
 
-test!(what_is_missing_is_said_before_anybody_is_asked, |setup| {
+test!(missing_options_are_reported_before_any_request, |setup| {
     setup.check(ADD, expect![[r#"
         exit 2
         stderr:
@@ -168,7 +168,7 @@ test!(what_is_missing_is_said_before_anybody_is_asked, |setup| {
             expect![[r#"
         exit 2
         stderr:
-        asterctl: nothing to change: see `asterctl pool update --help` for what can be
+        asterctl: nothing to change; see `asterctl pool update --help`
     "#]],
         )
         .await;
@@ -231,26 +231,26 @@ test!(a_transport_is_named_as_its_pool_knows_it, |setup| {
         .check(
             "pool show xcp",
             expect![[r#"
-        exit 0
-        stdout:
-        pool:       xcp
-        id:         1
-        kind:       xapi
-        hosts:      xcp/h1, xcp/h2
-        networks:   blue
-        uuid:       00000000-0000-0000-0000-000000000009
-        addresses:  https://10.30.0.1
-        user:       root
-        known by:   1 certificate
-        master:     xcp/h1
-        hosts:
-          HOST    VERSION       REMARK
-          xcp/h1  XCP-ng 8.3.0  -
-          xcp/h2  XCP-ng 8.3.0  disabled in its pool
-        transports:
-          NAME    NETWORK  HOSTS
-          xenbr1  -        2
-    "#]],
+                exit 0
+                stdout:
+                pool:       xcp
+                id:         1
+                kind:       xapi
+                hosts:      xcp/h1, xcp/h2
+                networks:   blue
+                uuid:       00000000-0000-0000-0000-000000000009
+                addresses:  https://10.30.0.1
+                user:       root
+                trusts:     1 certificate
+                master:     xcp/h1
+                hosts:
+                  HOST    VERSION       REMARK
+                  xcp/h1  XCP-ng 8.3.0  -
+                  xcp/h2  XCP-ng 8.3.0  disabled in its pool
+                transports:
+                  NAME    NETWORK  HOSTS
+                  xenbr1  -        2
+            "#]],
         )
         .await;
     setup

@@ -1,4 +1,4 @@
-//! VMs that lose a network: scripts are warned, people are asked.
+//! Commands about VMs: confirmation before they lose a network, VIF maps, listing and tracing.
 
 use std::{
     fs::File,
@@ -29,8 +29,7 @@ async fn setup() -> Setup {
     setup
 }
 
-/// Runs on a terminal of its own, where somebody types `answer`. Gives the exit code, and what the terminal
-/// shows.
+/// Runs the program on a pseudo-terminal and types `answer`. Returns the exit code and the terminal's output.
 async fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String) {
     let terminal = openpty(None, None).unwrap();
     let mut command: Command = setup.command(words);
@@ -40,7 +39,7 @@ async fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String
         let mut screen = File::from(terminal.master);
         screen.write_all(answer.as_bytes()).unwrap();
         let status = command.status().unwrap();
-        // The terminal ends with the last one who has it open.
+        // Reading ends only when all handles of the slave side are closed.
         drop(command);
         let mut shown = Vec::new();
         let _ = screen.read_to_end(&mut shown);
@@ -78,7 +77,7 @@ async fn a_script_is_warned_and_goes_on() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whoever_sits_at_a_terminal_is_asked() {
+async fn a_terminal_gets_a_confirmation_prompt() {
     let setup = setup().await;
     let delete = "network delete blue --wait committed";
     let (code, shown) = on_a_terminal(&setup, delete, "\n").await;
@@ -99,7 +98,7 @@ async fn a_yes_deletes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_migrations_map_is_written_for_those_who_take_it() {
+async fn a_vif_map_is_printed_for_xe_and_xen_orchestra() {
     let setup = setup().await;
     let vif = |uuid: &str, to_network: &str, problem: &str| v1::MappedVif {
         uuid: uuid.into(),
@@ -126,7 +125,7 @@ async fn a_migrations_map_is_written_for_those_who_take_it() {
         VM:    web (a1)
         from:  p1
         to:    p2
-        DEVICE  NETWORK  VIF  NETWORK THERE
+        DEVICE  NETWORK  VIF  TARGET NETWORK
         0       blue     b1   c1
         0       blue     b2   c2
         for `xe vm-migrate`:
@@ -185,13 +184,13 @@ async fn a_migrations_map_is_written_for_those_who_take_it() {
         VM:    web (a1)
         from:  p1
         to:    p2
-        DEVICE  NETWORK  VIF  NETWORK THERE
+        DEVICE  NETWORK  VIF  TARGET NETWORK
         0       blue     b1   c1
         0       blue     b2   network blue does not span pool p2
         for `xe vm-migrate`:
         vif:b1=c1
         stderr:
-        asterctl: 1 of its interfaces have no network there
+        asterctl: interfaces without a network in the target pool: 1
     "#]],
         )
         .await;
@@ -325,7 +324,7 @@ async fn the_path_between_two_vms_is_traced() {
         log         p1/a  vif6.0  -
         path: p1/a
         SEVERITY  WHAT
-        broken    port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5; give both the same: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`
+        broken    port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5; give both the same tag: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`
         stderr:
         asterctl: port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5
     "#]]).await;

@@ -1,10 +1,10 @@
-//! Our CA, as the pool's hosts look for it.
+//! Installs the cluster's CA under the name that the pool's hosts use for SDN controllers.
 
 use asterism_model::{CertificateFingerprint, ObservedAuthority, pool_objects::AUTHORITY_FILE};
 use serde_json::{Value, json};
 
 use crate::{
-    calls::{Caller, NotDone},
+    calls::{Caller, PoolCallError},
     error::CallError,
     failure::FailureKind,
     observe::{Authorities, installed_authority, observe_authority},
@@ -12,60 +12,60 @@ use crate::{
     tls::fingerprint_of_pem,
 };
 
-/// The first is known to all versions up to 26.13, the second to those from 1.290 on.
+/// The first method exists up to version 26.13, the second since 1.290.
 const INSTALL: [&str; 2] = ["pool.certificate_install", "pool.install_ca_certificate"];
 const UNINSTALL: [&str; 2] = ["pool.certificate_uninstall", "pool.uninstall_ca_certificate"];
 
 /// Where a host keeps its CA certificates.
 const DIRECTORY: &str = "/etc/stunnel/certs";
 
-/// What XAPI says to a CA that is to be installed.
+/// The result of an attempt to install a CA.
 enum Installed {
     Done,
-    /// The master has a file of that name, whatever is in it.
+    /// The master already has a file of that name, with unknown content.
     FileExists,
 }
 
 impl Caller {
-    /// Installs our CA, unless there is one of that name, and has it copied to all hosts. Another one is left
-    /// alone: it is another controller's.
-    pub(super) async fn install_authority(&self) -> Result<(), NotDone> {
+    /// Installs our CA if it is missing, and copies it to all hosts. Another controller's CA is not replaced.
+    pub(super) async fn install_authority(&self) -> Result<(), PoolCallError> {
         let (pem, ours) = self.own_authority()?;
         match self.install(pem).await? {
             Installed::Done => {}
             Installed::FileExists => match self.recorded_authority(ours).await? {
                 ObservedAuthority::Installed => {}
                 ObservedAuthority::Other => {
-                    return Err(NotDone::Because(format!(
+                    return Err(PoolCallError::Precondition(format!(
                         "another CA is installed as {AUTHORITY_FILE}: expected none, or ours"
                     )));
                 }
-                ObservedAuthority::Unknown | ObservedAuthority::Absent => self.put_in_place(pem).await?,
+                ObservedAuthority::Unknown | ObservedAuthority::Absent => self.reinstall(pem).await?,
             },
         }
         self.sync_certificates().await
     }
 
-    /// Puts our CA in the place of whichever is there. Hosts keep the sessions that they have.
-    pub(super) async fn replace_authority(&self) -> Result<(), NotDone> {
+    /// Replaces the installed CA with ours. Hosts keep their open sessions.
+    pub(super) async fn replace_authority(&self) -> Result<(), PoolCallError> {
         let (pem, ours) = self.own_authority()?;
         if installed_authority(&self.certificates().await?) != Some(ours) {
-            self.put_in_place(pem).await?;
+            self.reinstall(pem).await?;
         }
         self.sync_certificates().await
     }
 
-    fn own_authority(&self) -> Result<(&str, CertificateFingerprint), NotDone> {
+    fn own_authority(&self) -> Result<(&str, CertificateFingerprint), PoolCallError> {
         let Some(pem) = self.authority.as_deref() else {
-            return Err(NotDone::Because("no CA is configured to be installed".to_owned()));
+            return Err(PoolCallError::Precondition("no CA is configured to be installed".to_owned()));
         };
-        let ours = fingerprint_of_pem(pem)
-            .map_err(|error| NotDone::Because(format!("our CA is no certificate in PEM: {error}")))?;
+        let ours = fingerprint_of_pem(pem).map_err(|error| {
+            PoolCallError::Precondition(format!("the cluster's CA is not a PEM certificate: {error}"))
+        })?;
         Ok((pem, ours))
     }
 
     async fn install(&self, pem: &str) -> Result<Installed, CallError> {
-        match self.act_by_either(INSTALL, &[json!(AUTHORITY_FILE), json!(pem)]).await {
+        match self.call_with_fallback(INSTALL, &[json!(AUTHORITY_FILE), json!(pem)]).await {
             Ok(_) => Ok(Installed::Done),
             Err(CallError::Failed(failure)) if failure.is("CERTIFICATE_ALREADY_EXISTS") => {
                 Ok(Installed::FileExists)
@@ -74,7 +74,7 @@ impl Caller {
         }
     }
 
-    /// What the pool knows of by now: another controller may have been faster.
+    /// Reads which CA is installed now: another controller may just have installed one.
     async fn recorded_authority(&self, ours: CertificateFingerprint) -> Result<ObservedAuthority, CallError> {
         let records = self.certificates().await?;
         let installed = Some(self.list_authorities().await?.into_iter().collect());
@@ -82,7 +82,7 @@ impl Caller {
         Ok(observe_authority(&records, &authorities))
     }
 
-    /// The records of certificates as they are now; none in versions without them.
+    /// Reads the current certificate records; empty in versions without this class.
     async fn certificates(&self) -> Result<Records, CallError> {
         let mut records = Records::default();
         match self.call(Class::Certificate.all_records(), vec![]).await {
@@ -93,38 +93,42 @@ impl Caller {
         Ok(records)
     }
 
-    /// Takes away the CA that is there, and installs ours. There may be a file without a record: an upgrade
-    /// from a version without such records leaves one, and so does a master whose database is older than the
-    /// file. It is listed nowhere, and no other one can be installed.
-    async fn put_in_place(&self, pem: &str) -> Result<(), NotDone> {
-        match self.act_by_either(UNINSTALL, &[json!(AUTHORITY_FILE)]).await {
+    /// Uninstalls the current CA and installs ours. This also removes a file without a record, which is not
+    /// listed but blocks the installation. Such a file remains after an upgrade from a version without CA
+    /// records, or when the master's database is older than the file.
+    async fn reinstall(&self, pem: &str) -> Result<(), PoolCallError> {
+        match self.call_with_fallback(UNINSTALL, &[json!(AUTHORITY_FILE)]).await {
             Ok(_) => {}
-            // The files are gone, and there is no record to take away.
+            // The files are removed, and there was no record.
             Err(CallError::Failed(failure))
                 if failure.is("INVALID_VALUE") || failure.is("CERTIFICATE_DOES_NOT_EXIST") => {}
             Err(error) => return Err(error.into()),
         }
         match self.install(pem).await? {
             Installed::Done => Ok(()),
-            Installed::FileExists => Err(NotDone::Because(format!(
+            Installed::FileExists => Err(PoolCallError::Precondition(format!(
                 "the pool's master has a file {DIRECTORY}/{AUTHORITY_FILE} that XAPI has no record of and does not remove: delete \
                  it on every host of the pool"
             ))),
         }
     }
 
-    /// By the first of two names that the version knows.
-    async fn act_by_either(&self, names: [&'static str; 2], params: &[Value]) -> Result<Value, CallError> {
-        match self.act(names[0], params.to_vec()).await {
+    /// Calls the first of two methods that this XAPI version supports.
+    async fn call_with_fallback(
+        &self,
+        names: [&'static str; 2],
+        params: &[Value],
+    ) -> Result<Value, CallError> {
+        match self.call_on_hosts(names[0], params.to_vec()).await {
             Err(CallError::Failed(failure)) if failure.kind() == FailureKind::Unknown => {
-                self.act(names[1], params.to_vec()).await
+                self.call_on_hosts(names[1], params.to_vec()).await
             }
             other => other,
         }
     }
 
-    pub(super) async fn sync_certificates(&self) -> Result<(), NotDone> {
-        Ok(self.act("pool.certificate_sync", vec![]).await.map(drop)?)
+    pub(super) async fn sync_certificates(&self) -> Result<(), PoolCallError> {
+        Ok(self.call_on_hosts("pool.certificate_sync", vec![]).await.map(drop)?)
     }
 
     /// Names of the CA certificates that are installed.

@@ -1,4 +1,4 @@
-//! `network`: one object for the whole pool, and a row in its database only.
+//! Calls on `network` objects. A network is pool-wide, and is only a row in the database.
 
 use std::collections::BTreeMap;
 
@@ -9,27 +9,27 @@ use asterism_model::{
 use serde_json::json;
 
 use crate::{
-    calls::{Caller, NotDone, is_gone},
+    calls::{Caller, PoolCallError, is_gone},
     error::CallError,
-    failure::shown,
+    failure::sanitized,
     plugin::identifying_keys,
     records::{Class, Fields, NetworkRecord, Records},
 };
 
-/// The key in `other_config` of a network that an import has made; its value is the import's task, also when
-/// that has ended.
+/// The `other_config` key of a network created by a VM import. It names the import's task, even after the
+/// task has ended.
 const IMPORT_TASK: &str = "import_task";
 
 impl Caller {
-    /// Makes the network, unless there is one with this key and bridge. XAPI refuses a bridge's name that is
-    /// taken, so of two controllers that don't know of each other one makes it, and the other finds it.
+    /// Creates the network unless one with this key and bridge exists. XAPI refuses duplicate bridge names,
+    /// so if two controllers race, one creates the network and the other finds it.
     pub(super) async fn create_network(
         &self,
         key: PoolNetworkKey,
         label: &str,
         bridge: &str,
         mtu: u16,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), PoolCallError> {
         let key = key.to_string();
         if by_bridge(&self.records, bridge).is_some_and(|network| has_key(network, &key)) {
             return Ok(());
@@ -39,7 +39,7 @@ impl Caller {
             "name_description": "",
             "MTU": mtu,
             "bridge": bridge,
-            // Not offered to new VMs by itself.
+            // Don't add the network to new VMs automatically.
             "other_config": { "automatic": "false", POOL_NETWORK_KEY: key },
         });
         match self.call("network.create", vec![record]).await {
@@ -50,9 +50,9 @@ impl Caller {
                 let _understood = records.replace(Class::Network, &all);
                 match by_bridge(&records, bridge) {
                     Some(network) if has_key(network, &key) => Ok(()),
-                    Some(network) => Err(NotDone::Because(format!(
-                        "bridge {bridge} is that of network `{}`, which is not this cluster's",
-                        shown(&network.label)
+                    Some(network) => Err(PoolCallError::Precondition(format!(
+                        "bridge {bridge} belongs to network `{}`, which is not this cluster's",
+                        sanitized(&network.label)
                     ))),
                     None => Err(CallError::Failed(failure).into()),
                 }
@@ -61,17 +61,21 @@ impl Caller {
         }
     }
 
-    /// Gives a network that is there our key. XAPI refuses a key that is there already: of two controllers
-    /// one marks it.
-    pub(super) async fn mark_network(&self, network: &ObjectRef, key: PoolNetworkKey) -> Result<(), NotDone> {
+    /// Adds our key to an existing network. XAPI refuses duplicate keys, so only one of two racing
+    /// controllers succeeds.
+    pub(super) async fn mark_network(
+        &self,
+        network: &ObjectRef,
+        key: PoolNetworkKey,
+    ) -> Result<(), PoolCallError> {
         let key = key.to_string();
         let known = self.records.networks.get(network);
         match known.and_then(|known| known.other_config.get(POOL_NETWORK_KEY)) {
             Some(found) if *found == key => return Ok(()),
             Some(found) => {
-                return Err(NotDone::Because(format!(
-                    "the pool's network is that of another one, {}",
-                    shown(found)
+                return Err(PoolCallError::Precondition(format!(
+                    "the pool's network already belongs to private network {}",
+                    sanitized(found)
                 )));
             }
             None => {}
@@ -79,9 +83,9 @@ impl Caller {
         self.add_key(network, POOL_NETWORK_KEY, &key).await
     }
 
-    /// Renames the keys by which Xen Orchestra's plugin knows a network. At no moment is a value under
-    /// neither name.
-    pub(super) async fn hide_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
+    /// Renames the keys by which Xen Orchestra's plugin recognises a network. Each new key is added before
+    /// the old one is removed, so that no value can be lost.
+    pub(super) async fn hide_network(&self, network: &ObjectRef) -> Result<(), PoolCallError> {
         let Some(keys) = self.other_config(network).await? else { return Ok(()) };
         for (key, value) in identifying_keys(&keys) {
             let hidden = format!("{HIDDEN_KEY_PREFIX}{key}");
@@ -96,9 +100,9 @@ impl Caller {
         Ok(())
     }
 
-    /// Takes our keys off a network, and gives the plugin its own back. One that is gone, or has none of
-    /// ours, needs nothing. The mark goes last: without it nobody would go on with what was left half done.
-    pub(super) async fn unmark_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
+    /// Restores the plugin's keys and removes ours. Succeeds if the network is gone or has none of our keys.
+    /// The mark is removed last, so that an interrupted call is retried.
+    pub(super) async fn unmark_network(&self, network: &ObjectRef) -> Result<(), PoolCallError> {
         let Some(keys) = self.other_config(network).await? else { return Ok(()) };
         for (hidden, value) in &keys {
             let Some(key) = hidden.strip_prefix(HIDDEN_KEY_PREFIX) else { continue };
@@ -110,18 +114,21 @@ impl Caller {
         self.remove_key(network, POOL_NETWORK_KEY).await
     }
 
-    /// As it is now; `None` of a network that is gone.
-    async fn other_config(&self, network: &ObjectRef) -> Result<Option<BTreeMap<String, String>>, NotDone> {
+    /// Reads the current `other_config`; `None` if the network no longer exists.
+    async fn other_config(
+        &self,
+        network: &ObjectRef,
+    ) -> Result<Option<BTreeMap<String, String>>, PoolCallError> {
         let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
         Ok(record.map(|record| Fields::of(&record).map("other_config")))
     }
 
-    async fn add_key(&self, network: &ObjectRef, key: &str, value: &str) -> Result<(), NotDone> {
+    async fn add_key(&self, network: &ObjectRef, key: &str, value: &str) -> Result<(), PoolCallError> {
         let params = vec![json!(network.0), json!(key), json!(value)];
         Ok(self.call("network.add_to_other_config", params).await.map(drop)?)
     }
 
-    async fn remove_key(&self, network: &ObjectRef, key: &str) -> Result<(), NotDone> {
+    async fn remove_key(&self, network: &ObjectRef, key: &str) -> Result<(), PoolCallError> {
         let params = vec![json!(network.0), json!(key)];
         match self.call("network.remove_from_other_config", params).await {
             Ok(_) => Ok(()),
@@ -130,26 +137,31 @@ impl Caller {
         }
     }
 
-    /// Destroys a network that no VM has an interface on. XAPI would delete the interfaces that are not
-    /// plugged, so the records may not be old ones; and while the import that made the network goes on, its
-    /// VM's interface may be about to come.
-    pub(super) async fn destroy_network(&self, network: &ObjectRef) -> Result<(), NotDone> {
+    /// Destroys a network unless a VM has an interface on it. XAPI would delete unplugged interfaces, so the
+    /// record is read again first. The network is also kept while the import that created it may still add an
+    /// interface.
+    pub(super) async fn destroy_network(&self, network: &ObjectRef) -> Result<(), PoolCallError> {
         let record = self.session.record("network.get_record", network, self.deadlines.call).await?;
         let Some(record) = record else { return Ok(()) };
         let fields = Fields::of(&record);
         if !fields.references("VIFs").is_empty() {
-            return Err(NotDone::Because("the network is kept: VMs have interfaces on it".to_owned()));
+            return Err(PoolCallError::Precondition(
+                "the network is kept: VMs have interfaces on it".to_owned(),
+            ));
         }
         if let Some(task) = fields.map("other_config").remove(IMPORT_TASK)
             && self.is_importing(&ObjectRef(task)).await?
         {
-            return Err(NotDone::Because("the network is kept: the import that made it goes on".to_owned()));
+            return Err(PoolCallError::Precondition(
+                "the network is kept: the import that created it is still running".to_owned(),
+            ));
         }
         self.destroy("network.destroy", network, self.deadlines.call).await
     }
 
-    /// Whether an import goes on and has not made all of its objects yet; its disks may take hours more.
-    async fn is_importing(&self, task: &ObjectRef) -> Result<bool, NotDone> {
+    /// Whether an import is still creating objects. Copying its disks afterwards may take hours, and does not
+    /// count.
+    async fn is_importing(&self, task: &ObjectRef) -> Result<bool, PoolCallError> {
         let record = self.session.record("task.get_record", task, self.deadlines.call).await?;
         let Some(record) = record else { return Ok(false) };
         let fields = Fields::of(&record);
@@ -158,13 +170,13 @@ impl Caller {
         Ok(matches!(fields.text("status"), "pending" | "cancelling") && !has_made_all)
     }
 
-    /// Writes what differs.
+    /// Sets the label and the MTU where they differ.
     pub(super) async fn change_network(
         &self,
         network: &ObjectRef,
         label: &str,
         mtu: u16,
-    ) -> Result<(), NotDone> {
+    ) -> Result<(), PoolCallError> {
         let known = self.records.networks.get(network);
         if known.is_none_or(|known| known.label != label) {
             self.call("network.set_name_label", vec![json!(network.0), json!(label)]).await?;

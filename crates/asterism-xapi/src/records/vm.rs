@@ -1,14 +1,14 @@
-//! Class `VM`, as far as operators have to be told of one. VMs are looked up one by one, and not watched.
+//! Class `VM`, with the fields that operators see. VMs are looked up one by one, not watched.
 
 use asterism_model::{VmKind, XapiUuid};
 
 use super::{Fields, Record};
-use crate::failure::shown;
+use crate::failure::sanitized;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VmRecord {
     pub uuid: Option<XapiUuid>,
-    /// Short, and in one line.
+    /// Shortened to one line.
     pub label: String,
     pub kind: VmKind,
 }
@@ -21,6 +21,6 @@ impl Record for VmRecord {
             (false, true) => VmKind::Template,
             (false, false) => VmKind::Vm,
         };
-        Self { uuid: fields.uuid(), label: shown(fields.text("name_label")), kind }
+        Self { uuid: fields.uuid(), label: sanitized(fields.text("name_label")), kind }
     }
 }

@@ -1,4 +1,4 @@
-//! Against servers that no faithful XAPI is like: garbage, floods and silence end as errors with names.
+//! Tests against misbehaving servers: garbage, endless responses and hangs give specific errors.
 
 #![allow(clippy::unwrap_used)]
 
@@ -34,7 +34,7 @@ fn config(address: XapiAddress) -> XapiConfig {
     config
 }
 
-/// Of the pool that was confirmed.
+/// Adds the expected pool uuid.
 fn known(config: XapiConfig) -> XapiConfig {
     XapiConfig { expected_pool: Some(POOL.parse().unwrap()), ..config }
 }
@@ -47,7 +47,7 @@ async fn survey_of(
     survey(&config(server.address(scheme))).await
 }
 
-/// What a pool with one host answers.
+/// The valid responses of a pool with one host.
 fn good(method: &str) -> Value {
     match method {
         "session.login_with_password" => json!("OpaqueRef:session"),
@@ -73,7 +73,7 @@ fn host() -> Value {
 }
 
 #[tokio::test]
-async fn whatever_is_no_xapi_is_called_so() {
+async fn other_servers_are_reported_as_not_xapi() {
     let not_found = b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n".to_vec();
     let page = answer(b"<html><body>It works!</body></html>");
     let big_head = format!("HTTP/1.1 200 OK\r\nx: {}\r\n\r\n", "y".repeat(1 << 20)).into_bytes();
@@ -90,7 +90,7 @@ async fn whatever_is_no_xapi_is_called_so() {
         let shown = String::from_utf8_lossy(&bytes[..bytes.len().min(60)]).into_owned();
         let error = survey_of("http", move |_| Reply::Bytes(bytes.clone())).await.unwrap_err();
         assert!(matches!(error, XapiError::NotXapi { .. }), "{shown}: {error:?}");
-        assert!(error.to_string().contains("is no XAPI"), "{error}");
+        assert!(error.to_string().contains("is not a XAPI server"), "{error}");
     }
 }
 
@@ -135,7 +135,7 @@ async fn a_password_that_is_echoed_is_not_shown() {
 }
 
 #[tokio::test]
-async fn records_that_are_no_records_are_refused_one_by_one() {
+async fn a_malformed_result_names_its_method() {
     let methods = ["session.login_with_password", "pool.get_all_records", "network.get_all_records"];
     for spoilt in methods {
         let script =
@@ -146,7 +146,7 @@ async fn records_that_are_no_records_are_refused_one_by_one() {
     assert!(survey_of("http", |method| Reply::Result(good(method))).await.is_ok());
 }
 
-/// A user of a directory, whose rights are listed.
+/// XAPI lists the permissions of a directory user.
 #[tokio::test]
 async fn rights_that_are_missing_are_named_before_anything_is_asked() {
     let script = |rights: Value| {
@@ -181,9 +181,9 @@ async fn rights_that_are_missing_are_named_before_anything_is_asked() {
     assert!(error.to_string().ends_with("missing are pif.plug, tunnel.create"), "{error}");
 }
 
-/// A master whose events turn into garbage, in every other session.
+/// Every second response to `event.from` is garbage.
 #[tokio::test]
-async fn a_session_survives_garbage_by_beginning_anew() {
+async fn a_session_reconnects_after_garbage() {
     let events = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&events);
     let server = Server::start(move |method| match method {

@@ -1,5 +1,4 @@
-//! Records and batches of any shape: whatever they hold, a picture is made of them or none, and nothing
-//! panics.
+//! Property tests: arbitrary records and event batches cause no panic.
 
 use asterism_model::ObjectRef;
 use asterism_xapi::{
@@ -13,7 +12,7 @@ use asterism_xapi::{
 use proptest::{collection::vec, prelude::*, sample::select};
 use serde_json::{Map, Value, json};
 
-/// Fields that somebody reads.
+/// Fields that the client reads.
 const FIELDS: [&str; 34] = [
     "uuid",
     "name_label",
@@ -51,7 +50,7 @@ const FIELDS: [&str; 34] = [
     "snapshot",
 ];
 
-/// Texts that mean something somewhere, and texts that don't.
+/// A mix of meaningful and random strings.
 fn text() -> impl Strategy<Value = String> {
     let meant = select(vec![
         "",
@@ -104,7 +103,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn no_record_is_so_strange_that_a_picture_fails(
+    fn arbitrary_records_give_a_consistent_picture(
         rows in vec((select(Class::ALL.to_vec()), text(), record()), 0..30),
     ) {
         let mut records = Records::default();
@@ -120,7 +119,7 @@ proptest! {
     }
 
     #[test]
-    fn no_batch_is_so_strange_that_it_cannot_be_told(
+    fn arbitrary_batches_cause_no_panic(
         events in vec(prop_oneof![record(), value()], 0..10),
         counts in value(),
         token in value(),
@@ -134,7 +133,7 @@ proptest! {
                 match event.change {
                     Change::Put(record) => records.put(event.class, event.object, &record),
                     Change::Gone => records.remove(event.class, &event.object),
-                    Change::Unshown => {}
+                    Change::MissingRecord => {}
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Calls: done once or twice it is the same, refusals have reasons, and no answer is no knowledge.
+//! Calls are idempotent, refusals give reasons, and a lost response gives an unknown outcome.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -54,7 +54,7 @@ pub fn reason(outcome: &CallOutcome) -> &str {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_networks_life_is_made_of_calls_that_may_be_repeated() {
+async fn calls_from_creation_to_deletion_are_idempotent() {
     for version in Version::ALL {
         let simulator = start(PoolSpec { version, ..spec(2) });
         let authority = identity().certificate;
@@ -126,7 +126,7 @@ async fn a_network_is_not_destroyed_under_a_vm_that_no_picture_has_shown() {
     let task = simulator.edit(|database| database.create("task", [("status", Value::text("pending"))]));
     simulator.set_network_key("net1", "import_task", Some(&task));
     let outcome = session.call(destroy.clone()).await;
-    assert!(reason(&outcome).contains("the import that made it goes on"), "{outcome:?}");
+    assert!(reason(&outcome).contains("the import that created it is still running"), "{outcome:?}");
     simulator.edit(|database| database.set("task", &task, "status", Value::text("success")));
     assert_eq!(session.call(destroy).await, CallOutcome::Done);
 }
@@ -154,7 +154,7 @@ async fn a_bridge_that_is_anothers_is_left_alone() {
     connected(&session).await;
     let outcome = session.call(create(1)).await;
     assert!(matches!(outcome, CallOutcome::Refused(_)), "{outcome:?}");
-    assert!(reason(&outcome).contains("bridge ast1 is that of network `theirs`"), "{outcome:?}");
+    assert!(reason(&outcome).contains("bridge ast1 belongs to network `theirs`"), "{outcome:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,7 +171,7 @@ async fn an_answer_that_is_lost_is_unknown_and_the_repetition_finds_it_done() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_failed_creation_left_is_taken_up_by_the_next() {
+async fn a_retry_plugs_the_tunnel_of_a_failed_creation() {
     let simulator = start(spec(2));
     let (session, picture) = with_network(&simulator, &config(&simulator, &["h1"])).await;
     let h2 = host_uuid(&simulator, "h2");
@@ -198,7 +198,7 @@ async fn a_host_that_hangs_keeps_no_other_waiting() {
     let mut config = config(&simulator, &["h1"]);
     config.deadlines.plug = Duration::from_secs(3);
     let (session, picture) = with_network(&simulator, &config).await;
-    // It stays live for ten minutes more, as far as XAPI knows.
+    // XAPI considers the host live for ten more minutes.
     simulator.crash_host("h2");
     let [h2, h3] = ["h2", "h3"].map(|name| host_uuid(&simulator, name));
     let hanging = session.call(tunnel(&picture, h2, Encapsulation::Gre));
@@ -232,7 +232,7 @@ async fn another_controllers_ca_is_left_alone() {
     );
 }
 
-/// As when the cluster's CA is changed, or another controller has taken its place.
+/// Needed when the cluster's CA changes, or another controller has replaced it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ca_is_replaced_on_all_hosts() {
     for version in [Version::V1_249, Version::V26_1] {
@@ -245,7 +245,7 @@ async fn a_ca_is_replaced_on_all_hosts() {
         assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
         let ours = XapiConfig { authority: Some(ours), ..config(&simulator, &["h1"]) };
         let session = open(&ours);
-        // Old versions tell names only.
+        // Old versions report only names.
         let tells = version != Version::V1_249;
         let before = if tells { ObservedAuthority::Other } else { ObservedAuthority::Installed };
         let picture = picture_where(&session, "the former one", |it| it.observed.authority == before).await;
@@ -264,7 +264,7 @@ async fn a_ca_is_replaced_on_all_hosts() {
     }
 }
 
-/// A CA that is recorded as installed, and whose record is lost then.
+/// Installs a CA, and then deletes its record.
 async fn leave_a_file_without_a_record(simulator: &Simulator) {
     let theirs = XapiConfig { authority: Some(identity().certificate), ..config(simulator, &["h1"]) };
     let session = open(&theirs);
@@ -276,8 +276,8 @@ async fn leave_a_file_without_a_record(simulator: &Simulator) {
     });
 }
 
-/// So does a master whose database is older than the file, and an upgrade from a version without such
-/// records.
+/// Such a file remains when the master's database is older than the file, or after an upgrade from a version
+/// without CA records.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ca_file_without_a_record_is_replaced() {
     let simulator = start(PoolSpec { version: Version::V26_1, ..spec(2) });
@@ -290,7 +290,7 @@ async fn a_ca_file_without_a_record_is_replaced() {
         .await;
     assert_eq!(count(&simulator, "pool.certificate_uninstall"), 1);
 
-    // One that XAPI can't remove either is an administrator's.
+    // If XAPI can't remove the file, an administrator must.
     let simulator = start(PoolSpec { version: Version::V26_1, ..spec(1) });
     leave_a_file_without_a_record(&simulator).await;
     let refusal = Failure::new("INVALID_VALUE", ["certificate:name", AUTHORITY_FILE]);
@@ -328,7 +328,6 @@ async fn a_picture_follows_each_answer_also_of_a_call_that_changed_nothing() {
     }
 }
 
-/// Once it was not told what is installed, it asks again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_list_of_cas_that_does_not_come_is_asked_for_again() {
     let simulator = start(spec(1));
@@ -337,9 +336,9 @@ async fn a_list_of_cas_that_does_not_come_is_asked_for_again() {
     picture_where(&session, "none", |picture| picture.observed.authority == ObservedAuthority::Absent).await;
 }
 
-/// Versions without records of CAs make no event when one goes.
+/// Versions without CA records send no event when a CA is removed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ca_that_an_old_version_loses_is_missed_in_time() {
+async fn old_versions_are_polled_for_their_cas() {
     let simulator = start(PoolSpec { version: Version::V1_249, ..spec(1) });
     let authority = Some(identity().certificate);
     let config = XapiConfig { authority, ..config(&simulator, &["h1"]) };
@@ -364,7 +363,7 @@ async fn hosts_that_dial_another_controller_are_left_alone() {
     let session = open(&config(&simulator, &["h1"]));
     connected(&session).await;
     let outcome = session.call(PoolCall::IntroduceController).await;
-    assert!(reason(&outcome).contains("dial the SDN controller 10.9.9.9"), "{outcome:?}");
+    assert!(reason(&outcome).contains("connect to the SDN controller 10.9.9.9"), "{outcome:?}");
     assert_eq!(count(&simulator, "SDN_controller.introduce"), 0);
 }
 

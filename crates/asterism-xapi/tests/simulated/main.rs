@@ -1,10 +1,10 @@
-//! Against simulated pools, which answer as real ones do, in good days and bad ones.
+//! Tests against simulated pools, with and without faults.
 
 #![allow(clippy::unwrap_used)]
 
-mod adoption;
 mod calls;
 mod masters;
+mod orchestra_plugin;
 mod sessions;
 mod support;
 mod surveys;

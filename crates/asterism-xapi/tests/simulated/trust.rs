@@ -1,5 +1,4 @@
-//! Who is believed: certificates by fingerprint or authority, and those that the pool tells of its other
-//! hosts.
+//! Trusting certificates by fingerprint, by CA, and because the pool reported them.
 
 use std::{
     io::{Read, Write},
@@ -33,9 +32,9 @@ async fn the_first_contact_shows_the_certificate() {
     assert_eq!(Some(shown), simulator.fingerprint("h1"));
 }
 
-/// The operator confirmed one host's certificate. The pool told the others'.
+/// The operator confirmed one host's certificate, and the pool reported the others.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_master_is_trusted_by_what_the_pool_told() {
+async fn a_new_master_is_trusted_by_its_learned_fingerprint() {
     let simulator = start_on(spec(3), Listen::https(0));
     let mut config = config(&simulator, &["h1"]);
     config.trust = trust(&simulator, "h1");
@@ -48,7 +47,7 @@ async fn a_new_master_is_trusted_by_what_the_pool_told() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_master_that_nobody_vouched_for_is_not_believed() {
+async fn a_master_with_an_unknown_fingerprint_is_refused() {
     let simulator = start_on(spec(2), Listen::https(0));
     simulator.hand_over_mastership("h2");
     let mut config = config(&simulator, &["h1"]);
@@ -62,7 +61,7 @@ async fn a_master_that_nobody_vouched_for_is_not_believed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_authority_vouches_for_what_it_signed_and_nothing_else() {
+async fn only_certificates_signed_by_the_ca_are_trusted() {
     let (signed, other) = (identity(), identity());
     let mut spec = spec(1);
     spec.hosts = vec![host(1).with_identity(signed.clone())];
@@ -75,7 +74,8 @@ async fn an_authority_vouches_for_what_it_signed_and_nothing_else() {
     assert!(matches!(error, XapiError::Untrusted { .. }), "{error:?}");
 }
 
-/// A real host's 443 is stunnel with TLS 1.2, two suites and one curve. Here nobody is behind it.
+/// A real host serves port 443 with stunnel: TLS 1.2, two cipher suites and one curve. This server has the
+/// same TLS settings, but no XAPI.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_real_hosts_stunnel_offers_is_enough() {
     let shown = identity();
@@ -104,7 +104,7 @@ async fn what_a_real_hosts_stunnel_offers_is_enough() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_believes_nobody_by_default() {
+async fn a_session_requires_a_pool_uuid_and_trust_settings() {
     let simulator = start_on(spec(1), Listen::https(0));
     let config = config(&simulator, &["h1"]);
     let refused = |config: XapiConfig| chain(&PoolSession::open(PoolId(1), config).unwrap_err());
@@ -113,7 +113,7 @@ async fn a_session_believes_nobody_by_default() {
     assert!(refused(config).contains("expected a CA or a fingerprint"));
 }
 
-/// A certificate that signed itself, and may sign.
+/// A self-signed CA certificate.
 pub fn identity() -> Identity {
     let key = PKey::from_rsa(Rsa::generate(2048).unwrap()).unwrap();
     let mut name = X509NameBuilder::new().unwrap();

@@ -1,4 +1,4 @@
-//! What a real XAPI answered, through the codec, the records, and the pictures made of them.
+//! Runs recorded responses of a real XAPI through the codec, the records and the pictures.
 
 #![allow(clippy::unwrap_used)]
 
@@ -38,9 +38,9 @@ const RECORDINGS: [&str; 15] = [
     "26.1.4/18-life",
 ];
 
-/// A request of version 2.0 is answered in its form, but for the one error that is not.
+/// JSON-RPC 2.0 requests get 2.0 responses, except for one error in the 1.0 format.
 #[test]
-fn every_answer_is_understood_as_what_it_is() {
+fn every_recorded_answer_is_decoded() {
     let mut counts = BTreeMap::new();
     for name in RECORDINGS {
         for exchange in exchanges(name) {
@@ -116,9 +116,9 @@ fn a_network_with_our_key_is_observed_with_its_tunnels() {
     .assert_eq(&render_observed(&records));
 }
 
-/// `06-hosts` watches with one list of classes all along, as we do.
+/// Like the client, `06-hosts` always watches the same classes.
 #[test]
-fn a_watched_pools_story_can_be_told_from_its_events() {
+fn the_inventory_follows_recorded_events() {
     let mut records = Records::default();
     let mut story = String::new();
     let mut told = String::new();
@@ -202,8 +202,8 @@ fn a_watched_pools_story_can_be_told_from_its_events() {
     .assert_eq(&story);
 }
 
-/// The records that a recording of 26.1.4 shows up to an exchange, in calls that answer all of a class. The
-/// pool and its hosts are those of `18-life`, which all of these recordings begin with.
+/// The records from the `get_all_records` calls of a 26.1.4 recording, up to the step `upto`. The pool and
+/// its hosts come from `18-life`, with which all of these recordings begin.
 fn pool_of_26(name: &str, upto: &str) -> Records {
     let mut records = Records::default();
     let life = exchanges("26.1.4/18-life").into_iter();
@@ -220,7 +220,7 @@ fn pool_of_26(name: &str, upto: &str) -> Records {
     records
 }
 
-/// Of XCP-ng 8.3.
+/// Recorded from the XAPI of XCP-ng 8.3.
 #[test]
 fn tunnels_are_observed_where_a_bond_has_them() {
     let before = pool_of_26("26.1.4/12-bond", "network records before the bond");
@@ -255,7 +255,7 @@ fn all_events_of_26_are_understood_and_counted() {
         for exchange in batches.filter(|exchange| exchange.response.get("error").is_none()) {
             let batch = Batch::read(exchange.response["result"].clone());
             let batch = batch.unwrap_or_else(|error| panic!("{name}: {}: {error}", exchange.step));
-            assert!(batch.events.iter().all(|event| !matches!(event.change, Change::Unshown)));
+            assert!(batch.events.iter().all(|event| !matches!(event.change, Change::MissingRecord)));
             events += batch.events.len();
         }
     }
@@ -267,7 +267,7 @@ fn apply(records: &mut Records, events: Vec<asterism_xapi::events::Event>) {
         match event.change {
             Change::Put(record) => records.put(event.class, event.object, &record),
             Change::Gone => records.remove(event.class, &event.object),
-            Change::Unshown => panic!("a real XAPI shows what changed"),
+            Change::MissingRecord => panic!("a real XAPI shows what changed"),
         }
     }
 }

@@ -7,25 +7,25 @@ use clap::Args;
 use crate::{
     context::Context,
     exit::usage,
-    health::losses,
+    health::lost_changes,
     output::{self, OutputArgs},
     view::receipt::ReceiptView,
 };
 
-/// Give up acknowledged changes that the controllers have lost.
+/// Continue without acknowledged changes that the controllers have lost.
 ///
-/// If the disks of most controllers were reverted, hosts may be configured from changes that no controller
-/// knows any more. The cluster changes nothing until you decide. This command gives the lost changes up:
-/// hosts are configured as the cluster knows them, and bridges of lost networks are removed, except those
-/// with VMs. Ids and VNIs of lost networks are never reused. Invite members again, under new ids; drained
-/// members may lead again. Without --yes it only lists what is lost.
+/// If the disks of most controllers were reverted, hosts may have changes that no controller knows. The
+/// cluster then changes nothing until you decide. This command discards the lost changes: hosts are
+/// configured from the cluster's state, and bridges of lost networks are removed, except those with VMs. Ids
+/// and VNIs of lost networks are never reused. Pending members must be invited again, under new ids, and
+/// drained members may lead again. Without --yes the command only lists what is lost.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl cluster accept-data-loss
   asterctl cluster accept-data-loss --yes && asterctl verify")]
 pub struct AcceptDataLoss {
-    /// Give the lost changes up
+    /// Discard the lost changes
     #[arg(long)]
     yes: bool,
 
@@ -37,10 +37,10 @@ impl AcceptDataLoss {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if !self.yes {
             let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
-            return Err(usage(match losses::of(&status) {
+            return Err(usage(match lost_changes::of(&status) {
                 Some(lost) => format!(
                     "{}; nothing was changed: use --yes to continue without the lost changes",
-                    losses::describe(lost)
+                    lost_changes::describe(lost)
                 ),
                 None => "no host has changes that this cluster lacks: nothing was lost".to_owned(),
             }));

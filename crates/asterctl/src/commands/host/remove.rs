@@ -5,14 +5,14 @@ use clap::Args;
 
 use crate::args::WriteArgs;
 
-/// Remove a host with Asterism's bridges and tunnels on it.
+/// Remove a host from the cluster, and Asterism's bridges and tunnels from the host.
 ///
 /// Bridges with VM ports are never deleted: move the VMs away first.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl host remove p1/a
-  asterctl host remove p1/a --force   # it is broken for good: forget it at once, whatever is left on it")]
+  asterctl host remove p1/a --force   # for a permanently failed host: skip the cleanup")]
 pub struct Remove {
     /// Host to remove
     #[arg(value_name = "POOL/HOST")]

@@ -7,12 +7,12 @@ use crate::args::WriteArgs;
 
 /// End the maintenance of a host: it can become center or standby again.
 ///
-/// Nothing moves back by itself, unless the host is preferred or a pool has no standby.
+/// Roles don't move back automatically, unless the host is preferred or a pool has no standby.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl host undrain p1/a
-  asterctl host undrain p1/a && asterctl network move-center blue --pool p1 --to a   # and bring it in on purpose")]
+  asterctl host undrain p1/a && asterctl network move-center blue --pool p1 --to a   # make it center again")]
 pub struct Undrain {
     /// Host to undrain
     #[arg(value_name = "POOL/HOST")]

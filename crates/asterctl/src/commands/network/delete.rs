@@ -15,12 +15,13 @@ use crate::{
 /// Delete a network.
 ///
 /// Removes its tunnels at once, and its bridges except those with VMs. In an XCP-ng pool the network object
-/// is removed when no VM has an interface on it: VMs keep their interfaces, and are listed first.
+/// is removed when no VM has an interface on it. VMs keep their interfaces; the command lists these VMs
+/// first.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl network delete blue
-  asterctl network delete blue --yes   # on a terminal: without a question, though VMs have interfaces on it")]
+  asterctl network delete blue --yes   # don't ask, even if VMs have interfaces on it")]
 pub struct Delete {
     /// Network to delete
     #[arg(value_name = "NETWORK")]
@@ -52,7 +53,7 @@ impl Delete {
     }
 }
 
-/// What is known of it now can't be asked for afterwards.
+/// The network's id and pools must be read before the deletion.
 fn goal(network: v1::Network) -> Goal {
     Goal::LetGo { network: network.id, pools: network.pools.into_keys().collect() }
 }

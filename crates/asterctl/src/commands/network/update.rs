@@ -23,14 +23,14 @@ enum Switch {
     Off,
 }
 
-/// Change a network; settings that are not named stay.
+/// Change a network; other settings are kept.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl network update blue --mtu 8900
   asterctl network update blue --pool p3:storage --remove-pool p2
   asterctl network update blue --prefer-pool p1 --prefer-host p1/a
-  asterctl network update blue --resilience dual      # loses nothing, back to single neither
+  asterctl network update blue --resilience dual      # no packet loss, also when changing back
   asterctl network update blue --encrypted on --mtu 1413     # IPsec takes 37 bytes of each packet
   asterctl network update blue --no-prefer-pool --no-prefer-host p1")]
 pub struct Update {
@@ -38,7 +38,7 @@ pub struct Update {
     #[arg(value_name = "NETWORK")]
     network: Name,
 
-    /// Pool to add, or to attach in another way
+    /// Pool to add, or whose transport or preferred host to change
     #[arg(long = "pool", value_name = "POOL:TRANSPORT[,prefer=HOST]")]
     pools: Vec<AttachmentArg>,
 
@@ -63,7 +63,7 @@ pub struct Update {
     #[arg(long, value_enum, value_name = "ON|OFF")]
     encrypted: Option<Switch>,
 
-    /// How hosts of an encrypted network authenticate each other. Hosts set up for the other way leave the
+    /// How hosts of an encrypted network authenticate each other. Hosts set up for the other method leave the
     /// network
     #[arg(long, value_enum)]
     authentication: Option<AuthenticationArg>,
@@ -109,22 +109,27 @@ impl Update {
             },
         };
         if change == NetworkChange::default() {
-            return Err(usage("nothing to change: see `asterctl network update --help` for what can be"));
+            return Err(usage("nothing to change; see `asterctl network update --help`"));
         }
         Ok(Operation::UpdateNetwork { network: self.network.clone(), change })
     }
 
-    /// The pools that are taken out let go of the network; VMs that lose it are named before.
+    /// Asks for confirmation if VMs would lose the network. The goal is the network's removal from the pools
+    /// of `--remove-pool`.
     ///
     /// # Errors
-    /// The operator would rather not.
+    /// The operator declines.
     pub async fn goal(&self, client: &mut Client) -> Result<Option<Goal>> {
         if self.remove_pools.is_empty() {
             return Ok(None);
         }
         let Some(found) = look_at(client, &self.network).await else { return Ok(None) };
         let is_removed = |pool: &str| self.remove_pools.iter().any(|removed| removed.as_str() == pool);
-        self.confirm.confirm(&found, is_removed, &format!("Take network {} from them?", self.network))?;
+        self.confirm.confirm(
+            &found,
+            is_removed,
+            &format!("Disconnect these VMs from network {}?", self.network),
+        )?;
         let pools = self.remove_pools.iter().map(Name::to_string).collect();
         let is_awaited = self.write.wait != Stage::Committed;
         Ok(is_awaited.then_some(Goal::LetGo { network: found.id, pools }))

@@ -1,4 +1,4 @@
-//! VMs that lose a network: they are named before it goes.
+//! Lists the VMs that are about to lose a network, and asks for confirmation.
 
 use anyhow::Result;
 use asterism_api::{Client, v1};
@@ -10,23 +10,22 @@ use crate::{
     view::pool_vm::{PoolVmView, listed},
 };
 
-/// Of commands that take a network away from VMs.
+/// Options of commands that disconnect VMs from a network.
 #[derive(Debug, Clone, Args)]
 pub struct ConfirmArgs {
-    /// Continue without a question although VMs have interfaces on the network
+    /// Don't ask for confirmation if VMs have interfaces on the network
     #[arg(long)]
     yes: bool,
 }
 
-/// The network as the leader sees it. `None` for one that is not there, which the change itself says better.
+/// Reads the network from the leader. Any error gives `None`: the change that follows reports it better.
 pub async fn look_at(client: &mut Client, network: &Name) -> Option<v1::Network> {
     let request = v1::ListNetworksRequest { network: Some(network.to_string()), ..Default::default() };
     client.call(request).await.ok()?.networks.pop()
 }
 
 impl ConfirmArgs {
-    /// Names the VMs in these pools that have interfaces on the network, and asks `question` if there are
-    /// any.
+    /// Lists the VMs on the network in the selected pools, and asks `question` if there are any.
     ///
     /// # Errors
     /// The answer is no.
@@ -48,9 +47,9 @@ fn consequence(network: &v1::Network, is_concerned: impl Fn(&str) -> bool) -> Op
     let vms: Vec<PoolVmView> = vms.collect();
     let silent = network.silent_pools.iter().filter(|pool| is_concerned(pool));
     let silent: Vec<&str> = silent.map(String::as_str).collect();
-    let mut told = Vec::new();
+    let mut warnings = Vec::new();
     if !vms.is_empty() {
-        told.push(format!(
+        warnings.push(format!(
             "VMs have interfaces on network {}: {}; the interfaces stay, but no longer reach VMs on other hosts",
             network.name,
             listed(&vms)
@@ -58,13 +57,13 @@ fn consequence(network: &v1::Network, is_concerned: impl Fn(&str) -> bool) -> Op
     }
     if !silent.is_empty() {
         let pools = if silent.len() == 1 { "pool" } else { "pools" };
-        told.push(format!(
+        warnings.push(format!(
             "the XAPI of {pools} {} does not answer, so VMs there may have interfaces on network {}",
             silent.join(", "),
             network.name
         ));
     }
-    (!told.is_empty()).then(|| told.join("; "))
+    (!warnings.is_empty()).then(|| warnings.join("; "))
 }
 
 #[cfg(test)]

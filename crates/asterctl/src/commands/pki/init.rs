@@ -11,8 +11,7 @@ use super::{DirArgs, now, problem};
 ///
 /// Creates the CA (ca), a certificate for each node, one for an admin, one that controllers present to hosts
 /// (ovsdb), and cluster.key, which encrypts the passwords of pools. Keys are readable by their owner only,
-/// and existing files are never overwritten. Keep ca.key away from the nodes: whoever has it can create admin
-/// certificates.
+/// and existing files are never overwritten. Don't copy ca.key to the nodes: it can issue admin certificates.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -37,14 +36,14 @@ pub struct Init {
 
 impl Init {
     pub fn run(self) -> Result<()> {
-        let outset = InitialPki { nodes: self.nodes, admin: self.admin, days: self.days };
-        let names = outset.make(&self.dir.dir, now()).map_err(problem)?;
-        self.dir.tell(&names)
+        let pki = InitialPki { nodes: self.nodes, admin: self.admin, days: self.days };
+        let names = pki.make(&self.dir.dir, now()).map_err(problem)?;
+        self.dir.print(&names)
     }
 }
 
 fn node(text: &str) -> Result<Subject, String> {
-    let malformed = || format!("`{text}` is not a node: expected ID=ADDRESS, as 1=10.0.0.1");
+    let malformed = || format!("`{text}` is not a node: expected ID=ADDRESS, for example 1=10.0.0.1");
     let (id, addresses) = text.split_once('=').ok_or_else(malformed)?;
     let id: u64 = id.trim().parse().ok().filter(|id| *id > 0).ok_or_else(malformed)?;
     let addresses = addresses.split(',').map(|address| address.parse::<Machine>().map(|it| it.to_string()));

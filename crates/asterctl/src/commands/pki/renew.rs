@@ -45,27 +45,27 @@ impl Renew {
     pub fn run(self) -> Result<()> {
         let dir = &self.dir.dir;
         let authority = files::open_authority(dir).map_err(problem)?;
-        let names = if self.names.is_empty() { ending_soon(dir)? } else { self.names.clone() };
+        let names = if self.names.is_empty() { expiring_soon(dir)? } else { self.names.clone() };
         if names.is_empty() {
             output::notice(&format!("no certificate in {} expires soon", dir.display()));
             return Ok(());
         }
         let renewed = names.iter().map(|name| self.renew(&authority, name.as_str()));
         let renewed = renewed.collect::<Result<Vec<_>>>()?;
-        self.dir.tell(&renewed)
+        self.dir.print(&renewed)
     }
 
     fn renew(&self, authority: &Authority, name: &str) -> Result<String> {
         let dir = &self.dir.dir;
         if name == files::AUTHORITY {
             return Err(usage(
-                "the authority is not renewed: make another in another --dir, have all trust both (OPERATIONS: Certificates and roles), and issue anew",
+                "the CA can't be renewed: create a new CA in another --dir, trust both CAs everywhere, then issue new certificates (OPERATIONS: Certificates and roles)",
             ));
         }
         let old = read(dir, name)?;
         let authority_certificate = read(dir, files::AUTHORITY)?;
         if !old.is_signed_by(&authority_certificate) {
-            let text = format!("{name}.pem is not signed by the authority in {}", dir.display());
+            let text = format!("{name}.pem is not signed by the CA in {}", dir.display());
             return Err(Problem::Certificate(text).into());
         }
         let subject = self.subject(name, &old)?;
@@ -79,10 +79,9 @@ impl Renew {
     }
 
     fn subject(&self, name: &str, old: &Certificate) -> Result<Subject> {
-        let expected = "a node's, a caller's, a host's, or the one for hosts' databases";
-        let subject = Subject::of(old).ok_or_else(|| {
-            usage(format!("{name}.pem is for nobody that is known here; expected {expected}"))
-        })?;
+        let expected = "a node, client, host or OVSDB certificate";
+        let subject = Subject::of(old)
+            .ok_or_else(|| usage(format!("{name}.pem has an unknown kind of holder; expected {expected}")))?;
         match (subject, self.addresses.is_empty()) {
             (subject, true) => Ok(subject),
             (Subject::Node { node, .. }, false) => Ok(Subject::Node {
@@ -96,12 +95,12 @@ impl Renew {
                 | Subject::Host { .. }
                 | Subject::Other { .. },
                 false,
-            ) => Err(usage(format!("--address: {name}.pem is not a node's"))),
+            ) => Err(usage(format!("--address: {name}.pem is not a node certificate"))),
         }
     }
 }
 
-fn ending_soon(dir: &Path) -> Result<Vec<Name>> {
+fn expiring_soon(dir: &Path) -> Result<Vec<Name>> {
     let now = now();
     let mut found = Vec::new();
     for path in certificates_in(dir)? {

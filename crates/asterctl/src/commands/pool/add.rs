@@ -5,7 +5,7 @@ use asterism_api::v1;
 use asterism_model::{Name, Operation};
 use clap::Args;
 
-use super::learnt;
+use super::first_use_notice;
 use crate::{
     args::{AccessArgs, WriteArgs},
     context::Context,
@@ -17,8 +17,8 @@ use crate::{
 /// Add a pool of hosts.
 ///
 /// Without --xapi it is a static pool, to which you add hosts. With --xapi it is an XCP-ng or XenServer pool,
-/// whose hosts Asterism follows. The leader logs in before anything is stored. `asterctl pool check` shows
-/// beforehand what would prevent a network there.
+/// whose hosts are added and removed automatically. The leader logs in before anything is stored. `asterctl
+/// pool check` shows beforehand what would prevent a network there.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -49,7 +49,7 @@ impl Add {
         let request = v1::AddXapiPoolRequest {
             request_id: None,
             name: self.pool.to_string(),
-            access: Some(self.access.whole()?),
+            access: Some(self.access.to_proto()?),
         };
         let answer = context
             .commit_as(&self.write, |id| v1::AddXapiPoolRequest { request_id: Some(id), ..request })
@@ -57,7 +57,7 @@ impl Add {
         let receipt = answer.receipt.unwrap_or_default();
         let mut done = format!("pool {} added", self.pool);
         if let Some(survey) = answer.survey {
-            if let Some(trusted) = learnt(&self.access, &survey) {
+            if let Some(trusted) = first_use_notice(&self.access, &survey) {
                 output::notice(&trusted);
             }
             let hosts: Vec<&str> = survey.hosts.iter().map(|host| host.name.as_str()).collect();
@@ -67,10 +67,10 @@ impl Add {
         context.reach(&self.write, &receipt, Some(goal), done).await
     }
 
-    /// That of a static pool.
+    /// The operation that adds a static pool.
     ///
     /// # Errors
-    /// Options of a XAPI without its address.
+    /// XAPI options are given without `--xapi`.
     pub fn operation(&self) -> Result<Operation> {
         if self.access.is_any_given() {
             return Err(usage("these options are for XCP-ng pools; add --xapi https://HOST"));

@@ -44,8 +44,8 @@ impl Verb {
     }
 }
 
-/// What is trusted from now on, where it was left to the first contact.
-fn learnt(access: &AccessArgs, survey: &v1::PoolSurvey) -> Option<String> {
+/// The notice that names the certificate accepted by `--trust-on-first-use`.
+fn first_use_notice(access: &AccessArgs, survey: &v1::PoolSurvey) -> Option<String> {
     let is_shown = access.trust_on_first_use() && !survey.fingerprint.is_empty();
     is_shown
         .then(|| format!("trusted from now on: {} with certificate {}", survey.address, survey.fingerprint))

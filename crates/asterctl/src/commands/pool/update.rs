@@ -5,7 +5,7 @@ use asterism_api::v1;
 use asterism_model::Name;
 use clap::Args;
 
-use super::learnt;
+use super::first_use_notice;
 use crate::{
     args::{AccessArgs, WriteArgs},
     context::Context,
@@ -15,8 +15,8 @@ use crate::{
 
 /// Change the address, user, password or certificate for the XAPI of a pool.
 ///
-/// Settings that are not named stay. The leader tries the new ones before they are stored. Networks and hosts
-/// are not affected.
+/// Other settings are kept. The leader tests the new settings before it stores them. Networks and hosts are
+/// not affected.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -43,7 +43,7 @@ pub struct Update {
 impl Update {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if !self.password && !self.access.is_any_given() {
-            return Err(usage("nothing to change: see `asterctl pool update --help` for what can be"));
+            return Err(usage("nothing to change; see `asterctl pool update --help`"));
         }
         let access = self.access.change(self.pool.as_str(), self.password)?;
         let request = v1::ChangeXapiAccessRequest {
@@ -54,7 +54,7 @@ impl Update {
         let answer = context
             .commit_as(&self.write, |id| v1::ChangeXapiAccessRequest { request_id: Some(id), ..request })
             .await?;
-        let trusted = answer.survey.as_ref().and_then(|survey| learnt(&self.access, survey));
+        let trusted = answer.survey.as_ref().and_then(|survey| first_use_notice(&self.access, survey));
         if let Some(trusted) = trusted {
             output::notice(&trusted);
         }

@@ -1,7 +1,6 @@
-//! A topology as a drawing: the star of stars as a constellation, one soft region for each pool.
+//! Draws a topology as SVG, with one region per pool.
 //!
-//! A pure function of the topology: the same one gives the same bytes. [`layout`] says where everything
-//! stands, `draw` how it looks.
+//! The same topology always gives the same bytes. [`layout`] computes the positions, and `draw` renders them.
 
 mod draw;
 mod layout;
@@ -23,7 +22,7 @@ pub fn palette(index: usize) -> &'static str {
     PALETTE[index % PALETTE_SIZE]
 }
 
-/// One network.
+/// Draws one network.
 pub fn render(topology: &v1::Topology) -> String {
     let layout = layout::of(topology);
     let mut canvas = Canvas::new(topology, &layout);
@@ -51,10 +50,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_under_way_stands_in_the_subtitle() {
+    fn the_subtitle_lists_moves() {
         let svg = render(&moving_pools());
         assert!(svg.contains("the pool-center moves to p3 (moved)"));
-        assert!(svg.contains("p2/b is drained of all below"));
+        assert!(svg.contains("p2/b is drained of traffic from all lower hosts"));
     }
 
     #[test]
@@ -81,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn what_names_hold_stays_text() {
+    fn names_are_escaped() {
         let mut topology = three_pools();
         topology.network = "<script>&\"".into();
         topology.stars[0].members[1].host = "p1/<b>".into();

@@ -63,9 +63,9 @@ fn pool() -> v1::Pool {
     }
 }
 
-/// A document's own keys are not hidden by those of what it shows.
+/// The view's fields must not collide with the document's `api`, `kind` and `index`.
 #[test]
-fn a_document_says_each_thing_once() {
+fn a_document_has_no_duplicate_keys() {
     let json = crate::output::item(Format::Json, Some(40), &PoolView::from(pool())).unwrap();
     let read: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert_eq!(read["kind"], "Pool");
@@ -104,7 +104,7 @@ fn a_pool_behind_a_xapi() {
             uuid:       00000000-0000-0000-0000-000000000009
             addresses:  https://10.30.0.1
             user:       root
-            known by:   1 certificate
+            trusts:     1 certificate
             master:     xcp/a
             hosts:
               HOST   VERSION       REMARK

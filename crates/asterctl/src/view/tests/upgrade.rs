@@ -1,9 +1,9 @@
-//! Versions side by side, and the cluster's keys.
+//! Upgrade status and cluster keys as text.
 
 use super::*;
 use crate::view::{secrets::SecretsView, upgrade::UpgradeView};
 
-/// Node 2 runs a version that knows no levels, node 3 does not answer.
+/// Node 2 runs a version without feature levels, and node 3 is unreachable.
 fn status() -> v1::ClusterStatus {
     let replica = |node: u64, status| v1::Replica {
         node,
@@ -41,7 +41,7 @@ fn an_upgrade_names_what_it_waits_for() {
         expect![[r#"
             feature level:  1
 
-            NODE  ADDRESS        VERSION      KNOWS LEVEL
+            NODE  ADDRESS        VERSION      MAX LEVEL
             1     10.0.0.1:7400  0.1.0        2
             2     10.0.0.2:7400  0.1.0        1
             3     10.0.0.3:7400  unreachable  -

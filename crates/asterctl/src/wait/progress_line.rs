@@ -1,4 +1,4 @@
-//! A line of progress: rewritten in place on a terminal, else now and then one more. None while it is quick.
+//! A progress line on stderr. A terminal gets updates in place; other outputs get a new line now and then.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -9,17 +9,17 @@ use tokio::time::Instant;
 
 use crate::output;
 
-/// What takes no longer needs no progress.
+/// No progress is shown during this initial time.
 const QUIET: Duration = Duration::from_secs(1);
-/// Between two lines where lines stay: a log is no place for every step.
+/// The minimum interval between lines if stderr is not a terminal, to keep logs short.
 const BETWEEN_LINES: Duration = Duration::from_secs(2);
 
 pub struct ProgressLine {
-    /// What there is to tell.
+    /// The latest text.
     current: Option<String>,
-    /// What was told last.
-    told: Option<String>,
-    told_at: Option<Instant>,
+    /// The text that was printed last.
+    printed: Option<String>,
+    printed_at: Option<Instant>,
     is_terminal: bool,
     quiet_until: Instant,
 }
@@ -27,30 +27,37 @@ pub struct ProgressLine {
 impl Default for ProgressLine {
     fn default() -> Self {
         let is_terminal = io::stderr().is_terminal();
-        Self { current: None, told: None, told_at: None, is_terminal, quiet_until: Instant::now() + QUIET }
+        Self {
+            current: None,
+            printed: None,
+            printed_at: None,
+            is_terminal,
+            quiet_until: Instant::now() + QUIET,
+        }
     }
 }
 
 impl ProgressLine {
-    /// When to [`speak`](Self::speak) though nothing is new.
+    /// When to call [`print`](Self::print) even without an update.
     pub fn quiet_until(&self) -> Instant {
-        let after_last = self.told_at.filter(|_| !self.is_terminal).map(|told_at| told_at + BETWEEN_LINES);
+        let after_last =
+            self.printed_at.filter(|_| !self.is_terminal).map(|printed_at| printed_at + BETWEEN_LINES);
         after_last.map_or(self.quiet_until, |after_last| after_last.max(self.quiet_until))
     }
 
-    /// How far it is now; told at once after the silence.
+    /// Sets the text, and prints it if the quiet time is over.
     pub fn show(&mut self, line: String) {
         self.current = Some(line);
         if Instant::now() >= self.quiet_until() {
-            self.speak();
+            self.print();
         }
     }
 
-    /// Tells how far it is, if that is news.
-    pub fn speak(&mut self) {
-        // Once is enough to end the silence.
+    /// Prints the text if it has changed.
+    pub fn print(&mut self) {
+        // The first call ends the initial quiet time.
         self.quiet_until = self.quiet_until.min(Instant::now());
-        let Some(line) = self.current.as_ref().filter(|line| self.told.as_ref() != Some(*line)) else {
+        let Some(line) = self.current.as_ref().filter(|line| self.printed.as_ref() != Some(*line)) else {
             return;
         };
         if self.is_terminal {
@@ -59,13 +66,13 @@ impl ProgressLine {
         } else {
             output::notice(line);
         }
-        self.told = Some(line.clone());
-        self.told_at = Some(Instant::now());
+        self.printed = Some(line.clone());
+        self.printed_at = Some(Instant::now());
     }
 
-    /// Takes the rewritten line away.
+    /// Erases the line on a terminal.
     pub fn end(&mut self) {
-        if self.told.take().is_some() && self.is_terminal {
+        if self.printed.take().is_some() && self.is_terminal {
             let mut err = io::stderr().lock();
             let _ = write!(err, "\r\x1b[2K").and_then(|()| err.flush());
         }

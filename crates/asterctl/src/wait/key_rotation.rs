@@ -1,5 +1,5 @@
-//! Waits until hosts have agreed on new keys, and tells what that cost. Nothing in their databases says that
-//! they are at it: what shows is that tunnels go down and come up again.
+//! Waits until hosts use their new IPsec keys, and reports the interruption. OVSDB does not show IKE
+//! negotiation, so this watches the tunnels go down and come up again.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,30 +11,30 @@ use anyhow::Result;
 use asterism_api::{Class, Client, Failure, v1};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::line::ProgressLine;
+use super::progress_line::ProgressLine;
 use crate::exit::Problem;
 
-/// Between two looks: BFD takes longer to notice.
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// How long all tunnels are up before it is over. Daemons begin within seconds of their keys' change, and not
-/// all at once.
+/// Shorter than the detection time of BFD.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long all tunnels must stay up. The IPsec daemons react to new keys within seconds, but not all at
+/// once.
 const QUIET: Duration = Duration::from_secs(10);
 
-/// Returns when the tunnels of encrypted networks are up for good, with how long they were down.
+/// Waits until the tunnels of encrypted networks stay up. Returns a description of the longest interruption.
 ///
 /// # Errors
-/// [`Problem::NotReached`], whatever the reason: the keys are changed.
-pub async fn until_agreed(client: &mut Client, timeout: Duration) -> Result<String> {
+/// Always [`Problem::NotReached`], since the rotation is already committed.
+pub async fn until_rotated(client: &mut Client, timeout: Duration) -> Result<String> {
     let mut line = ProgressLine::default();
     let mut watch = Watch::default();
     let outcome = timeout_at(Instant::now() + timeout, watch.follow(client, &mut line)).await;
     line.end();
     let why = match outcome {
-        Ok(Ok(())) => return Ok(watch.cost()),
+        Ok(Ok(())) => return Ok(watch.interruption_text()),
         Ok(Err(failure)) => format!("the outcome is unknown: {failure}"),
-        Err(_) => format!("not verified within {timeout:?}: {}", watch.under_way()),
+        Err(_) => format!("not verified within {timeout:?}: {}", watch.progress_text()),
     };
-    Err(Problem::NotReached(format!("committed, and {why}")).into())
+    Err(Problem::NotReached(format!("committed, but {why}")).into())
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,11 +52,11 @@ impl fmt::Display for Tunnel {
 
 #[derive(Default)]
 struct Watch {
-    /// Those that were up at the first look, and since when they are down.
+    /// The tunnels that were up at the first poll, each with the time since which it is down.
     tunnels: BTreeMap<Tunnel, Option<Instant>>,
-    /// When one went down or came up; none before the first look.
+    /// When a tunnel last went down or came up; `None` before the first poll.
     changed_at: Option<Instant>,
-    /// The one that was down for longest, of those that came up again.
+    /// The longest completed interruption, and its tunnel.
     worst: Option<(Duration, Tunnel)>,
 }
 
@@ -66,27 +66,27 @@ impl Watch {
         let encrypted = networks.into_iter().filter(|network| network.is_encrypted);
         let encrypted: BTreeSet<String> = encrypted.map(|network| network.name).collect();
         loop {
-            match ask(client).await {
+            match poll(client).await {
                 Ok((mut topologies, hosts)) => {
                     topologies.retain(|topology| encrypted.contains(&topology.network));
-                    self.look(Instant::now(), &topologies);
+                    self.observe(Instant::now(), &topologies);
                     if hosts.iter().any(has_more_to_do) {
                         self.changed_at = Some(Instant::now());
                     }
                 }
-                // A leader is being elected: the next look may find one.
+                // An election may be running; retry at the next poll.
                 Err(failure) if matches!(failure.class, Class::Unavailable | Class::OutcomeUnknown) => {}
                 Err(failure) => return Err(failure),
             }
             if self.is_over(Instant::now()) {
                 return Ok(());
             }
-            line.show(self.under_way());
-            sleep(LOOK_AGAIN).await;
+            line.show(self.progress_text());
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    fn look(&mut self, now: Instant, topologies: &[v1::Topology]) {
+    fn observe(&mut self, now: Instant, topologies: &[v1::Topology]) {
         let states: BTreeMap<Tunnel, v1::LinkState> = topologies.iter().flat_map(tunnels).collect();
         let Some(changed_at) = &mut self.changed_at else {
             let up = states.into_iter().filter(|(_, state)| is_up(*state));
@@ -94,7 +94,7 @@ impl Watch {
             self.changed_at = Some(now);
             return;
         };
-        // Some may have been replaced by others meanwhile.
+        // Tunnels may have been replaced since the last poll.
         self.tunnels.retain(|tunnel, _| states.contains_key(tunnel));
         for (tunnel, down_since) in &mut self.tunnels {
             let state = states[tunnel];
@@ -115,27 +115,27 @@ impl Watch {
         is_quiet && self.tunnels.values().all(Option::is_none)
     }
 
-    fn under_way(&self) -> String {
+    fn progress_text(&self) -> String {
         let down = self.tunnels.values().flatten().count();
         format!("{down} of {} tunnels of encrypted networks are down", self.tunnels.len())
     }
 
-    fn cost(&self) -> String {
+    fn interruption_text(&self) -> String {
         match &self.worst {
             Some((time, tunnel)) => {
-                format!("tunnels were down for up to {:.1} s, which was {tunnel}", time.as_secs_f64())
+                format!("tunnels were down for up to {:.1} s; the longest was {tunnel}", time.as_secs_f64())
             }
             None => "no tunnel was seen down".to_owned(),
         }
     }
 }
 
-async fn ask(client: &mut Client) -> Result<(Vec<v1::Topology>, Vec<v1::Host>), Failure> {
+async fn poll(client: &mut Client) -> Result<(Vec<v1::Topology>, Vec<v1::Host>), Failure> {
     let topologies = client.call(v1::GetTopologyRequest::default()).await?.topologies;
     Ok((topologies, client.call(v1::ListHostsRequest::default()).await?.hosts))
 }
 
-/// Whether its turn for some of its keys may be still to come.
+/// Whether the host may still have keys to change.
 fn has_more_to_do(host: &v1::Host) -> bool {
     let phase = host.status.as_ref().map_or(v1::LanePhase::Unspecified, v1::HostStatus::phase);
     matches!(phase, v1::LanePhase::Looking | v1::LanePhase::Writing)
@@ -149,7 +149,7 @@ fn tunnels(topology: &v1::Topology) -> impl Iterator<Item = (Tunnel, v1::LinkSta
     })
 }
 
-/// A new leader does not know for a moment, which is neither up nor down.
+/// A new leader briefly reports `Unknown`, which counts as neither up nor down.
 fn is_up(state: v1::LinkState) -> bool {
     matches!(state, v1::LinkState::Up | v1::LinkState::Drained)
 }
@@ -160,13 +160,13 @@ mod tests {
     use crate::output::fixture::three_pools;
 
     #[test]
-    fn it_is_over_when_all_tunnels_are_up_for_good() {
+    fn the_wait_ends_when_all_tunnels_stay_up() {
         let began = Instant::now();
         let mut watch = Watch::default();
         assert!(!watch.is_over(began));
         let mut topology = three_pools();
-        // The one between p2/c and p2/a is down all the time, and not waited for.
-        let story = [
+        // The tunnel between p2/c and p2/a is always down, and is not waited for.
+        let steps = [
             (0, 0, v1::LinkState::Up),
             (1, 0, v1::LinkState::Down),
             (2, 1, v1::LinkState::Down),
@@ -175,21 +175,24 @@ mod tests {
             (9, 1, v1::LinkState::Up),
             (18, 0, v1::LinkState::Unknown),
         ];
-        for (second, link, state) in story {
+        for (second, link, state) in steps {
             topology.links[link].state = state.into();
             let now = began + Duration::from_secs(second);
-            watch.look(now, std::slice::from_ref(&topology));
+            watch.observe(now, std::slice::from_ref(&topology));
             assert!(!watch.is_over(now), "{second}");
         }
         assert!(watch.is_over(began + Duration::from_secs(19)));
-        assert_eq!(watch.cost(), "tunnels were down for up to 7.0 s, which was from p1/c to p1/a in blue");
+        assert_eq!(
+            watch.interruption_text(),
+            "tunnels were down for up to 7.0 s; the longest was from p1/c to p1/a in blue"
+        );
     }
 
     #[test]
     fn there_is_nothing_to_wait_for_without_tunnels() {
         let mut watch = Watch::default();
-        watch.look(Instant::now(), &[]);
+        watch.observe(Instant::now(), &[]);
         assert!(watch.is_over(Instant::now()));
-        assert_eq!(watch.cost(), "no tunnel was seen down");
+        assert_eq!(watch.interruption_text(), "no tunnel was seen down");
     }
 }

@@ -1,4 +1,4 @@
-//! Certificates of those who ask: one's own, and those that others have shown to the replicas.
+//! Checks the expiry of client certificates: this client's, and those that the replicas have seen.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use asterism_api::v1::replica::Status;
 
 use super::{
     Check, Facts, OwnCertificate, Severity, Symptom,
-    machines::{certificate_severity, certificate_when},
+    machines::{certificate_severity, expiry_text},
 };
 
 pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
@@ -14,9 +14,9 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
         Some(Status::Reachable(status)) => status.vitals.as_ref(),
         Some(Status::Unreachable(_)) | None => None,
     });
-    // The replicas' time: a person's machine may have another.
+    // Use the replicas' time, since the local clock may differ.
     let Some(now_ms) = answering.clone().map(|vitals| vitals.now_ms).min() else { return Vec::new() };
-    // Each replica knows what it was shown; the newest counts.
+    // Replicas may have seen different certificates for one name. The latest expiry counts.
     let mut latest: BTreeMap<&str, u64> = BTreeMap::new();
     for caller in answering.flat_map(|vitals| &vitals.callers) {
         let ends_ms = latest.entry(&caller.name).or_insert(caller.ends_ms);
@@ -25,7 +25,7 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     let own = facts.own.as_ref();
     let others = latest.into_iter().filter(|(name, _)| own.is_none_or(|own| own.name != *name));
     let others = others.filter_map(|(name, ends_ms)| {
-        let when = certificate_when(now_ms, ends_ms);
+        let when = expiry_text(now_ms, ends_ms);
         certificate_severity(now_ms, ends_ms)?;
         let what = format!("the certificate of `{name}` {when}");
         let remedy = format!("`asterctl pki renew {name}`, and give {name} the new files");
@@ -33,13 +33,14 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
             Symptom::new(Check::Certs, Severity::Warning, format!("certificate {name}"), what).remedy(remedy),
         )
     });
-    others.chain(own.and_then(|own| yours(now_ms, own))).collect()
+    others.chain(own.and_then(|own| own_symptom(now_ms, own))).collect()
 }
 
-fn yours(now_ms: u64, own: &OwnCertificate) -> Option<Symptom> {
+fn own_symptom(now_ms: u64, own: &OwnCertificate) -> Option<Symptom> {
     let OwnCertificate { name, ends_ms } = own;
     let severity = certificate_severity(now_ms, *ends_ms)?;
-    let what = format!("your certificate, `{name}`, {}", certificate_when(now_ms, *ends_ms));
-    let remedy = format!("`asterctl pki renew {name}` where the authority's key is, then use the new files");
+    let what = format!("your certificate, `{name}`, {}", expiry_text(now_ms, *ends_ms));
+    let remedy =
+        format!("`asterctl pki renew {name}` on the machine with the CA's key, then use the new files");
     Some(Symptom::new(Check::Certs, severity, format!("certificate {name}"), what).remedy(remedy))
 }

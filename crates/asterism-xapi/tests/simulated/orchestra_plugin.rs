@@ -1,5 +1,4 @@
-//! Networks of Xen Orchestra's plugin: seen with their tunnels, taken over and given back; and the plugin
-//! itself.
+//! Observing, adopting and releasing networks of Xen Orchestra's plugin, and detecting the plugin.
 
 use std::{collections::BTreeMap, thread, time::Duration};
 
@@ -66,7 +65,7 @@ async fn a_network_of_the_plugins_is_marked_beside_its_keys_and_unmarked() {
     assert_eq!(count(&simulator, "network.add_to_other_config"), 1);
     let other = PoolCall::MarkNetwork { network: network.clone(), key: key(2) };
     let refused = session.call(other).await;
-    assert!(reason(&refused).contains("another one"), "{refused:?}");
+    assert!(reason(&refused).contains("already belongs to"), "{refused:?}");
 
     let hide = PoolCall::HideNetwork { network: network.clone() };
     for _ in 0..2 {
@@ -86,7 +85,7 @@ async fn a_network_of_the_plugins_is_marked_beside_its_keys_and_unmarked() {
     assert_eq!(keys(&simulator, network), before, "as the plugin left it");
 }
 
-/// Whoever was cut off in the middle has lost nothing.
+/// An interrupted call loses no key.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_that_is_half_hidden_is_hidden_or_given_back_whole() {
     let simulator = start(spec(2));
@@ -123,9 +122,9 @@ fn answer_as_plugin(simulator: &Simulator) {
     });
 }
 
-/// Keys of Xen Orchestra are there while it is connected, and those of its plugin for ever.
+/// Xen Orchestra's keys exist while it is connected, and the plugin's keys are never removed.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_plugin_is_at_work_where_it_answers_to_a_change() {
+async fn the_plugin_is_active_if_it_reacts_to_a_change() {
     for is_loaded in [false, true] {
         let simulator = start(spec(2));
         make_as_plugin(&simulator);

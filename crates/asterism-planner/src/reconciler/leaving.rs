@@ -27,7 +27,8 @@ pub(super) fn keep_used(
             View { picture, network }.peers().filter(|peer| !wanted.contains(*peer)).collect();
         for peer in unwanted {
             let is_above = is_to_be_left(lanes, targets, network, host, peer);
-            if !is_above && !is_to_be_left(lanes, targets, network, peer, host) {
+            // If both ends use it as their uplink, it leads to no root, and neither end would drain it.
+            if is_above == is_to_be_left(lanes, targets, network, peer, host) {
                 continue;
             }
             let tunnel = View { picture, network }.tunnel(peer);

@@ -17,7 +17,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    ClusterIdentity, NetworkState, NodeId, StoredError, Timestamp, decode_state, encode_state, stored::digest,
+    ClusterIdentity, NetworkState, NodeId, StoredError, Timestamp, decode_state, encode_state, hex,
+    stored::digest,
 };
 
 const MAGIC: &str = "asterism-snapshot ";
@@ -155,7 +156,7 @@ fn line(bytes: &[u8]) -> Result<(&[u8], &[u8]), BackupError> {
 }
 
 fn sum(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(bytes))
 }
 
 #[cfg(test)]

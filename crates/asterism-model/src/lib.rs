@@ -14,6 +14,7 @@ pub mod address;
 pub mod adoption;
 pub mod apply;
 pub mod audit;
+pub mod backoff;
 pub mod backup;
 pub mod caller;
 pub mod clocks;
@@ -24,6 +25,7 @@ pub mod endpoint;
 pub mod error_text;
 pub mod event;
 pub mod fence;
+pub mod hex;
 pub mod id;
 pub mod invariant;
 pub mod inventory;
@@ -54,6 +56,7 @@ pub mod xapi;
 pub use address::{AddressError, HostPort, Machine};
 pub use adoption::{AdoptedNetwork, AdoptedPoolSpec, Adoption, AdoptionSpec};
 pub use audit::{AuditEntry, AuditResult};
+pub use backoff::Backoff;
 pub use caller::{AccessRole, Caller};
 pub use command::{
     Command, Effect, HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, Operation,
@@ -80,7 +83,7 @@ pub use observed::{
     PluginPort, PoolBridge,
 };
 pub use ovs_version::OvsVersion;
-pub use pool::{Datapath, Host, Pool, Transport, Uplinks};
+pub use pool::{Datapath, ETHERNET_MTU, Host, Pool, Transport, Uplinks};
 pub use pool_objects::{
     CallOutcome, ObjectRef, ObservedAuthority, ObservedController, ObservedPool, ObservedPoolHost,
     ObservedPoolNetwork, ObservedTransport, ObservedTunnel, ObservedVm, PluginNetwork, PoolAdoption,

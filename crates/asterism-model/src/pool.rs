@@ -9,6 +9,9 @@ use crate::{
     network::is_default,
 };
 
+/// The usual MTU of Ethernet, which VMs and most transports have.
+pub const ETHERNET_MTU: u16 = 1500;
+
 /// A set of hosts that are managed together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pool {

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::error::Category;
 use sha2::{Digest as _, Sha256};
 
-use crate::{Command, NetworkState};
+use crate::{Command, NetworkState, hex};
 
 /// The version that is written.
 pub const VERSION: u32 = 1;
@@ -92,7 +92,7 @@ pub fn stored_size(part: &impl Serialize) -> usize {
 
 /// SHA-256 of the stored form, in hexadecimal: equal on all replicas at equal index.
 pub fn digest(state: &NetworkState) -> String {
-    Sha256::digest(encode_state(state)).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(encode_state(state)))
 }
 
 fn encode<T: Serialize>(value: &T) -> Vec<u8> {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    PoolAuthority, PoolInventory, SealedSecret, Timestamp, XapiUuid, address::is_authority,
+    PoolAuthority, PoolInventory, SealedSecret, Timestamp, XapiUuid, address::is_authority, hex,
     network::is_default,
 };
 
@@ -143,16 +143,8 @@ impl FromStr for CertificateFingerprint {
     type Err = FingerprintError;
 
     fn from_str(text: &str) -> Result<Self, FingerprintError> {
-        let error = || FingerprintError(text.to_owned());
-        let digits = text.replace(':', "");
-        if digits.len() != 64 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-            return Err(error());
-        }
-        let mut bytes = [0; 32];
-        for (index, byte) in bytes.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&digits[2 * index..2 * index + 2], 16).map_err(|_| error())?;
-        }
-        Ok(Self(bytes))
+        let bytes = hex::decode(&text.replace(':', "")).and_then(|bytes| bytes.try_into().ok());
+        bytes.map(Self).ok_or_else(|| FingerprintError(text.to_owned()))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{backoff::Backoff, codec::Limits, rpc::Liveness, tls::TlsConfig};
+use crate::{Backoff, codec::Limits, rpc::Liveness, tls::TlsConfig};
 
 /// Settings of one host's session. The defaults suit a host in the same region.
 #[derive(Debug, Clone)]

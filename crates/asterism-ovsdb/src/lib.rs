@@ -16,7 +16,6 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-pub mod backoff;
 pub mod changes;
 pub mod codec;
 pub mod config;
@@ -41,7 +40,7 @@ pub mod tls;
 pub mod transaction;
 pub mod value;
 
-pub use backoff::Backoff;
+pub use asterism_model::Backoff;
 pub use codec::Limits;
 pub use config::SessionConfig;
 pub use connection::{ConnectError, DialerError};

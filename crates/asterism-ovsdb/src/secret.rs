@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use asterism_model::{HostId, SecretId, target::SECRET_OPTION};
+use asterism_model::{HostId, SecretId, hex, target::SECRET_OPTION};
 use openssl::sha::sha256;
 
 /// Digits of an id, of a key and of a check.
@@ -24,7 +24,7 @@ impl TunnelSecret {
     /// Of a key that comes from the cluster's secret of that id.
     pub fn new(id: SecretId, key: &[u8; 32]) -> Self {
         let mut text = id.to_string();
-        text.extend(key.iter().map(|byte| format!("{byte:02x}")));
+        text.push_str(&hex::encode(key));
         let check = check_of(&text);
         text.push_str(&check);
         Self(text)
@@ -90,7 +90,7 @@ fn id_of(text: &str) -> &str {
 }
 
 fn check_of(text: &str) -> String {
-    sha256(text.as_bytes())[..PARTS.2 / 2].iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&sha256(text.as_bytes())[..PARTS.2 / 2])
 }
 
 #[cfg(test)]

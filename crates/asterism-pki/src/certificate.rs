@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use asterism_model::{AccessRole, NodeId};
+use asterism_model::{AccessRole, NodeId, hex};
 use openssl::{
     asn1::{Asn1Time, Asn1TimeRef},
     error::ErrorStack,
@@ -168,7 +168,7 @@ impl Certificate {
     /// SHA-256 of the certificate, in hexadecimal.
     pub fn fingerprint(&self) -> String {
         let digest = self.x509.digest(MessageDigest::sha256());
-        digest.map(|digest| digest.iter().map(|byte| format!("{byte:02x}")).collect()).unwrap_or_default()
+        digest.map(|digest| hex::encode(&digest)).unwrap_or_default()
     }
 
     pub fn is_valid_at(&self, now: i64) -> bool {

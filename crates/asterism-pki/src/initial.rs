@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use asterism_model::{AccessRole, Name};
+use asterism_model::{AccessRole, Name, hex};
 use openssl::rand::rand_bytes;
 
 use crate::{Authority, Keys, PkiError, Subject, files};
@@ -65,5 +65,5 @@ fn cluster_key() -> Result<String, PkiError> {
     let mut key = [0; CLUSTER_KEY_BYTES];
     rand_bytes(&mut key)
         .map_err(|source| PkiError::OpenSsl { doing: "drawing the cluster's key", source })?;
-    Ok(key.iter().map(|byte| format!("{byte:02x}")).chain(["\n".to_owned()]).collect())
+    Ok(hex::encode(&key) + "\n")
 }

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_model::{XapiAddress, XapiUuid};
 
-use crate::{backoff::Backoff, secret::Secret, tls::Trust};
+use crate::{Backoff, secret::Secret, tls::Trust};
 
 /// How to reach one pool, and how patiently.
 #[derive(Debug, Clone)]

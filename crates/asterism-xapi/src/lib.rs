@@ -28,7 +28,6 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
-pub mod backoff;
 mod calls;
 pub mod config;
 pub mod connection;
@@ -55,7 +54,7 @@ pub mod tls;
 pub mod vif_map;
 mod watch;
 
-pub use backoff::Backoff;
+pub use asterism_model::Backoff;
 pub use config::{Deadlines, Limits, XapiConfig};
 pub use error::{CallError, NotXapi, XapiError};
 pub use failure::{FailureKind, XapiFailure};

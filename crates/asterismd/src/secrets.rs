@@ -9,7 +9,7 @@
 use std::{fmt, fs, path::Path, sync::Arc};
 
 use anyhow::{Context as _, bail};
-use asterism_model::{SealedSecret, SecretOwner, text};
+use asterism_model::{SealedSecret, SecretOwner, hex, text};
 use asterism_pki::files::require_private;
 use openssl::{
     error::ErrorStack,
@@ -156,13 +156,13 @@ impl fmt::Debug for Keyring {
 
 impl ClusterKey {
     fn parse(digits: &str) -> Option<Self> {
-        let bytes = unhex(digits).map(Zeroizing::new)?;
+        let bytes = hex::decode(digits).map(Zeroizing::new)?;
         <[u8; KEY]>::try_from(bytes.as_slice()).ok().map(Self::new)
     }
 
     fn new(key: [u8; KEY]) -> Self {
         let key = Zeroizing::new(key);
-        let id = hex(&sha256(&*key)[..4]);
+        let id = hex::encode(&sha256(&*key)[..4]);
         Self { key: Arc::new(key), id }
     }
 
@@ -191,7 +191,7 @@ impl ClusterKey {
         before: &SealedSecret,
         secret: &Secret,
     ) -> Result<SealedSecret, SecretError> {
-        let sealed = unhex(&before.sealed).ok_or(SecretError::Damaged)?;
+        let sealed = hex::decode(&before.sealed).ok_or(SecretError::Damaged)?;
         let nonce = sealed.first_chunk::<NONCE>().ok_or(SecretError::Damaged)?;
         self.seal_with(*nonce, owner, secret)
     }
@@ -212,11 +212,11 @@ impl ClusterKey {
             &mut tag,
         )?;
         let sealed = [nonce.as_slice(), &text, &tag].concat();
-        Ok(SealedSecret { key: self.id.clone(), sealed: hex(&sealed) })
+        Ok(SealedSecret { key: self.id.clone(), sealed: hex::encode(&sealed) })
     }
 
     fn open(&self, owner: SecretOwner, secret: &SealedSecret) -> Result<Secret, SecretError> {
-        let sealed = unhex(&secret.sealed).ok_or(SecretError::Damaged)?;
+        let sealed = hex::decode(&secret.sealed).ok_or(SecretError::Damaged)?;
         let (nonce, rest) = sealed.split_at_checked(NONCE).ok_or(SecretError::Damaged)?;
         let text = rest.len().checked_sub(TAG).ok_or(SecretError::Damaged)?;
         let (text, tag) = rest.split_at(text);
@@ -232,18 +232,6 @@ impl fmt::Debug for ClusterKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ClusterKey({})", self.id)
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    let is_hex = text.len().is_multiple_of(2) && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-    if !is_hex {
-        return None;
-    }
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).ok()).collect()
 }
 
 #[cfg(test)]
@@ -337,7 +325,7 @@ mod tests {
             "{shown}"
         );
         let stored = serde_json::to_string(&sealed).unwrap();
-        assert!(!stored.contains("hunter2") && !stored.contains(&hex(b"hunter2")), "{stored}");
+        assert!(!stored.contains("hunter2") && !stored.contains(&hex::encode(b"hunter2")), "{stored}");
     }
 
     #[test]

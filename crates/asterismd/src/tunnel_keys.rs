@@ -5,7 +5,7 @@
 //! and as long as the hash, which is what the first step is there to make. One key for a pair, whatever kinds
 //! of tunnels they have: an IPsec daemon knows a peer by its address, and offers one key to it.
 
-use asterism_model::{HostDiff, HostId, NetworkState, Protection, SealedSecret, SecretOwner};
+use asterism_model::{HostDiff, HostId, NetworkState, Protection, SealedSecret, SecretOwner, hex};
 use asterism_ovsdb::{TunnelSecret, TunnelSecrets};
 use openssl::{error::ErrorStack, hash::MessageDigest, pkey::PKey, rand::rand_bytes, sign::Signer};
 
@@ -18,7 +18,7 @@ use crate::secrets::{ClusterKey, Keyring, Secret, SecretError};
 pub fn new_secret(key: &ClusterKey) -> Result<SealedSecret, SecretError> {
     let mut bytes = [0; 32];
     rand_bytes(&mut bytes)?;
-    let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+    let text = hex::encode(&bytes);
     key.seal(SecretOwner::Tunnels, &Secret::new(text))
 }
 

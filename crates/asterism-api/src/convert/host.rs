@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use asterism_model::{
-    Host, HostChange, HostRef, HostSpec, Name, NetworkState, Pool, Refusal, Transport, TransportChange,
-    TransportName, pool::Standing,
+    ETHERNET_MTU, Host, HostChange, HostRef, HostSpec, Name, NetworkState, Pool, Refusal, Transport,
+    TransportChange, TransportName, pool::Standing,
 };
 
 use super::{
@@ -15,9 +15,6 @@ use super::{
     xapi::{xapi_host, xapi_pool},
 };
 use crate::{ApiError, v1};
-
-/// What a transport carries unless told otherwise, in bytes.
-const ETHERNET_MTU: u16 = 1500;
 
 /// The host of an `AddHost`, and the pool that it joins.
 pub(super) fn host_spec_from_proto(message: &v1::AddHost) -> Result<(Name, HostSpec), FieldError> {

@@ -1,10 +1,10 @@
 //! Changes a host in place while VMs run on it. The same rules apply as for a new host. Its tunnels follow
 //! from the state, so nothing else is necessary here.
 
-use super::{Applied, network::ETHERNET_MTU};
+use super::Applied;
 use crate::{
-    Effect, EventKind, Host, HostChange, HostRef, NetworkState, Refusal, Transport, TransportChange,
-    TransportName, pool::Standing,
+    ETHERNET_MTU, Effect, EventKind, Host, HostChange, HostRef, NetworkState, Refusal, Transport,
+    TransportChange, TransportName, pool::Standing,
 };
 
 impl NetworkState {

@@ -7,17 +7,15 @@ use std::{
 
 use super::{Applied, exhausted};
 use crate::{
-    Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name, NetworkChange,
-    NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId, PrivateNetwork,
-    Refusal, Shape, Transport, TransportName, Vni, target::MAX_ID,
+    ETHERNET_MTU, Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name,
+    NetworkChange, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId,
+    PrivateNetwork, Refusal, Shape, Transport, TransportName, Vni, target::MAX_ID,
 };
 
 /// Four times the largest installation that is measured.
 const MAX_NETWORKS: usize = 4096;
 /// Every IPv4 host must take packets of this size (RFC 791 §3.1).
 const MIN_MTU: u16 = 576;
-/// The usual MTU of Ethernet, which VMs and most transports have.
-pub(super) const ETHERNET_MTU: u16 = 1500;
 
 impl NetworkState {
     pub(super) fn create_network(&mut self, spec: &NetworkSpec) -> Applied {

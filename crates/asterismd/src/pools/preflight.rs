@@ -7,15 +7,13 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use asterism_api::v1::{CheckItem, Severity};
 use asterism_model::{
-    CertificateFingerprint, Encapsulation, Name, OvsVersion,
+    CertificateFingerprint, ETHERNET_MTU, Encapsulation, Name, OvsVersion,
     pool_objects::{AUTHORITY_FILE, UNINSTALL_AUTHORITY},
 };
 use asterism_xapi::{PoolSurvey, SurveyedHost, SurveyedNetwork};
 
 use super::Port;
 
-/// What a private network's guests expect of Ethernet, in bytes.
-const ETHERNET: i64 = 1500;
 /// XAPI's product version that first knew VXLAN.
 const VXLAN_SINCE: (u32, u32) = (8, 2);
 /// The first with a supported Open vSwitch, 2.17; 8.2 has 2.5.
@@ -269,7 +267,7 @@ fn mtu(network: &SurveyedNetwork) -> CheckItem {
     let any = addresses.copied().next().unwrap_or(IpAddr::from([0, 0, 0, 0]));
     let inner = network.mtu - i64::from(Encapsulation::Vxlan.overhead(any));
     let text = format!("over {}, of MTU {}, VMs get {inner} bytes by VXLAN", shown(network), network.mtu);
-    if inner >= ETHERNET {
+    if inner >= i64::from(ETHERNET_MTU) {
         return item(Severity::Ok, "mtu", text, "");
     }
     item(Severity::Note, "mtu", text, "a transport with jumbo frames gives VMs the usual 1500")

@@ -12,10 +12,10 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-planner", &["asterism-model"]),
     ("asterism-recording", &["asterism-model", "asterism-planner"]),
     ("asterism-pki", &["asterism-model"]),
-    // asterism-pki, here and below, where it is not told: in tests only.
+    // asterism-raft and asterism-api use asterism-pki in tests only.
     ("asterism-raft", &["asterism-model", "asterism-pki"]),
     ("asterism-ovsdb", &["asterism-model", "asterism-pki"]),
-    ("asterism-xapi", &["asterism-model", "asterism-xapi-sim"]),
+    ("asterism-xapi", &["asterism-model", "asterism-pki", "asterism-xapi-sim"]),
     ("asterism-api", &["asterism-model", "asterism-pki"]),
     ("asterism-xapi-sim", &[]),
     ("asterism-lab", &["asterism-model", "asterism-api", "asterism-pki", "asterism-xapi-sim"]),

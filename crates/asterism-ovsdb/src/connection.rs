@@ -5,6 +5,7 @@
 use std::{io, pin::Pin, sync::Arc, time::Duration};
 
 use asterism_model::OvsdbEndpoint;
+use asterism_pki::tls::TlsConnector;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpStream, UnixStream},
@@ -12,7 +13,7 @@ use tokio::{
 };
 use tokio_openssl::SslStream;
 
-use crate::tls::{TlsConfig, TlsConfigError, TlsConnector, TlsError};
+use crate::tls::{TlsConfig, TlsConfigError, TlsError};
 
 /// A connected stream of either kind.
 pub trait Stream: AsyncRead + AsyncWrite + Send {}
@@ -78,7 +79,8 @@ impl Dialer {
     ) -> Result<Self, DialerError> {
         let tls = match (&endpoint, tls) {
             (OvsdbEndpoint::Ssl(_), Some(config)) => Some(
-                TlsConnector::new(config)
+                config
+                    .connector()
                     .map_err(|source| DialerError::Tls { endpoint: endpoint.clone(), source })?,
             ),
             (OvsdbEndpoint::Ssl(_), None) => return Err(DialerError::TlsMissing { endpoint }),
@@ -140,7 +142,7 @@ impl Dialer {
         let ssl = tls.session().map_err(|error| tls_error(TlsError::Library(error)))?;
         let mut stream = SslStream::new(ssl, stream).map_err(|error| tls_error(TlsError::Library(error)))?;
         match timeout(self.deadline, Pin::new(&mut stream).connect()).await {
-            Ok(Ok(())) => tls.verify(stream.ssl()).map_err(tls_error)?,
+            Ok(Ok(())) => tls.verify(stream.ssl()).map(drop).map_err(tls_error)?,
             Ok(Err(error)) => return Err(tls_error(tls.explain(stream.ssl(), error))),
             Err(_) => {
                 return Err(ConnectError::HandshakeTimedOut {

@@ -50,4 +50,4 @@ pub use host_session::{
 };
 pub use rpc::Liveness;
 pub use secret::{TunnelSecret, TunnelSecrets};
-pub use tls::{Fingerprint, Identity, TlsConfig, TlsConfigError, Trust};
+pub use tls::{Identity, TlsConfig, TlsConfigError, Trust};

@@ -17,6 +17,7 @@ mod initial;
 mod pem;
 mod signing;
 mod subject;
+pub mod tls;
 
 pub use authority::{Authority, Issued, Keys};
 pub use certificate::{Certificate, Holder};

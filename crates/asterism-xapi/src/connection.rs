@@ -94,7 +94,7 @@ impl<S: AsyncRead + AsyncWrite + Send> Stream for S {}
 
 impl Dialer {
     pub(crate) fn new(address: XapiAddress, trust: &Trust, deadline: Duration) -> Result<Self, TrustError> {
-        let tls = if address.is_https() { Some(TlsConnector::new(trust)?) } else { None };
+        let tls = if address.is_https() { Some(trust.connector()?) } else { None };
         Ok(Self { address, tls, deadline })
     }
 

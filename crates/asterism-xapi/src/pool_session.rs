@@ -24,7 +24,7 @@ use crate::{
     config::XapiConfig,
     error::XapiError,
     pool_task::PoolTask,
-    tls::{TlsConnector, Trust, TrustError},
+    tls::{Trust, TrustError},
 };
 
 /// Calls that may wait to be begun.
@@ -159,7 +159,7 @@ fn check_trust(config: &XapiConfig) -> Result<(), TrustError> {
         if config.trust == Trust::Observe {
             return Err(TrustError::AnyCertificate);
         }
-        TlsConnector::new(&config.trust)?;
+        config.trust.connector()?;
     }
     Ok(())
 }

@@ -3,7 +3,8 @@
 use std::fs;
 
 use asterism_model::{OvsdbEndpoint, chain};
-use asterism_ovsdb::{Fingerprint, HostSession, Identity, SessionConfig, TlsConfig, Trust};
+use asterism_ovsdb::{HostSession, Identity, SessionConfig, TlsConfig, Trust};
+use asterism_pki::tls::fingerprint_of_pem;
 use tempfile::TempDir;
 
 use crate::{
@@ -84,10 +85,10 @@ async fn each_suite_of_xcp_ng_is_enough_alone_and_so_is_a_modern_one() {
 async fn a_pinned_certificate_needs_no_authority_and_another_is_refused_by_name() {
     let certificates = Certificates::new();
     let server = certificates.serve(&XCP_NG.join(":"));
-    let found = Fingerprint::of_pem(&certificates.host.certificate).unwrap();
+    let found = fingerprint_of_pem(&certificates.host.certificate).unwrap();
     picture(&open_tls(&server, certificates.config(Trust::Pinned(found))), |_| true).await;
 
-    let pin = Fingerprint::of_pem(&certificates.controller.certificate).unwrap();
+    let pin = fingerprint_of_pem(&certificates.controller.certificate).unwrap();
     let error = last_error(&open_tls(&server, certificates.config(Trust::Pinned(pin)))).await;
     assert!(error.contains(&format!("has fingerprint {found}, expected {pin}")), "{error}");
 }

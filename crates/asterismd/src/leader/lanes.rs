@@ -140,7 +140,7 @@ impl Lanes {
             return Ok(self.config.clone());
         };
         let trust = match trust {
-            HostTrust::Certificate(fingerprint) => Trust::Pinned(fingerprint.into()),
+            HostTrust::Certificate(fingerprint) => Trust::Pinned(fingerprint),
             HostTrust::Authority(pem) => Trust::Authority { pem: pem.as_bytes().to_owned() },
             HostTrust::Untold => {
                 return Err(

@@ -26,7 +26,7 @@ use tokio_rustls::rustls::{
 };
 use tracing::{info, warn};
 
-use crate::{admin::AdminForwarder, clock::Clock, pools::HostIdentity, secrets::Keyring};
+use crate::{clock::Clock, peers::PeerClients, pools::HostIdentity, secrets::Keyring};
 
 pub use files::{CredentialFiles, CredentialTexts, HostFiles, TlsTexts};
 
@@ -189,7 +189,7 @@ pub struct Keeper {
     pub files: CredentialFiles,
     pub every: Duration,
     pub peers: Arc<TlsPeers>,
-    pub forwarder: AdminForwarder,
+    pub clients: PeerClients,
     pub clock: Clock,
     pub standing: watch::Sender<Standing>,
 }
@@ -251,7 +251,7 @@ impl Keeper {
         }
         let TlsTexts { ca, certificate, key } = &credentials.texts.tls;
         self.peers.update_credentials(ca, certificate, key)?;
-        self.forwarder.update_credentials(credentials.security());
+        self.clients.update_credentials(credentials.security());
         info!(days_left = (credentials.ends() - self.now()) / asterism_pki::DAY, "certificates reloaded");
         self.standing.send_replace(Standing { credentials: Arc::new(credentials), problem: None });
         Ok(())

@@ -13,15 +13,19 @@ pub mod backups;
 mod busy;
 pub mod clock;
 pub mod config;
+pub mod consensus;
+pub mod counters;
 pub mod credentials;
 pub mod dev;
 pub mod ending;
 pub mod leader;
 pub mod listener;
+mod live;
 pub mod logging;
 pub mod members;
 pub mod metrics;
 mod notify;
+pub mod peers;
 pub mod pools;
 mod ports;
 pub mod recover;
@@ -29,6 +33,7 @@ pub mod renewal;
 pub mod secrets;
 mod server;
 pub mod startup;
+pub mod status;
 pub mod timekeeping;
 pub mod traces;
 pub mod tunnel_keys;
@@ -47,15 +52,15 @@ use tracing::{error, info, warn};
 
 pub use config::Config;
 
-use admin::AdminForwarder;
 use agreement::Compared;
 use backups::BackupStanding;
 use clock::Clock;
+use counters::Counters;
 use credentials::{Keeper, Standing};
 use ending::Exit;
 use leader::{LeaderThreads, LeaderView};
-use metrics::Counters;
 use notify::Supervisor;
+use peers::PeerClients;
 use server::Serving;
 use startup::Startup;
 use traces::Traces;
@@ -108,7 +113,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     for problem in refused.iter().chain(credentials.exposed()) {
         warn!(problem, "problem with certificates or keys");
     }
-    let forwarder = AdminForwarder::new(credentials.security());
+    let clients = PeerClients::new(credentials.security());
     let (standing, watch_standing) = watch::channel(Standing { credentials, problem: None });
     info!(node = %config.node, cluster = %config.cluster, version = env!("CARGO_PKG_VERSION"), listen = %config.listen,
         "replica started");
@@ -153,7 +158,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         files: config.files.clone(),
         every: config.reload_every,
         peers,
-        forwarder: forwarder.clone(),
+        clients: clients.clone(),
         clock: clock.clone(),
         standing,
     };
@@ -164,7 +169,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         replica: replica.clone(),
         clock,
         view: watch_view,
-        forwarder,
+        clients,
         credentials: watch_standing,
         counters,
         traces: traces.clone(),

@@ -1,6 +1,6 @@
 //! The one port of a replica: consensus, the admin service, health and reflection, under mutual TLS.
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{future::Future, time::Duration};
 
 use anyhow::Context as _;
 use asterism_api::v1;
@@ -12,15 +12,19 @@ use tracing::error;
 use crate::{
     Config,
     access::{Denied, Gate, SeenCallers, WriteRate},
-    admin::{AdminForwarder, AdminService, receipts},
-    agreement::{self, Compared, Digests},
+    admin::{AdminService, Handles},
+    agreement::{self, Compared},
     clock::Clock,
     config::Limits,
+    consensus::Consensus,
+    counters::Counters,
     credentials::Standing,
-    leader::LeaderView,
+    leader::LeaderWatch,
     listener,
-    metrics::{self, Counters, Metrics},
+    metrics::{self, Metrics},
+    peers::PeerClients,
     ports::Listeners,
+    status::{Digests, LocalStatus, Statuses},
     traces::Traces,
     vitals::Vitals,
 };
@@ -32,8 +36,8 @@ const KEEP_ALIVE: Duration = Duration::from_secs(10);
 pub struct Parts {
     pub replica: Replica,
     pub clock: Clock,
-    pub view: watch::Receiver<Arc<LeaderView>>,
-    pub forwarder: AdminForwarder,
+    pub view: LeaderWatch,
+    pub clients: PeerClients,
     pub credentials: watch::Receiver<Standing>,
     pub counters: Counters,
     pub traces: Traces,
@@ -60,10 +64,11 @@ pub async fn serve(
 ) -> anyhow::Result<
     Serving<impl Future<Output = ()> + Send + 'static, impl Future<Output = String> + Send + 'static>,
 > {
-    let Parts { replica, clock, view, forwarder, credentials, counters, traces, vitals, compared } = parts;
+    let Parts { replica, clock, view, clients, credentials, counters, traces, vitals, compared } = parts;
     let failover = config.failover();
     let Limits { connections, requests, request_bytes, writes_per_second } = config.limits;
-    let denied = Denied::start(replica.clone(), clock.clone(), forwarder.clone());
+    let consensus = Consensus { node: config.node, replica: replica.clone(), clock: clock.clone(), failover };
+    let denied = Denied::start(consensus.clone(), clients.clone());
     let callers = SeenCallers::default();
     let gate =
         Gate::new(replica.clone(), clock.clone(), callers.clone(), WriteRate::new(writes_per_second), denied);
@@ -71,35 +76,36 @@ pub async fn serve(
         replica: replica.clone(),
         clock: clock.clone(),
         view: view.clone(),
-        counters: counters.clone(),
+        counters,
         vitals: vitals.clone(),
         failover,
         compared: compared.subscribe(),
     };
     let digests = Digests::default();
-    let (receipts, reported) = receipts(counters);
-    let admin = AdminService {
-        node: config.node,
-        cluster: config.cluster.clone(),
+    let local = LocalStatus {
         replica: replica.clone(),
         clock,
-        timeouts: config.settings.timeouts,
-        session: config.sessions.liveness.until_given_up(),
-        failover,
-        view,
-        stopped: stopped.clone(),
-        forwarder,
-        pools: config.pools.clone(),
+        view: view.clone(),
         credentials: credentials.clone(),
-        receipts,
-        traces,
         vitals,
         callers,
         digests: digests.clone(),
-        metrics: metrics.clone(),
     };
-    let agreement = agreement::run(admin.clone(), digests, compared, config.data_dir.clone());
-    let measuring = admin.clone().measure_receipts(reported);
+    let statuses = Statuses::new(config.node, local, clients.clone());
+    let agreement =
+        agreement::run(consensus.clone(), statuses.clone(), digests, compared, config.data_dir.clone());
+    let handles = Handles {
+        consensus,
+        statuses,
+        peers: clients,
+        view,
+        credentials: credentials.clone(),
+        metrics: metrics.clone(),
+        traces,
+        stopped: stopped.clone(),
+    };
+    let (admin, timer) = AdminService::new(config, handles);
+    let measuring = timer.run(stopped.clone());
     let scraping = listeners.metrics.map(|listener| metrics::serve(listener, metrics, stopped.clone()));
     let admin = v1::AdminServer::new(admin).max_decoding_message_size(request_bytes);
     let (health, health_service) = tonic_health::server::health_reporter();

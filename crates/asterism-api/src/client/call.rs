@@ -88,6 +88,7 @@ unary! {
     ListAuditRequest => list_audit -> ListAuditResponse, ReadOnly;
     VerifyRequest => verify -> Verification, ReadOnly;
     WhatIfRequest => what_if -> Forecast, ReadOnly;
+    ReportDeniedRequest => report_denied -> ReportDeniedResponse, Unsafe;
     SaveSnapshotRequest => save_snapshot -> SnapshotFile, ReadOnly;
 }
 

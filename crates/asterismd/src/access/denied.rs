@@ -7,7 +7,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_api::{ApiError, v1};
 use asterism_model::{Caller, Operation};
-use asterism_raft::{ProposeError, Replica};
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout},
@@ -15,7 +14,10 @@ use tokio::{
 use tonic::Request;
 use tracing::{debug, warn};
 
-use crate::{admin::AdminForwarder, clock::Clock};
+use crate::{
+    consensus::{Consensus, DEADLINE, proposal_failure},
+    peers::PeerClients,
+};
 
 /// Denials that may wait for the log.
 const QUEUE: usize = 16;
@@ -23,8 +25,6 @@ const QUEUE: usize = 16;
 const QUIET: Duration = Duration::from_secs(60);
 /// Callers and methods that are remembered.
 const REMEMBERED: usize = 1024;
-/// How long the log may take to keep one.
-const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Where the gate puts them.
 #[derive(Clone)]
@@ -34,9 +34,9 @@ pub struct Denied {
 
 impl Denied {
     /// The way to the trail; ends with the last handle.
-    pub fn start(replica: Replica, clock: Clock, forwarder: AdminForwarder) -> Self {
+    pub fn start(consensus: Consensus, peers: PeerClients) -> Self {
         let (queue, notes) = mpsc::channel(QUEUE);
-        tokio::spawn(keep(notes, replica, clock, forwarder));
+        tokio::spawn(keep(notes, consensus, peers));
         Self { queue }
     }
 
@@ -49,12 +49,7 @@ impl Denied {
     }
 }
 
-async fn keep(
-    mut notes: mpsc::Receiver<(Caller, String)>,
-    replica: Replica,
-    clock: Clock,
-    forwarder: AdminForwarder,
-) {
+async fn keep(mut notes: mpsc::Receiver<(Caller, String)>, consensus: Consensus, peers: PeerClients) {
     let mut told: BTreeMap<(String, String), Instant> = BTreeMap::new();
     while let Some((caller, method)) = notes.recv().await {
         let now = Instant::now();
@@ -64,27 +59,26 @@ async fn keep(
             continue;
         }
         told.insert(about, now);
-        if let Err(error) = pass_on(&replica, &clock, &forwarder, caller, method).await {
+        if let Err(error) = pass_on(&consensus, &peers, caller, method).await {
             debug!(%error, "denial not written to the audit trail");
         }
     }
 }
 
 async fn pass_on(
-    replica: &Replica,
-    clock: &Clock,
-    forwarder: &AdminForwarder,
+    consensus: &Consensus,
+    peers: &PeerClients,
     caller: Caller,
     method: String,
 ) -> Result<(), ApiError> {
-    let leadership = replica.watch_leadership().borrow().clone();
+    let leadership = consensus.replica.watch_leadership().borrow().clone();
     if leadership.is_leader {
-        return report(replica, clock, caller, method).await.map_err(crate::admin::proposal_failure);
+        return report(consensus, caller, method).await;
     }
     let Some(leader) = leadership.leader else { return Err(ApiError::NotLeader { leader: None }) };
     let Caller { name, role, from } = caller;
     let report = v1::ReportDeniedRequest { method, name, role: role.to_string(), from };
-    let mut admin = forwarder.admin(&leader)?;
+    let mut admin = peers.admin(&leader)?;
     match timeout(DEADLINE, admin.report_denied(Request::new(report))).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(status)) => Err(ApiError::Internal(status.message().to_owned())),
@@ -96,12 +90,12 @@ async fn pass_on(
 ///
 /// # Errors
 /// As any proposal.
-pub async fn report(
-    replica: &Replica,
-    clock: &Clock,
-    caller: Caller,
-    method: String,
-) -> Result<(), ProposeError> {
+pub async fn report(consensus: &Consensus, caller: Caller, method: String) -> Result<(), ApiError> {
     let operation = Operation::RecordDenied { method };
-    replica.propose_for(caller, operation, None, clock.wall(), DEADLINE).await.map(drop)
+    consensus
+        .replica
+        .propose_for(caller, operation, None, consensus.clock.wall(), DEADLINE)
+        .await
+        .map(drop)
+        .map_err(proposal_failure)
 }

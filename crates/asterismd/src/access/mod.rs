@@ -216,6 +216,9 @@ where
                 if let Some(caller) = caller {
                     request.extensions_mut().insert(caller);
                 }
+                if let Some(answered_by) = table::answered_by(request.uri().path()) {
+                    request.extensions_mut().insert(answered_by);
+                }
                 Either::Left(self.service.call(request))
             }
             Err(error) => {

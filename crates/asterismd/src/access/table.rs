@@ -1,6 +1,8 @@
-//! What each call needs. A call that is not listed needs an admin; a test walks the services and finds those
-//! that are missing.
+//! The access table: who may make each call, and which replica answers it.
+//!
+//! A call that is not listed needs an admin. A test compares the table with the service definition.
 
+use AnsweredBy::{Leader, LeaderUnlessStale, NamedNode, OutgoingLeader, Receiver};
 use Effect::{Changes, Reads};
 use asterism_model::AccessRole::{self, Admin, Operator, Viewer};
 
@@ -15,6 +17,20 @@ pub enum Need {
     NodeOr(AccessRole),
 }
 
+/// Which replica answers a call. The router of the admin service forwards the request there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum AnsweredBy {
+    /// The replica that receives the request.
+    Receiver,
+    Leader,
+    /// The leader, or the receiver if the request's `consistency` is `STALE`.
+    LeaderUnlessStale,
+    /// The leader, although another replica leads by the time it answers.
+    OutgoingLeader,
+    /// The replica in the request's `node`, or the receiver if that is 0.
+    NamedNode,
+}
+
 /// The service of replicas among themselves. It checks besides that each is the node that it says.
 const RAFT: &str = "/asterism.raft.v1.Raft/";
 const ADMIN: &str = "/asterism.admin.v1.Admin/";
@@ -26,45 +42,48 @@ enum Effect {
     Changes,
 }
 
+type Row = (&'static str, Effect, Need, AnsweredBy);
+
 /// The calls of the admin service.
-const CALLS: &[(&str, Effect, Need)] = &[
+const CALLS: &[Row] = &[
     // Replicas ask one another how they are.
-    ("GetClusterStatus", Reads, Need::NodeOr(Viewer)),
+    ("GetClusterStatus", Reads, Need::NodeOr(Viewer), Receiver),
     // What it commits changes nothing, so that monitoring may ask.
-    ("Probe", Reads, Need::Role(Viewer)),
-    ("GetMetrics", Reads, Need::Role(Viewer)),
-    ("ListPools", Reads, Need::Role(Viewer)),
-    ("ListHosts", Reads, Need::Role(Viewer)),
-    ("ListNetworks", Reads, Need::Role(Viewer)),
-    ("ListVms", Reads, Need::Role(Viewer)),
-    ("GetTopology", Reads, Need::Role(Viewer)),
-    ("GetPlan", Reads, Need::Role(Viewer)),
-    ("GetSettings", Reads, Need::Role(Viewer)),
-    ("Explain", Reads, Need::Role(Viewer)),
-    ("Verify", Reads, Need::Role(Viewer)),
-    ("WhatIf", Reads, Need::Role(Viewer)),
-    ("WatchEvents", Reads, Need::Role(Viewer)),
-    ("Await", Reads, Need::Role(Viewer)),
+    ("Probe", Reads, Need::Role(Viewer), Leader),
+    ("GetMetrics", Reads, Need::Role(Viewer), NamedNode),
+    ("ListPools", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("ListHosts", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("ListNetworks", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("ListVms", Reads, Need::Role(Viewer), Leader),
+    ("GetTopology", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("GetPlan", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("GetSettings", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("Explain", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("Verify", Reads, Need::Role(Viewer), Leader),
+    ("WhatIf", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("WatchEvents", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("Await", Reads, Need::Role(Viewer), Leader),
     // It tells who works on the cluster, and from where.
-    ("ListAudit", Reads, Need::Role(Operator)),
-    ("Write", Changes, Need::Role(Operator)),
-    ("AddXapiPool", Changes, Need::Role(Operator)),
-    ("ChangeXapiAccess", Changes, Need::Role(Operator)),
-    ("RotateKeys", Changes, Need::Role(Operator)),
+    ("ListAudit", Reads, Need::Role(Operator), LeaderUnlessStale),
+    ("Write", Changes, Need::Role(Operator), Leader),
+    ("AddXapiPool", Changes, Need::Role(Operator), Leader),
+    ("ChangeXapiAccess", Changes, Need::Role(Operator), Leader),
+    ("RotateKeys", Changes, Need::Role(Operator), Leader),
     // It dials where it is told to. A stored account that works there is tried again from then on.
-    ("CheckPool", Reads, Need::Role(Operator)),
-    ("MapVifs", Reads, Need::Role(Operator)),
-    ("Adopt", Changes, Need::Role(Operator)),
-    ("InitCluster", Changes, Need::Role(Admin)),
-    ("ChangeMembers", Changes, Need::Role(Admin)),
-    ("TransferLeadership", Changes, Need::Role(Admin)),
-    ("FinalizeUpgrade", Changes, Need::Role(Admin)),
-    ("RotateSecrets", Changes, Need::Role(Admin)),
+    ("CheckPool", Reads, Need::Role(Operator), Leader),
+    ("MapVifs", Reads, Need::Role(Operator), Leader),
+    ("Adopt", Changes, Need::Role(Operator), Leader),
+    ("InitCluster", Changes, Need::Role(Admin), Receiver),
+    ("ChangeMembers", Changes, Need::Role(Admin), Leader),
+    ("TransferLeadership", Changes, Need::Role(Admin), OutgoingLeader),
+    ("FinalizeUpgrade", Changes, Need::Role(Admin), Leader),
+    ("RotateSecrets", Changes, Need::Role(Admin), Leader),
     // The whole state, with sealed passwords in it.
-    ("SaveSnapshot", Reads, Need::Role(Admin)),
-    ("RestoreSnapshot", Changes, Need::Role(Admin)),
-    ("AcceptDataLoss", Changes, Need::Role(Admin)),
-    ("ReportDenied", Changes, Need::Node),
+    ("SaveSnapshot", Reads, Need::Role(Admin), LeaderUnlessStale),
+    ("RestoreSnapshot", Changes, Need::Role(Admin), Leader),
+    ("AcceptDataLoss", Changes, Need::Role(Admin), Leader),
+    // Replicas send it directly to the leader.
+    ("ReportDenied", Changes, Need::Node, Receiver),
 ];
 
 /// Services that say no more than that the replica is there, and what it can be asked.
@@ -79,16 +98,22 @@ pub fn need(path: &str) -> Need {
         return Need::NodeOr(Viewer);
     }
     let listed = path.strip_prefix(ADMIN).and_then(find);
-    listed.map_or(Need::Role(Admin), |(_, need)| need)
+    listed.map_or(Need::Role(Admin), |(_, _, need, _)| need)
 }
 
 /// Whether it may change something, as far as is known.
 pub fn is_change(path: &str) -> bool {
-    path.strip_prefix(ADMIN).is_some_and(|method| find(method).is_none_or(|(effect, _)| effect == Changes))
+    path.strip_prefix(ADMIN)
+        .is_some_and(|method| find(method).is_none_or(|(_, effect, ..)| effect == Changes))
 }
 
-fn find(method: &str) -> Option<(Effect, Need)> {
-    CALLS.iter().find(|(name, ..)| *name == method).map(|(_, effect, need)| (*effect, *need))
+/// Which replica answers the call to this path; `None` if the call is not listed.
+pub fn answered_by(path: &str) -> Option<AnsweredBy> {
+    path.strip_prefix(ADMIN).and_then(find).map(|(.., answered_by)| answered_by)
+}
+
+fn find(method: &str) -> Option<Row> {
+    CALLS.iter().find(|(name, ..)| *name == method).copied()
 }
 
 /// The last part of a path: `Write`.
@@ -122,8 +147,21 @@ mod tests {
     }
 
     #[test]
+    fn exactly_the_requests_with_a_consistency_may_be_stale() {
+        let files = FileDescriptorSet::decode(v1::FILE_DESCRIPTOR_SET).unwrap().file;
+        let messages = || files.iter().flat_map(|file| &file.message_type);
+        for call in files.iter().flat_map(|file| &file.service).flat_map(|service| &service.method) {
+            let input = call.input_type().rsplit('.').next().unwrap();
+            let request = messages().find(|message| message.name() == input).unwrap();
+            let has_consistency = request.field.iter().any(|field| field.name() == "consistency");
+            let listed = answered_by(&format!("{ADMIN}{}", call.name()));
+            assert_eq!(listed == Some(LeaderUnlessStale), has_consistency, "{}", call.name());
+        }
+    }
+
+    #[test]
     fn what_a_viewer_may_call_changes_nothing() {
-        for (name, _, need) in CALLS {
+        for (name, _, need, _) in CALLS {
             let path = format!("{ADMIN}{name}");
             let is_for_viewers = matches!(need, Need::Role(Viewer) | Need::NodeOr(Viewer));
             assert!(!is_for_viewers || !is_change(&path), "{name}");

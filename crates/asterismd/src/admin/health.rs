@@ -1,79 +1,152 @@
-//! Tests whether the log accepts entries, and returns metrics of a replica.
+//! Reports the status of the cluster's replicas, and tests whether the log accepts entries.
 
-use asterism_api::{ApiError, FieldError, v1};
-use asterism_model::{NodeId, Operation, Reply, SettingsChange};
-use asterism_raft::Peer;
+use asterism_api::{ApiError, convert, v1};
+use asterism_model::{Invitation, MemberRole, NodeId, Operation, Reply, SettingsChange};
+use asterism_raft::{MemberStatus, Peer};
+use futures::future::join_all;
 use tokio::time::Instant;
-use tonic::Request;
 
-use super::{AdminService, DEADLINE, forward, proposal_failure};
-use crate::vitals::Process;
+use crate::{
+    consensus::Consensus,
+    members::{CAUGHT_UP, waits_for},
+    renewal,
+    status::Statuses,
+};
 
-impl AdminService {
+/// Answers questions about the replicas.
+pub struct Health {
+    consensus: Consensus,
+    statuses: Statuses,
+}
+
+impl Health {
+    pub fn new(consensus: Consensus, statuses: Statuses) -> Self {
+        Self { consensus, statuses }
+    }
+
     /// Commits an entry that changes nothing: it sets the settings to their current values. This replica
     /// leads, or did a moment ago.
-    pub(super) async fn probe_log(&self) -> Result<v1::ProbeAnswer, ApiError> {
+    pub async fn probe_log(&self) -> Result<v1::ProbeAnswer, ApiError> {
         let start = Instant::now();
         let nothing = Operation::ChangeSettings(SettingsChange::default());
-        let proposed = self.replica.propose(nothing, None, self.clock.wall(), DEADLINE).await;
-        let proposed = proposed.map_err(proposal_failure)?;
+        let proposed = self.consensus.propose(nothing).await?;
         let took_us = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
         match proposed.reply {
             Reply::Applied { .. } => {
-                Ok(v1::ProbeAnswer { node: self.node.0, index: proposed.index, took_us })
+                Ok(v1::ProbeAnswer { node: self.consensus.node.0, index: proposed.index, took_us })
             }
             Reply::Refused(refusal) => Err(refusal.into()),
         }
     }
 
-    /// The other replica whose metrics are requested, if it is not this one.
-    pub(super) fn whose_metrics(
-        &self,
-        request: &Request<v1::GetMetricsRequest>,
-    ) -> Result<Option<Peer>, ApiError> {
-        let node = NodeId(request.get_ref().node);
-        if node == NodeId(0) || node == self.node {
-            return Ok(None);
+    pub async fn cluster_status(&self, local: bool) -> v1::ClusterStatus {
+        let status = self.consensus.status();
+        let mut members = status.members.clone();
+        if members.is_empty() {
+            members.push(MemberStatus {
+                peer: Peer { node: self.consensus.node, address: String::new() },
+                voter: false,
+                matched: None,
+                lag: None,
+                last_heard: None,
+            });
         }
-        let members = self.replica.status().members;
-        match members.into_iter().find(|member| member.peer.node == node) {
-            Some(member) if !forward::was_passed_on(request) => Ok(Some(member.peer)),
-            Some(_) | None => {
-                let problem = format_args!("{} is no replica of this cluster", node.0);
-                Err(FieldError::new("node", problem).into())
-            }
+        let asked = members.iter().filter(|member| !local || member.peer.node == self.consensus.node);
+        let replicas = join_all(asked.map(|member| self.replica_status(member))).await;
+        let state = self.consensus.state();
+        v1::ClusterStatus {
+            cluster_id: state.cluster().map(|cluster| cluster.id.to_string()),
+            name: state.cluster().map(|cluster| cluster.name.to_string()),
+            node: self.consensus.node.0,
+            leader: status.leader.map(|leader| leader.node.0),
+            replicas,
+            settings: state.cluster().map(|_| convert::settings(state.settings())),
+            invited: if local { Vec::new() } else { self.invited(&status.members).await },
+            waiting_for: if status.members.is_empty() {
+                waits_for(self.consensus.node, "HOST:PORT")
+            } else {
+                String::new()
+            },
+            feature_level: state.level().number(),
+            secrets: Some(convert::secrets(&state)),
+            clock_ms: state.clock().0,
         }
     }
 
-    pub(super) fn own_vitals(&self) -> v1::Vitals {
-        let process = Process::now();
-        let now = self.clock.machine();
-        let ends = self.vitals.certificates().into_iter();
-        v1::Vitals {
-            now_ms: now.0,
-            disk: self.vitals.disk().map(|disk| v1::Disk {
-                size_bytes: disk.size,
-                free_bytes: disk.free,
-                free_min_bytes: disk.min,
-            }),
-            certificates: ends
-                .map(|it| v1::CertificateEnd { key: it.key.to_owned(), ends_ms: it.ends.0 })
-                .collect(),
-            backups: self.vitals.backups().map(|backups| v1::Backups {
-                last_ms: backups.last.map_or(0, |last| last.0),
-                overdue: backups.overdue(now).unwrap_or_default(),
-            }),
-            callers: self
-                .callers
-                .ending(i64::try_from(now.0 / 1000).unwrap_or(i64::MAX))
-                .into_iter()
-                .map(|(name, ends)| v1::CallerCertificate {
-                    name,
-                    ends_ms: u64::try_from(ends).unwrap_or(0).saturating_mul(1000),
-                })
-                .collect(),
-            resident_bytes: process.resident_bytes,
-            open_files: u32::try_from(process.open_files).unwrap_or(u32::MAX),
+    async fn replica_status(&self, member: &MemberStatus) -> v1::Replica {
+        let asked = Instant::now();
+        let is_own = member.peer.node == self.consensus.node;
+        let refused = self.refusal_of(member.peer.node);
+        let status = if is_own {
+            v1::replica::Status::Reachable(self.statuses.own_status().await)
+        } else {
+            match self.statuses.ask(&member.peer).await {
+                Ok(mut status) => {
+                    status.lag = member.lag.filter(|_| refused.is_empty());
+                    v1::replica::Status::Reachable(status)
+                }
+                Err(why) => v1::replica::Status::Unreachable(why),
+            }
+        };
+        let (clock_ahead_ms, round_trip_ms) = match &status {
+            v1::replica::Status::Reachable(_) if is_own => (Some(0), Some(0)),
+            v1::replica::Status::Reachable(status) => self.statuses.clock_of(status, asked.elapsed()),
+            v1::replica::Status::Unreachable(_) => (None, None),
+        };
+        v1::Replica {
+            clock_ahead_ms,
+            round_trip_ms,
+            node: member.peer.node.0,
+            address: member.peer.address.clone(),
+            is_voter: member.voter,
+            status: Some(status),
+            is_drained: self.consensus.state().membership().drained().contains(&member.peer.node),
+            refused,
+        }
+    }
+
+    /// Why a member's data directory is refused, as far as this replica knows.
+    fn refusal_of(&self, node: NodeId) -> String {
+        if node == self.consensus.node {
+            return self.consensus.replica.refusal().unwrap_or_default();
+        }
+        let refused = self.consensus.replica.refused_members(renewal::LATELY);
+        refused.get(&node).map(|refused| renewal::describe(node, refused)).unwrap_or_default()
+    }
+
+    /// The nodes that are joining, and what they wait for.
+    async fn invited(&self, members: &[MemberStatus]) -> Vec<v1::InvitedMember> {
+        let view = self.consensus.replica.read_stale();
+        let membership = view.state.membership();
+        let invited = membership.invited().iter().chain(membership.renewing());
+        let invited = invited.map(|(node, invitation)| async {
+            v1::InvitedMember {
+                node: node.0,
+                address: invitation.address.clone(),
+                as_learner: invitation.role == MemberRole::Learner,
+                replaces: invitation.replaces.map(|old| old.0),
+                waiting_for: self.invitation_waits_for(*node, invitation, members).await,
+            }
+        });
+        join_all(invited).await
+    }
+
+    async fn invitation_waits_for(
+        &self,
+        node: NodeId,
+        invitation: &Invitation,
+        members: &[MemberStatus],
+    ) -> String {
+        if let Some(member) = members.iter().find(|member| member.peer.node == node) {
+            return match member.lag {
+                Some(lag) if lag > CAUGHT_UP => format!("it is catching up and lacks {lag} entries"),
+                Some(_) | None => "the leader makes it a voter".to_owned(),
+            };
+        }
+        let peer = Peer { node, address: invitation.address.clone() };
+        match self.statuses.ask(&peer).await {
+            Ok(_) => "it answers, and the leader adds it".to_owned(),
+            Err(why) => format!("its start: {why}"),
         }
     }
 }

@@ -5,16 +5,19 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_api::{ApiError, FieldError, Reason, v1};
 use asterism_model::{
-    Caller, HostPort, Invitation, MemberChange, MemberRole, NodeId, Operation, Reply,
+    Caller, HostPort, Invitation, MemberChange, MemberRole, Name, NodeId, Operation, Reply,
     clocks::{CLOCK_TOLERANCE_MS, Gap},
 };
 use asterism_raft::{MemberStatus, MembershipError, Peer, Status, TransferError};
-use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 use v1::change_members_request::Change;
 
-use super::{AdminService, DEADLINE};
-use crate::members::{CAUGHT_UP, Electorate, MAX_VOTERS, waits_for};
+use super::propose::Proposer;
+use crate::{
+    consensus::{Consensus, DEADLINE},
+    members::{Electorate, MAX_VOTERS},
+    status::Statuses,
+};
 
 /// How long a transfer of leadership may take, including the time for a voter to catch up.
 const HAND_OVER: Duration = Duration::from_secs(10);
@@ -23,8 +26,20 @@ const REMOVAL: Duration = Duration::from_secs(15);
 /// The interval for checking a removal.
 const LOOK: Duration = Duration::from_millis(100);
 
-impl AdminService {
-    pub(super) async fn change_membership(
+/// Changes the membership, and transfers leadership.
+pub struct Members {
+    cluster: Name,
+    consensus: Consensus,
+    proposer: Proposer,
+    statuses: Statuses,
+}
+
+impl Members {
+    pub fn new(cluster: Name, consensus: Consensus, proposer: Proposer, statuses: Statuses) -> Self {
+        Self { cluster, consensus, proposer, statuses }
+    }
+
+    pub async fn change_membership(
         &self,
         caller: &Caller,
         request: v1::ChangeMembersRequest,
@@ -60,8 +75,8 @@ impl AdminService {
         let address = HostPort::reachable(&add.address).map_err(|error| FieldError::new("address", error))?;
         let add = &v1::AddMember { address: address.to_string(), ..add.clone() };
         let role = if add.as_learner { MemberRole::Learner } else { MemberRole::Voter };
-        let status = self.replica.status();
-        let view = self.replica.read_stale();
+        let status = self.consensus.status();
+        let view = self.consensus.replica.read_stale();
         let membership = view.state.membership();
         if let Some(known) = find(&status, node) {
             return self.is_there_already(known, add, replaces, &status);
@@ -127,13 +142,13 @@ impl AdminService {
     }
 
     fn is_replacing(&self, node: NodeId, old: NodeId) -> bool {
-        let view = self.replica.read_stale();
+        let view = self.consensus.replica.read_stale();
         view.state.membership().invited().get(&node).is_some_and(|invited| invited.replaces == Some(old))
     }
 
     async fn promote_member(&self, caller: &Caller, node: NodeId) -> Result<Vec<String>, ApiError> {
-        let status = self.replica.status();
-        let view = self.replica.read_stale();
+        let status = self.consensus.status();
+        let view = self.consensus.replica.read_stale();
         let invited = view.state.membership().invited().get(&node);
         let address = match (find(&status, node), invited) {
             (Some(member), _) if member.voter => return Ok(vec![format!("node {node} is already a voter")]),
@@ -154,14 +169,14 @@ impl AdminService {
     }
 
     async fn demote_member(&self, node: NodeId, force: bool) -> Result<Vec<String>, ApiError> {
-        let status = self.replica.status();
+        let status = self.consensus.status();
         let member = find(&status, node).ok_or_else(|| unknown(&status, node))?;
         if !member.voter {
             return Ok(vec![format!("node {node} is already a learner")]);
         }
         let warnings = self.check_departure(node, force).await?;
         self.hand_over_before_leaving(node).await?;
-        self.replica.demote(node, DEADLINE).await.map_err(membership_failure)?;
+        self.consensus.replica.demote(node, DEADLINE).await.map_err(membership_failure)?;
         Ok(warnings)
     }
 
@@ -171,8 +186,8 @@ impl AdminService {
         node: NodeId,
         force: bool,
     ) -> Result<Vec<String>, ApiError> {
-        let status = self.replica.status();
-        let view = self.replica.read_stale();
+        let status = self.consensus.status();
+        let view = self.consensus.replica.read_stale();
         let membership = view.state.membership();
         let is_invited = membership.invited().contains_key(&node);
         let Some(member) = find(&status, node) else {
@@ -198,10 +213,10 @@ impl AdminService {
     async fn wait_until_gone(&self, node: NodeId) -> Result<(), ApiError> {
         let start = Instant::now();
         loop {
-            if find(&self.replica.status(), node).is_none() {
+            if find(&self.consensus.status(), node).is_none() {
                 return Ok(());
             }
-            match self.replica.remove_member(node, DEADLINE).await {
+            match self.consensus.replica.remove_member(node, DEADLINE).await {
                 Ok(()) => return Ok(()),
                 Err(MembershipError::Refused { .. }) if start.elapsed() < REMOVAL => sleep(LOOK).await,
                 Err(error) => return Err(membership_failure(error)),
@@ -210,11 +225,11 @@ impl AdminService {
     }
 
     async fn drain_member(&self, caller: &Caller, node: NodeId) -> Result<Vec<String>, ApiError> {
-        let status = self.replica.status();
+        let status = self.consensus.status();
         require_voter(&status, node)?;
         let voters = status.members.iter().filter(|member| member.voter);
         let voters: BTreeSet<NodeId> = voters.map(|member| member.peer.node).collect();
-        let view = self.replica.read_stale();
+        let view = self.consensus.replica.read_stale();
         let mut drained = view.state.membership().drained().clone();
         drained.insert(node);
         let drained = drained.intersection(&voters).count();
@@ -231,19 +246,16 @@ impl AdminService {
         self.propose_change(caller, MemberChange::Drain { node }).await
     }
 
-    pub(super) async fn hand_over(
-        &self,
-        to: Option<u64>,
-    ) -> Result<v1::TransferLeadershipResponse, ApiError> {
+    pub async fn hand_over(&self, to: Option<u64>) -> Result<v1::TransferLeadershipResponse, ApiError> {
         let to = to.map(NodeId);
-        let status = self.replica.status();
-        let taken = match find(&status, self.node) {
-            Some(own) if to == Some(self.node) => own.peer.clone(),
+        let status = self.consensus.status();
+        let taken = match find(&status, self.consensus.node) {
+            Some(own) if to == Some(self.consensus.node) => own.peer.clone(),
             Some(_) | None => {
                 if let Some(member) = to.and_then(|to| find(&status, to)) {
                     self.check_clock(&member.peer).await?;
                 }
-                self.replica.transfer_leadership(to, HAND_OVER).await.map_err(transfer_failure)?
+                self.consensus.replica.transfer_leadership(to, HAND_OVER).await.map_err(transfer_failure)?
             }
         };
         Ok(v1::TransferLeadershipResponse { leader: taken.node.0, address: taken.address })
@@ -253,10 +265,10 @@ impl AdminService {
     /// that does not answer.
     async fn check_clock(&self, peer: &Peer) -> Result<(), ApiError> {
         let asked = Instant::now();
-        let Ok(status) = self.ask(peer).await else { return Ok(()) };
-        let (Some(ahead), _) = self.clock_of(&status, asked.elapsed()) else { return Ok(()) };
-        let its = self.clock.machine().0.saturating_add_signed(ahead);
-        let agreed = self.clock.wall().0;
+        let Ok(status) = self.statuses.ask(peer).await else { return Ok(()) };
+        let (Some(ahead), _) = self.statuses.clock_of(&status, asked.elapsed()) else { return Ok(()) };
+        let its = self.consensus.clock.machine().0.saturating_add_signed(ahead);
+        let agreed = self.consensus.clock.wall().0;
         if its.abs_diff(agreed) <= CLOCK_TOLERANCE_MS {
             return Ok(());
         }
@@ -273,16 +285,17 @@ impl AdminService {
     /// A leader that is about to lose its vote transfers leadership first; the next leader is then asked
     /// again.
     async fn hand_over_before_leaving(&self, node: NodeId) -> Result<(), ApiError> {
-        if node != self.node {
+        if node != self.consensus.node {
             return Ok(());
         }
-        let taken = self.replica.transfer_leadership(None, HAND_OVER).await.map_err(transfer_failure)?;
+        let taken =
+            self.consensus.replica.transfer_leadership(None, HAND_OVER).await.map_err(transfer_failure)?;
         Err(ApiError::NotLeader { leader: Some((taken.node, taken.address)) })
     }
 
     /// Whether the others keep a quorum without it.
     async fn check_departure(&self, node: NodeId, force: bool) -> Result<Vec<String>, ApiError> {
-        let electorate = Electorate::ask(&self.replica, self.failover).await;
+        let electorate = Electorate::ask(&self.consensus.replica, self.consensus.failover).await;
         match electorate.after(None, &BTreeSet::from([node])) {
             Ok(after) => Ok(even(after.voters.len()).into_iter().collect()),
             Err(problem) if force => Ok(vec![problem]),
@@ -293,51 +306,10 @@ impl AdminService {
     async fn propose_change(&self, caller: &Caller, change: MemberChange) -> Result<Vec<String>, ApiError> {
         tracing::info!(?change, by = %caller, "member change requested");
         let operation = Operation::ChangeMembers(change);
-        match self.propose_for(caller.clone(), operation, None).await?.reply {
+        match self.proposer.propose(caller.clone(), operation, None).await?.reply {
             Reply::Applied { .. } => Ok(Vec::new()),
             Reply::Refused(refusal) => Err(refusal.into()),
         }
-    }
-
-    /// The nodes that are joining, and what they wait for.
-    pub(super) async fn invited(&self, members: &[MemberStatus]) -> Vec<v1::InvitedMember> {
-        let view = self.replica.read_stale();
-        let membership = view.state.membership();
-        let invited = membership.invited().iter().chain(membership.renewing());
-        let invited = invited.map(|(node, invitation)| async {
-            v1::InvitedMember {
-                node: node.0,
-                address: invitation.address.clone(),
-                as_learner: invitation.role == MemberRole::Learner,
-                replaces: invitation.replaces.map(|old| old.0),
-                waiting_for: self.invitation_waits_for(*node, invitation, members).await,
-            }
-        });
-        join_all(invited).await
-    }
-
-    async fn invitation_waits_for(
-        &self,
-        node: NodeId,
-        invitation: &Invitation,
-        members: &[MemberStatus],
-    ) -> String {
-        if let Some(member) = members.iter().find(|member| member.peer.node == node) {
-            return match member.lag {
-                Some(lag) if lag > CAUGHT_UP => format!("it is catching up and lacks {lag} entries"),
-                Some(_) | None => "the leader makes it a voter".to_owned(),
-            };
-        }
-        let peer = Peer { node, address: invitation.address.clone() };
-        match self.ask(&peer).await {
-            Ok(_) => "it answers, and the leader adds it".to_owned(),
-            Err(why) => format!("its start: {why}"),
-        }
-    }
-
-    /// What a replica that is not a member waits for.
-    pub(super) fn waits_for(&self) -> String {
-        waits_for(self.node, "HOST:PORT")
     }
 }
 

@@ -1,24 +1,51 @@
-//! Proposes changes to the log, and converts the results for the API.
+//! Proposes operators' changes to the log.
 
-use asterism_api::{ApiError, FieldError, Reason};
+use std::time::Duration;
+
+use asterism_api::{ApiError, Reason};
 use asterism_model::{Caller, Operation, Refusal, RequestId};
 use asterism_raft::{ProposeError, Proposed};
 
-use super::{
-    AdminService, DEADLINE, MINORITY,
-    upgrade::{behind, highest},
+use crate::{
+    consensus::{Consensus, DEADLINE, proposal_failure},
+    status::{
+        Statuses,
+        levels::{behind, highest},
+    },
 };
 
-impl AdminService {
+/// Proposes changes. If a change needs a higher feature level, the error names the outdated replicas.
+#[derive(Clone)]
+pub struct Proposer {
+    consensus: Consensus,
+    statuses: Statuses,
+}
+
+impl Proposer {
+    pub fn new(consensus: Consensus, statuses: Statuses) -> Self {
+        Self { consensus, statuses }
+    }
+
     /// Proposes an operator's change, and waits until it is applied.
-    pub(super) async fn propose_for(
+    pub async fn propose(
         &self,
         caller: Caller,
         operation: Operation,
         request: Option<RequestId>,
     ) -> Result<Proposed, ApiError> {
-        let proposed =
-            self.replica.propose_for(caller, operation, request, self.clock.wall(), DEADLINE).await;
+        self.propose_within(DEADLINE, caller, operation, request).await
+    }
+
+    /// Like [`Self::propose`], with another deadline.
+    pub async fn propose_within(
+        &self,
+        deadline: Duration,
+        caller: Caller,
+        operation: Operation,
+        request: Option<RequestId>,
+    ) -> Result<Proposed, ApiError> {
+        let Consensus { replica, clock, .. } = &self.consensus;
+        let proposed = replica.propose_for(caller, operation, request, clock.wall(), deadline).await;
         match proposed {
             Err(ProposeError::Closed(refusal)) => Err(self.closed(refusal).await),
             proposed => proposed.map_err(proposal_failure),
@@ -26,27 +53,13 @@ impl AdminService {
     }
 
     /// The refusal, with the replicas that prevent the change.
-    pub(super) async fn closed(&self, refusal: Refusal) -> ApiError {
-        let members = self.ask_members().await;
+    async fn closed(&self, refusal: Refusal) -> ApiError {
+        let members = self.statuses.ask_members().await;
         let behind = behind(&members, highest(&members));
         if behind.is_empty() {
             return refusal.into();
         }
         let problem = format!("{refusal}. Not yet: {}", behind.join("; "));
         ApiError::Members { reason: Reason::FeatureClosed, problem }
-    }
-}
-
-pub(crate) fn proposal_failure(error: ProposeError) -> ApiError {
-    match error {
-        ProposeError::NotLeader { leader } => {
-            ApiError::NotLeader { leader: leader.map(|peer| (peer.node, peer.address)) }
-        }
-        ProposeError::NoQuorum => ApiError::NoQuorum(MINORITY.into()),
-        error @ ProposeError::TooLarge { .. } => ApiError::Invalid(FieldError::new("operation", error)),
-        ProposeError::Closed(refusal) => refusal.into(),
-        ProposeError::Busy => ApiError::Busy("too many changes are in progress".into()),
-        ProposeError::Unknown { reason } => ApiError::OutcomeUnknown(reason),
-        ProposeError::Stopped(why) => ApiError::Stopped(why.to_string()),
     }
 }

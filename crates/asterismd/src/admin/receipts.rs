@@ -8,13 +8,14 @@
 use std::{collections::VecDeque, time::Duration};
 
 use asterism_api::v1::{self, Stage};
+use asterism_raft::Replica;
 use tokio::{
-    sync::mpsc,
+    sync::{mpsc, watch},
     time::{Instant, sleep, timeout},
 };
 
-use super::AdminService;
-use crate::{metrics::Counters, traces::Trace};
+use super::progress::ProgressTracker;
+use crate::{counters::Counters, leader::LeaderWatch, traces::Trace};
 
 /// How many changes may wait for the task.
 const QUEUE: usize = 256;
@@ -32,8 +33,14 @@ pub struct Receipts {
     counters: Counters,
 }
 
-/// The receiving end, for the task.
-pub struct Reported(mpsc::Receiver<Change>);
+/// The task that measures committed changes.
+pub struct ReceiptTimer {
+    committed: mpsc::Receiver<Change>,
+    counters: Counters,
+    progress: ProgressTracker,
+    replica: Replica,
+    view: LeaderWatch,
+}
 
 struct Change {
     revision: u64,
@@ -42,15 +49,23 @@ struct Change {
     trace: Trace,
 }
 
-/// Creates both ends.
-pub fn receipts(counters: Counters) -> (Receipts, Reported) {
-    let (committed, reported) = mpsc::channel(QUEUE);
-    (Receipts { committed, counters }, Reported(reported))
+/// Creates the task and its handle.
+pub fn receipts(
+    counters: Counters,
+    progress: ProgressTracker,
+    replica: Replica,
+    view: LeaderWatch,
+) -> (Receipts, ReceiptTimer) {
+    let (sender, committed) = mpsc::channel(QUEUE);
+    (
+        Receipts { committed: sender, counters: counters.clone() },
+        ReceiptTimer { committed, counters, progress, replica, view },
+    )
 }
 
 impl Receipts {
     /// A change that was requested at `since` was committed as this revision.
-    pub(super) fn committed(&self, revision: u64, since: Instant, trace: Trace) {
+    pub fn committed(&self, revision: u64, since: Instant, trace: Trace) {
         self.counters.wrote("applied");
         self.counters.received("committed", since.elapsed().as_secs_f64());
         // Not measured if there are too many at a time.
@@ -58,49 +73,48 @@ impl Receipts {
     }
 
     /// The state refused a change.
-    pub(super) fn refused(&self) {
+    pub fn refused(&self) {
         self.counters.wrote("refused");
     }
 
     /// A change was not committed, as far as is known.
-    pub(super) fn failed(&self) {
+    pub fn failed(&self) {
         self.counters.wrote("failed");
     }
 }
 
-impl AdminService {
+impl ReceiptTimer {
     /// Measures changes until the replica stops.
-    pub(crate) async fn measure_receipts(self, reported: Reported) {
-        let mut stopped = self.stopped.clone();
+    pub async fn run(mut self, mut stopped: watch::Receiver<bool>) {
         tokio::select! {
-            () = self.look_after(reported.0) => {}
+            () = self.measure_changes() => {}
             _ = stopped.wait_for(|stopped| *stopped) => {}
         }
     }
 
-    async fn look_after(&self, mut reported: mpsc::Receiver<Change>) {
+    async fn measure_changes(&mut self) {
         let mut view = self.view.clone();
         let mut open: VecDeque<Change> = VecDeque::new();
         loop {
             if open.is_empty() {
-                match reported.recv().await {
+                match self.committed.recv().await {
                     Some(change) => open.push_back(change),
                     None => return,
                 }
             }
-            while let Ok(change) = reported.try_recv() {
+            while let Ok(change) = self.committed.try_recv() {
                 open.push_back(change);
             }
             view.mark_unchanged();
-            self.look(&mut open);
+            self.check(&mut open);
             sleep(PAUSE).await;
             // The next check shows whether it changed.
             let _ = timeout(LOOK_AGAIN, view.changed()).await;
         }
     }
 
-    fn look(&self, open: &mut VecDeque<Change>) {
-        let shown = self.leader_view();
+    fn check(&self, open: &mut VecDeque<Change>) {
+        let shown = self.view.borrow().clone();
         let Some(leading) = &shown.leading else {
             // A new leader measures its own changes.
             if !self.replica.watch_leadership().borrow().is_leader {
@@ -110,8 +124,8 @@ impl AdminService {
         };
         let request =
             v1::AwaitRequest { revision: 0, stage: Stage::Verified.into(), include_unreachable: false };
-        let progress = self.measure(leading, &request);
-        let counters = &self.receipts.counters;
+        let progress = self.progress.measure(leading, &request);
+        let counters = &self.counters;
         open.retain_mut(|change| {
             let is_seen = change.revision <= progress.revision;
             let has_reached = |stage: Stage| is_seen && progress.stage >= stage.into();

@@ -2,29 +2,45 @@
 
 use asterism_api::{ApiError, Reason, v1};
 use asterism_model::{Caller, NetworkState, Operation, Reply, ResealedSecret, SecretOwner};
+use tokio::sync::watch;
 use tracing::info;
 
-use super::{AdminService, upgrade::Asked};
+use super::propose::Proposer;
 use crate::{
+    consensus::Consensus,
+    credentials::Standing,
     pools::no_cluster_key,
     secrets::{Keyring, SecretError},
+    status::{MemberReport, Statuses},
 };
 
 /// How many secrets one log entry encrypts again. This is far below the size limit of an entry, and operators
 /// see the progress.
 const BATCH: usize = 100;
 
-impl AdminService {
-    /// The keys that this replica has now.
-    pub(super) fn keys(&self) -> Result<Keyring, ApiError> {
-        self.credentials.borrow().credentials.keys.clone().ok_or_else(no_cluster_key)
+/// Encrypts the secrets with the newest cluster key.
+pub struct KeyRotation {
+    consensus: Consensus,
+    proposer: Proposer,
+    statuses: Statuses,
+    credentials: watch::Receiver<Standing>,
+}
+
+impl KeyRotation {
+    pub fn new(
+        consensus: Consensus,
+        proposer: Proposer,
+        statuses: Statuses,
+        credentials: watch::Receiver<Standing>,
+    ) -> Self {
+        Self { consensus, proposer, statuses, credentials }
     }
 
     /// Called on the leader.
-    pub(super) async fn seal_anew(&self, caller: Caller) -> Result<v1::RotateSecretsResponse, ApiError> {
-        let keys = self.keys()?;
+    pub async fn rotate(&self, caller: Caller) -> Result<v1::RotateSecretsResponse, ApiError> {
+        let keys = cluster_keys(&self.credentials)?;
         let key_id = keys.newest().id().to_owned();
-        let lacking = lacking(&self.ask_members().await, &key_id);
+        let lacking = lacking(&self.statuses.ask_members().await, &key_id);
         if !lacking.is_empty() {
             let problem = format!(
                 "the leader's newest key, {key_id}, is not on every replica: {}; append it to the file of `[secrets] \
@@ -33,19 +49,24 @@ impl AdminService {
             );
             return Err(ApiError::Members { reason: Reason::KeyMissing, problem });
         }
-        let state = self.read().await?.state;
+        let state = self.consensus.read().await?.state;
         let work =
             reseal(&state, &keys).map_err(|error| ApiError::Internal(asterism_model::chain(&error)))?;
         let resealed = u32::try_from(work.secrets.len()).unwrap_or(u32::MAX);
         if resealed > 0 || state.secrets_key() != Some(key_id.as_str()) {
             let operation = Operation::ResealSecrets { key_id: key_id.clone(), secrets: work.secrets };
-            if let Reply::Refused(refusal) = self.propose_for(caller, operation, None).await?.reply {
+            if let Reply::Refused(refusal) = self.proposer.propose(caller, operation, None).await?.reply {
                 return Err(refusal.into());
             }
             info!(key = key_id, resealed, left = work.left, "secrets encrypted with the new cluster key");
         }
         Ok(v1::RotateSecretsResponse { key_id, resealed, left: work.left, lost: work.lost })
     }
+}
+
+/// The cluster keys that this replica has now.
+pub(super) fn cluster_keys(credentials: &watch::Receiver<Standing>) -> Result<Keyring, ApiError> {
+    credentials.borrow().credentials.keys.clone().ok_or_else(no_cluster_key)
 }
 
 /// What one call does, and what is left afterwards.
@@ -83,7 +104,7 @@ fn describe(state: &NetworkState, owner: SecretOwner) -> String {
 }
 
 /// The members that may lack the key, with one sentence each.
-fn lacking(members: &[Asked], key_id: &str) -> Vec<String> {
+fn lacking(members: &[MemberReport], key_id: &str) -> Vec<String> {
     let told = members.iter().filter_map(|(peer, answer)| match answer {
         Ok(status) if status.secrets_keys.iter().any(|key| key == key_id) => None,
         Ok(status) if status.secrets_keys.is_empty() => Some(format!("{peer} has no key")),

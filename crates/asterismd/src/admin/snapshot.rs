@@ -4,32 +4,44 @@ use std::sync::Arc;
 
 use asterism_api::{ApiError, FieldError, client::RestoreSnapshot, convert, v1};
 use asterism_model::{Caller, NodeId, Operation, Refusal, backup::Backup, chain};
-use asterism_raft::{ProposeError, View};
+use asterism_raft::View;
 use tonic::{Request, Status, Streaming};
 
-use super::{AdminService, DEADLINE, proposal_failure};
-use crate::backups;
+use super::propose::Proposer;
+use crate::{
+    backups,
+    consensus::{Consensus, DEADLINE},
+};
 
 /// Far larger than any state. A longer file is refused before it fills the memory.
 const MAX_FILE: usize = 64 << 20;
 
-impl AdminService {
-    pub(super) fn snapshot_file(&self, view: &View) -> Result<v1::SnapshotFile, ApiError> {
-        let source =
-            backups::Source { node: self.node, replica: self.replica.clone(), clock: self.clock.clone() };
+/// Saves and restores snapshots for operators.
+pub struct Snapshots {
+    consensus: Consensus,
+    proposer: Proposer,
+}
+
+impl Snapshots {
+    pub fn new(consensus: Consensus, proposer: Proposer) -> Self {
+        Self { consensus, proposer }
+    }
+
+    pub fn snapshot_file(&self, view: &View) -> Result<v1::SnapshotFile, ApiError> {
+        let source = backups::Source {
+            node: self.consensus.node,
+            replica: self.consensus.replica.clone(),
+            clock: self.consensus.clock.clone(),
+        };
         let backup = source.backup(view).ok_or(Refusal::NotInitialised)?;
         Ok(v1::SnapshotFile { content: backup.encode() })
     }
 
     /// Called on the leader.
-    pub(super) async fn restore(
-        &self,
-        caller: Caller,
-        file: &RestoreSnapshot,
-    ) -> Result<v1::Receipt, ApiError> {
+    pub async fn restore(&self, caller: Caller, file: RestoreSnapshot) -> Result<v1::Receipt, ApiError> {
         let backup = Backup::decode(&file.0).map_err(|error| FieldError::new("snapshot", chain(&error)))?;
         let members: std::collections::BTreeSet<NodeId> =
-            self.replica.status().members.iter().map(|member| member.peer.node).collect();
+            self.consensus.status().members.iter().map(|member| member.peer.node).collect();
         let head = &backup.head;
         tracing::warn!(
             taken_at = head.taken_at.0,
@@ -39,20 +51,15 @@ impl AdminService {
         );
         let state = Box::new(backup.state.for_restore());
         let operation = Operation::RestoreState { state, members };
-        let proposed =
-            self.replica.propose_for(caller, operation, None, self.clock.wall(), DEADLINE * 2).await;
-        let proposed = match proposed {
-            Err(ProposeError::Closed(refusal)) => return Err(self.closed(refusal).await),
-            proposed => proposed.map_err(proposal_failure)?,
-        };
+        let proposed = self.proposer.propose_within(DEADLINE * 2, caller, operation, None).await?;
         Ok(convert::receipt(proposed.index, proposed.reply)?)
     }
 }
 
-/// The complete file, and the request without it.
+/// Collects the pieces of the file into one request.
 pub(super) async fn receive(
     request: Request<Streaming<v1::SnapshotPiece>>,
-) -> Result<(Request<()>, RestoreSnapshot), Status> {
+) -> Result<Request<RestoreSnapshot>, Status> {
     let (metadata, extensions, mut pieces) = request.into_parts();
     let mut content = Vec::new();
     while let Some(piece) = pieces.message().await? {
@@ -62,5 +69,5 @@ pub(super) async fn receive(
             return Err(ApiError::from(FieldError::new("snapshot", problem)).into());
         }
     }
-    Ok((Request::from_parts(metadata, extensions, ()), RestoreSnapshot(Arc::from(content))))
+    Ok(Request::from_parts(metadata, extensions, RestoreSnapshot(Arc::from(content))))
 }

@@ -14,7 +14,12 @@ use asterism_planner::{
 };
 use asterism_raft::View;
 
-use super::{AdminService, cluster::Voters, live};
+use super::read::Reader;
+use crate::{
+    consensus::{Consensus, Voters},
+    leader::LeaderWatch,
+    live,
+};
 
 /// The failures, with all names resolved.
 #[derive(Default)]
@@ -24,12 +29,20 @@ struct Killed {
     controllers: BTreeSet<NodeId>,
 }
 
-impl AdminService {
-    pub(super) fn forecast(
-        &self,
-        view: &View,
-        request: &v1::WhatIfRequest,
-    ) -> Result<v1::Forecast, ApiError> {
+/// Answers `WhatIf`.
+pub struct Forecaster {
+    consensus: Consensus,
+    reader: Reader,
+    view: LeaderWatch,
+    delays: Delays,
+}
+
+impl Forecaster {
+    pub fn new(consensus: Consensus, reader: Reader, view: LeaderWatch, delays: Delays) -> Self {
+        Self { consensus, reader, view, delays }
+    }
+
+    pub fn forecast(&self, view: &View, request: &v1::WhatIfRequest) -> Result<v1::Forecast, ApiError> {
         let state = &view.state;
         let Killed { hosts, links, controllers } = self.killed(state, &request.kill)?;
         let controllers = self.controllers_left(&controllers);
@@ -41,15 +54,14 @@ impl AdminService {
                 .leader_within_ms
                 .map_or(Duration::ZERO, |ms| Duration::from_millis(ms.into())),
         };
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let evidence = shown.leading.as_ref().map(|leading| &leading.evidence);
-        let delays = Delays { timeouts: self.timeouts, session: self.session };
-        let found = whatif::whatif(state, evidence, &delays, &kill);
+        let found = whatif::whatif(state, evidence, &self.delays, &kill);
         let mut networks: Vec<v1::NetworkForecast> =
             found.networks.iter().map(|network| told(state, network)).collect();
         networks.sort_by(|a, b| a.network.cmp(&b.network));
         Ok(v1::Forecast {
-            mark: Some(self.mark(view)),
+            mark: Some(self.reader.mark(view)),
             networks,
             untouched: live::count(found.untouched),
             controllers: Some(controllers),
@@ -94,7 +106,7 @@ impl AdminService {
     }
 
     fn controller(&self, field: &str, node: u64) -> Result<NodeId, ApiError> {
-        let members = self.replica.status().members;
+        let members = self.consensus.status().members;
         if members.iter().any(|member| member.peer.node.0 == node) {
             return Ok(NodeId(node));
         }
@@ -105,15 +117,15 @@ impl AdminService {
 
     /// Voters that fail, or that the leader already can't reach, are not left.
     fn controllers_left(&self, killed: &BTreeSet<NodeId>) -> v1::ControllersForecast {
-        let Voters { all: voters, left } = self.voters_without(killed);
+        let Voters { all: voters, left } = self.consensus.voters_without(killed);
         let has_quorum = left > voters / 2;
         let is_leader_killed =
-            self.replica.status().leader.is_some_and(|leader| killed.contains(&leader.node));
+            self.consensus.status().leader.is_some_and(|leader| killed.contains(&leader.node));
         v1::ControllersForecast {
             voters: live::count(voters),
             voters_left: live::count(left),
             has_quorum,
-            leader_within_ms: (is_leader_killed && has_quorum).then(|| millis(self.failover)),
+            leader_within_ms: (is_leader_killed && has_quorum).then(|| millis(self.consensus.failover)),
         }
     }
 }

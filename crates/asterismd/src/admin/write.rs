@@ -1,19 +1,40 @@
-//! Changes of the replicated state.
+//! Checks and commits operators' changes of the replicated state.
 
-use asterism_api::{ApiError, FieldError, convert, v1};
+mod tunnel_secret;
+
+use asterism_api::{ApiError, FieldError, Reason, convert, v1};
 use asterism_model::{Caller, NetworkSpec, Operation, RequestId};
 use tokio::time::Instant;
 use tracing::info;
 
-use super::AdminService;
+use super::{propose::Proposer, receipts::Receipts};
+use crate::{consensus::Consensus, leader::LeaderWatch, live, pools::PoolAccess, traces::Traces};
 
-impl AdminService {
-    pub(super) async fn apply_write(
-        &self,
-        caller: Caller,
-        request: &v1::WriteRequest,
-    ) -> Result<v1::Receipt, ApiError> {
-        let operation = convert::operation_from_request(request)?;
+/// Commits changes on the leader.
+#[derive(Clone)]
+pub struct Writer {
+    consensus: Consensus,
+    proposer: Proposer,
+    view: LeaderWatch,
+    pools: PoolAccess,
+    receipts: Receipts,
+    traces: Traces,
+}
+
+impl Writer {
+    pub fn new(
+        consensus: Consensus,
+        proposer: Proposer,
+        view: LeaderWatch,
+        pools: PoolAccess,
+        receipts: Receipts,
+        traces: Traces,
+    ) -> Self {
+        Self { consensus, proposer, view, pools, receipts, traces }
+    }
+
+    pub async fn write(&self, caller: Caller, request: v1::WriteRequest) -> Result<v1::Receipt, ApiError> {
+        let operation = convert::operation_from_request(&request)?;
         self.require_free_key(&operation)?;
         let request_id = request.request_id.map(convert::request_id_from_proto);
         self.provide_tunnel_secret(&caller, &operation).await?;
@@ -24,11 +45,11 @@ impl AdminService {
     /// them. Other software may have used the key first.
     fn require_free_key(&self, operation: &Operation) -> Result<(), ApiError> {
         let Operation::CreateNetwork(NetworkSpec { vni: Some(vni), .. }) = operation else { return Ok(()) };
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         for lane in shown.leading.iter().flat_map(|leading| &leading.lanes) {
             let foreign = lane.picture.iter().flat_map(|picture| &picture.foreign_tunnels);
             if let Some(tunnel) = foreign.into_iter().find(|tunnel| tunnel.key == Some(*vni)) {
-                let host = self.replica.read_stale().state.host_label(lane.host);
+                let host = self.consensus.state().host_label(lane.host);
                 let problem = format_args!(
                     "{vni} is the key of tunnel {} on {host}, which is not Asterism's; choose another, or omit it",
                     tunnel.name
@@ -41,18 +62,18 @@ impl AdminService {
 
     /// Proposes an operator's change, and records the result in the log, the metrics and the traces. This
     /// replica leads, or did a moment ago.
-    pub(super) async fn commit(
+    pub async fn commit(
         &self,
         caller: Caller,
         operation: Operation,
         request_id: Option<RequestId>,
     ) -> Result<v1::Receipt, ApiError> {
-        self.require_whole_state()?;
+        self.require_no_lost_changes()?;
         let (described, by) = (format!("{operation:?}"), caller.to_string());
         let mut trace = self.traces.change(&described, &caller);
         let since = Instant::now();
         let proposing = trace.step("propose");
-        let proposed = self.propose_for(caller, operation, request_id).await;
+        let proposed = self.proposer.propose(caller, operation, request_id).await;
         drop(proposing);
         let proposed = proposed.inspect_err(|error| {
             trace.fail(error);
@@ -73,5 +94,28 @@ impl AdminService {
                 Err(refusal.into())
             }
         }
+    }
+
+    /// Refuses changes while there is a loss. They might be given up together with this state, and might get
+    /// ids that lost networks have on hosts.
+    fn require_no_lost_changes(&self) -> Result<(), ApiError> {
+        let Some(lost) = live::lost_changes(&self.consensus.state(), &self.view.borrow()) else {
+            return Ok(());
+        };
+        let problem = format!(
+            "this cluster has lost changes that it had acknowledged, and hosts still have them ({}): nothing can be \
+            changed until an operator has decided how to continue; `asterctl doctor` shows the options",
+            some_of(&lost.hosts)
+        );
+        Err(ApiError::Members { reason: Reason::ChangesLost, problem })
+    }
+}
+
+/// `p1/a`, `p1/a and 5 more`
+fn some_of(hosts: &[String]) -> String {
+    match hosts {
+        [] => String::new(),
+        [one] => one.clone(),
+        [one, others @ ..] => format!("{one} and {} more", others.len()),
     }
 }

@@ -8,7 +8,6 @@
 //! another in the minority tells of it. Where there is no majority, or versions differ, nobody ends: that is
 //! for people.
 
-mod digests;
 mod judge;
 mod note;
 
@@ -23,11 +22,13 @@ use tokio::{
 };
 use tracing::{debug, error, warn};
 
-pub use digests::Digests;
 pub use judge::{Agreement, Told, judge};
 pub use note::{check, leave};
 
-use crate::admin::AdminService;
+use crate::{
+    consensus::Consensus,
+    status::{Digests, Statuses},
+};
 
 /// Between two looks at this replica's own state.
 const LOOK: Duration = Duration::from_secs(1);
@@ -37,8 +38,6 @@ const FIRST_LOOK: Duration = Duration::from_millis(100);
 const FIRST_LOOKS: Tick = Tick(3000);
 /// Between two comparisons. The first one comes as soon as there is something to compare.
 const COMPARE: Duration = Duration::from_secs(10);
-/// How long the log may take for the word about another replica.
-const DEADLINE: Duration = Duration::from_secs(5);
 
 /// What the last comparison said, for metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -52,7 +51,8 @@ pub struct Compared {
 /// Compares until this replica turns out to be the odd one: then it returns the sentence with which the
 /// process ends.
 pub async fn run(
-    service: AdminService,
+    consensus: Consensus,
+    statuses: Statuses,
     digests: Digests,
     compared: watch::Sender<Compared>,
     data_dir: PathBuf,
@@ -60,14 +60,14 @@ pub async fn run(
     let mut told: BTreeMap<NodeId, u64> = BTreeMap::new();
     let mut next = Instant::now();
     loop {
-        let is_new = !service.clock.is_compared() && service.clock.tick() < FIRST_LOOKS;
+        let is_new = !consensus.clock.is_compared() && consensus.clock.tick() < FIRST_LOOKS;
         sleep(if is_new { FIRST_LOOK } else { LOOK }).await;
-        digests.look(&service.replica).await;
+        digests.look(&consensus.replica).await;
         if Instant::now() < next {
             continue;
         }
-        let seen = ask_all(&service).await;
-        let verdict = judge(service.node, &seen);
+        let seen = ask_all(&statuses).await;
+        let verdict = judge(consensus.node, &seen);
         debug!(?verdict, "compared");
         match verdict {
             Agreement::Unknown => {}
@@ -76,7 +76,7 @@ pub async fn run(
                 compared.send_replace(Compared { index, odd: Vec::new() });
             }
             Agreement::OddOneOut { index } => {
-                compared.send_replace(Compared { index, odd: vec![service.node] });
+                compared.send_replace(Compared { index, odd: vec![consensus.node] });
                 error!(index, "this replica's state differs from the majority's");
                 return leave(&data_dir, index);
             }
@@ -85,7 +85,7 @@ pub async fn run(
                 compared.send_replace(Compared { index, odd: odd.clone() });
                 warn!(index, ?odd, "states of replicas differ");
                 for node in odd {
-                    if told.get(&node) != Some(&index) && tell(&service, node, index).await {
+                    if told.get(&node) != Some(&index) && tell(&consensus, node, index).await {
                         told.insert(node, index);
                     }
                 }
@@ -96,8 +96,8 @@ pub async fn run(
 
 /// Every replica's digests that can be had, this one's among them. A node that is no member yet has nobody to
 /// differ from.
-async fn ask_all(service: &AdminService) -> BTreeMap<NodeId, Told> {
-    let told = service.ask_members().await.into_iter().map(|(peer, answer)| {
+async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, Told> {
+    let told = statuses.ask_members().await.into_iter().map(|(peer, answer)| {
         if let Err(why) = &answer {
             debug!(node = %peer.node, why, "not compared");
         }
@@ -107,13 +107,13 @@ async fn ask_all(service: &AdminService) -> BTreeMap<NodeId, Told> {
 }
 
 /// Writes it into the cluster's story, if this replica leads.
-async fn tell(service: &AdminService, node: NodeId, index: u64) -> bool {
-    if !service.replica.watch_leadership().borrow().is_leader {
+async fn tell(consensus: &Consensus, node: NodeId, index: u64) -> bool {
+    if !consensus.replica.watch_leadership().borrow().is_leader {
         return false;
     }
-    let epoch = service.replica.read_stale().state.epoch();
+    let epoch = consensus.state().epoch();
     let report = Operation::ReportDivergence { node, epoch, index };
-    match service.replica.propose(report, None, service.clock.wall(), DEADLINE).await {
+    match consensus.propose(report).await {
         Ok(_) => true,
         Err(failed) => {
             warn!(%failed, %node, "the divergence was not reported");

@@ -18,7 +18,7 @@ use tracing::{Instrument, debug, info, info_span, warn};
 
 use crate::{
     clock::Clock,
-    metrics::Counters,
+    counters::Counters,
     pools::{HostIdentity, HostTrust, trust_of_host},
     traces::Step,
 };

@@ -27,12 +27,12 @@ use tracing::{Instrument, debug, error, info, info_span, warn};
 
 pub use pools::PoolWatch;
 pub use threads::LeaderThreads;
-pub use view::{LeaderView, LeadingView, PoolHealth};
+pub use view::{LeaderView, LeaderWatch, LeadingView, PoolHealth};
 
 use crate::{
     clock::Clock,
+    counters::Counters,
     credentials::{Credentials, Standing},
-    metrics::Counters,
     pools::PoolAccess,
     traces::Traces,
     tunnel_keys::secrets_for,

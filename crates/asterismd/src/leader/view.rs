@@ -7,11 +7,16 @@ use std::{
 
 use asterism_model::{HostId, ObservedPool, PoolId, StateVersion, XapiUuid};
 use asterism_planner::{
-    Evidence, Finding, LaneStatus, Reconciler,
+    Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
     pools::{Hindered, Obstacle, PoolLane, PoolSession},
+    verify,
 };
+use tokio::sync::watch;
 
 use super::pools::{PoolLanes, PoolWatch};
+
+/// The newest [`LeaderView`] of this replica.
+pub type LeaderWatch = watch::Receiver<Arc<LeaderView>>;
 
 /// The leader's knowledge at one moment. It is never replicated, and nothing else acts on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -96,6 +101,11 @@ impl LeaderView {
 }
 
 impl LeadingView {
+    /// The input of the planner's verification.
+    pub fn for_verification<'a>(&'a self, timeouts: &'a HealthTimeouts, now: Tick) -> verify::View<'a> {
+        verify::View { evidence: &self.evidence, timeouts, now, lanes: &self.lanes, findings: &self.findings }
+    }
+
     pub fn lane(&self, host: HostId) -> Option<&LaneStatus> {
         let at = self.lanes.binary_search_by_key(&host, |lane| lane.host).ok()?;
         self.lanes.get(at)

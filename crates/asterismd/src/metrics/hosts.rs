@@ -4,7 +4,7 @@ use asterism_model::{BfdState, ObservedHost};
 use asterism_planner::{LaneStatus, Phase, Targets};
 
 use super::{Counters, Sheet};
-use crate::{admin::tunnels, leader::LeadingView};
+use crate::{leader::LeadingView, live::tunnels};
 
 pub(super) fn fill(
     sheet: &mut Sheet,

@@ -5,7 +5,6 @@
 //! can't be out of date. Never decides anything. Names follow Prometheus' conventions: base units, `_total`
 //! on what only grows.
 
-mod counters;
 mod hosts;
 mod http;
 mod machine;
@@ -17,24 +16,23 @@ mod sheet;
 mod tests;
 mod work;
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use asterism_planner::Targets;
 use asterism_raft::{Replica, Role};
 use tokio::sync::watch;
 
-pub use counters::Counters;
 pub use http::{address, serve};
 pub use sheet::{Definition, Sheet};
 
-use crate::{agreement::Compared, clock::Clock, leader::LeaderView, vitals::Vitals};
+use crate::{agreement::Compared, clock::Clock, counters::Counters, leader::LeaderWatch, vitals::Vitals};
 
 /// Where a scrape looks.
 #[derive(Clone)]
 pub struct Metrics {
     pub replica: Replica,
     pub clock: Clock,
-    pub view: watch::Receiver<Arc<LeaderView>>,
+    pub view: LeaderWatch,
     pub counters: Counters,
     pub vitals: Vitals,
     /// A leader that no majority has answered for longer leads nobody.

@@ -4,7 +4,7 @@ use asterism_api::v1::NetworkStatus;
 use asterism_model::NetworkState;
 
 use super::Sheet;
-use crate::{admin::network_status, leader::LeadingView};
+use crate::{leader::LeadingView, live::network_status};
 
 pub(super) fn fill(sheet: &mut Sheet, state: &NetworkState, leading: Option<&LeadingView>) {
     sheet.gauge("asterism_networks", "Private networks", state.networks().len() as f64);

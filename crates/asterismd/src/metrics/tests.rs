@@ -13,7 +13,10 @@ use tokio::{
 };
 
 use super::*;
-use crate::{leader::LeadingView, vitals::Vitals};
+use crate::{
+    leader::{LeaderView, LeadingView},
+    vitals::Vitals,
+};
 
 /// A cluster of one that is not initialised yet.
 struct Stage {

@@ -5,15 +5,12 @@ use asterism_api::{convert, v1};
 use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool::Standing};
 use asterism_planner::{Targets, links::Fabric};
 
-use super::{AdminService, finding, statement, way_up};
-use crate::{
-    admin::{bfd, live},
-    leader::LeadingView,
-};
+use super::{Reader, finding, statement, way_up};
+use crate::{admin::read::bfd, leader::LeadingView, live};
 
-impl AdminService {
+impl Reader {
     pub(super) fn explain_host(&self, state: &NetworkState, host: &Host) -> Vec<v1::Finding> {
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref();
         let mut findings = Vec::new();
         if let Some(leading) = leading {

@@ -1,22 +1,28 @@
-//! Converts the leader's view of the hosts for the API.
+//! Converts the leader's view of the hosts for the API and the metrics.
 
 use std::collections::BTreeSet;
 
 use asterism_api::v1;
 use asterism_model::{
     BfdState, Host, HostId, Mode, NetworkId, NetworkState, ObservedHost, ObservedInterface, ObservedPort,
-    StoredFence,
+    PrivateNetwork, StateVersion, StoredFence,
     target::{is_carrier_network, tunnel_name},
 };
-use asterism_planner::{Finding, LaneStatus, Phase, SessionEvidence, Targets, Verdict, finding::Motion};
+use asterism_planner::{
+    Finding, LaneStatus, Phase, SessionEvidence, Targets, Verdict, finding::Motion, links::Fabric,
+    members::Members,
+};
 
-use crate::{clock::Clock, leader::LeadingView};
+use crate::{
+    clock::Clock,
+    leader::{LeaderView, LeadingView},
+};
 
 /// Why nothing happens, for somebody who waits.
-pub(super) const READ_ONLY: &str = "read-only mode: the leader changes nothing";
+pub const READ_ONLY: &str = "read-only mode: the leader changes nothing";
 
 /// What a change of a role waits for in a network, if the host has the role or is about to get it.
-pub(super) fn office_waits(
+pub fn office_waits(
     state: &NetworkState,
     leading: &LeadingView,
     network: NetworkId,
@@ -42,7 +48,7 @@ pub(super) fn office_waits(
 }
 
 /// A host's status.
-pub(super) fn host_status(targets: &Targets<'_>, lane: &LaneStatus, clock: &Clock) -> v1::HostStatus {
+pub fn host_status(targets: &Targets<'_>, lane: &LaneStatus, clock: &Clock) -> v1::HostStatus {
     let state = targets.members().state();
     let (session, since, session_error) = match &lane.evidence.session {
         SessionEvidence::Up { since } => (v1::Session::Connected, *since, String::new()),
@@ -90,7 +96,7 @@ fn phase(lane: &LaneStatus) -> v1::LanePhase {
 }
 
 /// Why a host does not match its target; empty if it does.
-pub(super) fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
+pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
     let mut reasons: Vec<String> = Vec::new();
     match &lane.phase {
         Phase::Barred { why } => reasons.push(why.clone()),
@@ -148,7 +154,7 @@ fn fence(picture: &ObservedHost) -> Option<v1::Fence> {
 }
 
 /// The BFD state of our tunnels with traffic. Carriers have no BFD.
-pub(crate) fn tunnels(picture: &ObservedHost) -> Vec<BfdState> {
+pub fn tunnels(picture: &ObservedHost) -> Vec<BfdState> {
     let ports = picture.bridges.values().flat_map(|bridge| bridge.ports.values());
     let ports = ports.filter(|port| !port.network.is_some_and(is_carrier_network));
     ports.flat_map(|port| port.interfaces.values()).map(|interface| interface.bfd_state).collect()
@@ -156,13 +162,13 @@ pub(crate) fn tunnels(picture: &ObservedHost) -> Vec<BfdState> {
 
 /// One end of a network's tunnel, as the host shows it.
 #[derive(Clone, Copy)]
-pub(super) struct End<'a> {
+pub struct End<'a> {
     port: &'a ObservedPort,
     interface: &'a ObservedInterface,
 }
 
 /// The end of a network's tunnel to `peer`; `None` if the host does not answer or has no such tunnel.
-pub(super) fn end(view: &LeadingView, network: NetworkId, host: HostId, peer: HostId) -> Option<End<'_>> {
+pub fn end(view: &LeadingView, network: NetworkId, host: HostId, peer: HostId) -> Option<End<'_>> {
     let lane = view.lane(host).filter(|lane| lane.evidence.answers())?;
     let name = tunnel_name(network, peer);
     let bridges = lane.picture.as_deref()?.bridges.values().filter(|bridge| bridge.network == Some(network));
@@ -192,11 +198,11 @@ impl End<'_> {
 }
 
 /// Whether BFD is up, even if the tunnel is drained.
-pub(super) fn is_up(state: BfdState) -> bool {
+pub fn is_up(state: BfdState) -> bool {
     matches!(state, BfdState::Up | BfdState::Drained)
 }
 
-pub(super) fn link_state(state: BfdState) -> v1::LinkState {
+pub fn link_state(state: BfdState) -> v1::LinkState {
     match state {
         BfdState::Unknown | BfdState::Unreported => v1::LinkState::Unknown,
         BfdState::Down => v1::LinkState::Down,
@@ -207,7 +213,7 @@ pub(super) fn link_state(state: BfdState) -> v1::LinkState {
 
 /// The state of both ends as one value: down if one end is down, drained if one end must not be used, up if
 /// both are up.
-pub(super) fn both_ends(one: BfdState, other: BfdState) -> BfdState {
+pub fn both_ends(one: BfdState, other: BfdState) -> BfdState {
     match (one, other) {
         (BfdState::Down, _) | (_, BfdState::Down) => BfdState::Down,
         (BfdState::Unknown | BfdState::Unreported, _) | (_, BfdState::Unknown | BfdState::Unreported) => {
@@ -218,7 +224,7 @@ pub(super) fn both_ends(one: BfdState, other: BfdState) -> BfdState {
     }
 }
 
-pub(super) fn health(verdict: &Verdict, lane: Option<&LaneStatus>) -> v1::Health {
+pub fn health(verdict: &Verdict, lane: Option<&LaneStatus>) -> v1::Health {
     let answers = lane.is_some_and(|lane| matches!(lane.evidence.session, SessionEvidence::Up { .. }));
     match verdict {
         Verdict::Dead(_) => v1::Health::Dead,
@@ -229,6 +235,57 @@ pub(super) fn health(verdict: &Verdict, lane: Option<&LaneStatus>) -> v1::Health
 }
 
 /// The values fit: the state is limited to thousands of each.
-pub(super) fn count(number: usize) -> u32 {
+pub fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+/// The lower end of each link, and whether the link is on standby.
+pub fn ends(state: &NetworkState, network: &PrivateNetwork) -> impl Iterator<Item = (HostId, HostId, bool)> {
+    let members = Members::of(state);
+    let links = Fabric::of(&members, network).map(|fabric| fabric.links()).unwrap_or_default();
+    links.into_iter().flat_map(|(from, uplinks)| {
+        uplinks.into_iter().enumerate().map(move |(place, to)| (from, to, place > 0))
+    })
+}
+
+pub fn network_status(
+    state: &NetworkState,
+    leading: &LeadingView,
+    network: &PrivateNetwork,
+) -> v1::NetworkStatus {
+    let hosts: Vec<HostId> = state.members_of(network).map(|host| host.id).collect();
+    let programmed = hosts
+        .iter()
+        .filter(|host| leading.lane(**host).is_some_and(|lane| lane.settled_at.is_some()))
+        .count();
+    let links: Vec<BfdState> = ends(state, network)
+        .map(|(from, to, _)| {
+            let end = |host, peer| {
+                end(leading, network.id, host, peer).map_or(BfdState::Unknown, |end| end.state())
+            };
+            both_ends(end(from, to), end(to, from))
+        })
+        .collect();
+    v1::NetworkStatus {
+        hosts: count(hosts.len()),
+        hosts_programmed: count(programmed),
+        links: count(links.len()),
+        links_up: count(links.iter().filter(|link| is_up(**link)).count()),
+    }
+}
+
+/// Changes that hosts have and the state lacks; `None` if there are none, or this replica does not lead.
+pub fn lost_changes(state: &NetworkState, view: &LeaderView) -> Option<v1::LostChanges> {
+    let lost =
+        view.leading.as_ref()?.lost_changes.iter().map(|(host, version)| (state.host_label(*host), version));
+    let (hosts, versions): (Vec<String>, Vec<&StateVersion>) = lost.unzip();
+    let newest = versions.into_iter().max_by_key(|version| (version.change.at, version.revision))?;
+    let ours = state.version();
+    Some(v1::LostChanges {
+        hosts,
+        newest_at_ms: newest.change.at.0,
+        newest_revision: newest.revision,
+        kept_at_ms: ours.map_or(0, |version| version.change.at.0),
+        kept_revision: state.revision(),
+    })
 }

@@ -19,43 +19,43 @@ use prometheus_client::{
 /// Handles on the counts; clones are the same counts.
 #[derive(Debug, Clone)]
 pub struct Counters {
-    pub(super) leaderships: Counter,
-    pub(super) plans: Family<OutcomeLabels, Counter>,
-    pub(super) choices: Counter,
-    pub(super) claims: Family<HostOutcomeLabels, Counter>,
-    pub(super) transactions: Family<HostOutcomeLabels, Counter>,
-    pub(super) rows: Family<HostLabels, Counter>,
-    pub(super) pictures: Family<HostLabels, Counter>,
+    pub(crate) leaderships: Counter,
+    pub(crate) plans: Family<OutcomeLabels, Counter>,
+    pub(crate) choices: Counter,
+    pub(crate) claims: Family<HostOutcomeLabels, Counter>,
+    pub(crate) transactions: Family<HostOutcomeLabels, Counter>,
+    pub(crate) rows: Family<HostLabels, Counter>,
+    pub(crate) pictures: Family<HostLabels, Counter>,
     last_pictures: Arc<Mutex<BTreeMap<String, Timestamp>>>,
-    pub(super) pool_calls: Family<PoolOutcomeLabels, Counter>,
-    pub(super) writes: Family<OutcomeLabels, Counter>,
-    pub(super) receipts: Family<StageLabels, Histogram>,
-    pub(super) receipts_overdue: Counter,
+    pub(crate) pool_calls: Family<PoolOutcomeLabels, Counter>,
+    pub(crate) writes: Family<OutcomeLabels, Counter>,
+    pub(crate) receipts: Family<StageLabels, Histogram>,
+    pub(crate) receipts_overdue: Counter,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct OutcomeLabels {
+pub(crate) struct OutcomeLabels {
     outcome: &'static str,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct StageLabels {
+pub(crate) struct StageLabels {
     stage: &'static str,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct HostLabels {
+pub(crate) struct HostLabels {
     host: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct HostOutcomeLabels {
+pub(crate) struct HostOutcomeLabels {
     host: String,
     outcome: &'static str,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct PoolOutcomeLabels {
+pub(crate) struct PoolOutcomeLabels {
     pool: String,
     outcome: &'static str,
 }
@@ -105,7 +105,7 @@ impl Counters {
     }
 
     /// When the last picture of each host arrived.
-    pub(super) fn last_pictures(&self) -> BTreeMap<String, Timestamp> {
+    pub(crate) fn last_pictures(&self) -> BTreeMap<String, Timestamp> {
         self.last_pictures.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

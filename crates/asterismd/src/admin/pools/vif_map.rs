@@ -4,13 +4,13 @@ use asterism_api::{ApiError, FieldError, v1};
 use asterism_model::{NetworkState, PoolNetworkKey, PrivateNetwork};
 use asterism_xapi::vif_map::{MigratingVif, MigratingVm, NoPlace, PoolNetwork, find_vms, list_networks};
 
-use super::AdminService;
+use super::XapiPools;
 use crate::pools::api_error;
 
-impl AdminService {
-    pub(super) async fn vif_map(&self, request: v1::MapVifsRequest) -> Result<v1::VifMap, ApiError> {
+impl XapiPools {
+    pub async fn vif_map(&self, request: v1::MapVifsRequest) -> Result<v1::VifMap, ApiError> {
         let target = self.stored_config(&request.to).await?;
-        let view = self.read().await?;
+        let view = self.consensus.read().await?;
         let (pool, vm) = self.find_vm(&view.state, &request).await?;
         let there = list_networks(&target).await.map_err(|error| api_error(&error))?;
         let vifs = vm.vifs.into_iter().map(|vif| mapped(&view.state, &request.to, vif, &there));

@@ -5,15 +5,15 @@ use asterism_model::NetworkState;
 use asterism_planner::verify::{self, Kind, Problem, Severity};
 use asterism_raft::View;
 
-use super::{AdminService, live};
-use crate::leader::LeadingView;
+use super::Reader;
+use crate::live;
 
 /// The most problems in an answer: more than anybody reads, and within the size limit of a message.
 const MAX_PROBLEMS: usize = 1000;
 
-impl AdminService {
+impl Reader {
     /// Only the leader can answer.
-    pub(super) fn verification(
+    pub fn verification(
         &self,
         view: &View,
         request: &v1::VerifyRequest,
@@ -23,13 +23,13 @@ impl AdminService {
             Some(name) => Some(convert::find_network(state, &convert::parse_name("network", name)?)?.id),
             None => None,
         };
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let Some(leading) = &shown.leading else {
             return Err(ApiError::Busy(
                 "this replica has just become leader and is still connecting to the hosts".into(),
             ));
         };
-        let found = verify::verify(state, self.sight(leading), only);
+        let found = verify::verify(state, leading.for_verification(&self.timeouts, self.clock.tick()), only);
         let count = |severity: Severity| live::count(found.count(severity));
         let mut problems: Vec<v1::Problem> =
             found.problems.iter().map(|problem| told(state, problem)).collect();
@@ -49,17 +49,6 @@ impl AdminService {
             hosts: live::count(found.hosts),
             links: live::count(found.links),
         })
-    }
-
-    /// The input of the planner's verification.
-    pub(super) fn sight<'a>(&'a self, leading: &'a LeadingView) -> verify::View<'a> {
-        verify::View {
-            evidence: &leading.evidence,
-            timeouts: &self.timeouts,
-            now: self.clock.tick(),
-            lanes: &leading.lanes,
-            findings: &leading.findings,
-        }
     }
 }
 

@@ -7,11 +7,11 @@ use asterism_model::{HostId, NetworkState, NextPool, PoolId, PrivateNetwork, Sta
 use asterism_planner::{Targets, plan};
 use asterism_raft::View;
 
-use super::{AdminService, explain::finding};
+use super::{Reader, explain::finding};
 
-impl AdminService {
-    pub(super) fn plan(&self, view: &View) -> v1::Plan {
-        let shown = self.leader_view();
+impl Reader {
+    pub fn plan(&self, view: &View) -> v1::Plan {
+        let shown = self.view.borrow().clone();
         let state = &view.state;
         let evidence = shown.leading.as_ref().map(|leading| leading.evidence.clone()).unwrap_or_default();
         let planned = plan(state, &evidence, &self.timeouts, self.clock.tick());

@@ -11,15 +11,15 @@ use asterism_planner::{
 };
 
 use super::{
-    AdminService, finding,
+    Reader, finding,
     mtu::{mtu_finding, squeezed_finding},
     statement, way_up,
 };
-use crate::{admin::bfd, leader::LeadingView};
+use crate::{admin::read::bfd, leader::LeadingView};
 
-impl AdminService {
+impl Reader {
     pub(super) fn explain_network(&self, state: &NetworkState, network: &PrivateNetwork) -> Vec<v1::Finding> {
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref();
         let evidence: Evidence = leading.map(|leading| leading.evidence.clone()).unwrap_or_default();
         let explained =

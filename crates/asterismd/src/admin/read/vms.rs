@@ -8,15 +8,11 @@ use asterism_model::{HostId, NetworkState, ObservedGuest};
 use asterism_planner::{LaneStatus, SessionEvidence};
 use asterism_raft::View;
 
-use super::AdminService;
+use super::Reader;
 use crate::leader::LeadingView;
 
-impl AdminService {
-    pub(super) fn vms(
-        &self,
-        view: &View,
-        request: &v1::ListVmsRequest,
-    ) -> Result<v1::ListVmsResponse, ApiError> {
+impl Reader {
+    pub fn vms(&self, view: &View, request: &v1::ListVmsRequest) -> Result<v1::ListVmsResponse, ApiError> {
         let state = &view.state;
         if let Some(network) = &request.network {
             convert::find_network(state, &convert::parse_name("network", network)?)?;
@@ -25,7 +21,7 @@ impl AdminService {
             let host = v1::ListHostsRequest { host: request.host.clone(), ..Default::default() };
             convert::list_hosts(state, &host)?;
         }
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref();
         let lanes = || leading.into_iter().flat_map(|leading| &leading.lanes);
         let names = leading.map(names).unwrap_or_default();

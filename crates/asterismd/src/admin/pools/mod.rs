@@ -1,32 +1,58 @@
 //! Adds, changes and checks XCP-ng pools. The leader examines a pool before anything is stored.
 
+mod adopt;
+mod vif_map;
+
 use asterism_api::{ApiError, FieldError, Reason, convert, v1};
 use asterism_model::{
     Caller, Operation, Pool, PoolId, PoolReport, Refusal, SecretOwner, XapiAccess, XapiPool,
 };
 use asterism_raft::View;
 use asterism_xapi::{PoolSurvey, XapiConfig};
+use tokio::sync::watch;
 use tracing::debug;
 
-use super::{AdminService, DEADLINE};
+use super::{rotation::cluster_keys, write::Writer};
 use crate::{
+    consensus::Consensus,
+    credentials::Standing,
+    leader::LeaderWatch,
     pools::{
-        self,
+        self, PoolAccess,
         preflight::{self, History, Sight},
         survey, survey_to_proto, trust_at_first, trust_to_keep,
     },
     secrets::{Secret, SecretError},
 };
 
-impl AdminService {
-    pub(super) async fn add_pool(
+/// Answers the calls that contact a pool's XAPI.
+pub struct XapiPools {
+    consensus: Consensus,
+    writer: Writer,
+    view: LeaderWatch,
+    pools: PoolAccess,
+    credentials: watch::Receiver<Standing>,
+}
+
+impl XapiPools {
+    pub fn new(
+        consensus: Consensus,
+        writer: Writer,
+        view: LeaderWatch,
+        pools: PoolAccess,
+        credentials: watch::Receiver<Standing>,
+    ) -> Self {
+        Self { consensus, writer, view, pools, credentials }
+    }
+
+    pub async fn add_pool(
         &self,
         caller: Caller,
         request: v1::AddXapiPoolRequest,
     ) -> Result<v1::XapiReceipt, ApiError> {
         let name = convert::parse_name("name", &request.name)?;
         let asked = convert::access_from_proto(request.access.as_ref())?.whole()?;
-        let view = self.read().await?;
+        let view = self.consensus.read().await?;
         if let Some(receipt) = answered(&view, request.request_id) {
             return receipt;
         }
@@ -34,7 +60,7 @@ impl AdminService {
         if view.state.pool_named(&name).is_some() {
             return Err(Refusal::PoolNameTaken { name }.into());
         }
-        let keys = self.keys()?;
+        let keys = cluster_keys(&self.credentials)?;
         let key = keys.current(view.state.secrets_key()).map_err(sealing)?;
         let password = Secret::new(asked.password.text);
         let trust = trust_at_first(&asked.trust);
@@ -51,19 +77,19 @@ impl AdminService {
         self.write_pool(caller, operation, request.request_id, &seen).await
     }
 
-    pub(super) async fn change_pool_access(
+    pub async fn change_pool_access(
         &self,
         caller: Caller,
         request: v1::ChangeXapiAccessRequest,
     ) -> Result<v1::XapiReceipt, ApiError> {
         let name = convert::parse_name("pool", &request.pool)?;
         let asked = convert::access_from_proto(request.access.as_ref())?;
-        let view = self.read().await?;
+        let view = self.consensus.read().await?;
         if let Some(receipt) = answered(&view, request.request_id) {
             return receipt;
         }
         let (_, xapi) = find_xapi(&view, &name)?;
-        let keys = self.keys()?;
+        let keys = cluster_keys(&self.credentials)?;
         let key = keys.current(view.state.secrets_key()).map_err(sealing)?;
         let (known, owner) = (&xapi.access, SecretOwner::XapiPassword(xapi.uuid));
         let password = match asked.password {
@@ -91,7 +117,7 @@ impl AdminService {
         self.write_pool(caller, operation, request.request_id, &seen).await
     }
 
-    pub(super) async fn preflight(&self, request: v1::CheckPoolRequest) -> Result<v1::PoolCheck, ApiError> {
+    pub async fn preflight(&self, request: v1::CheckPoolRequest) -> Result<v1::PoolCheck, ApiError> {
         let is_stored = matches!(request.subject, Some(v1::check_pool_request::Subject::Pool(_)));
         let config = match request.subject {
             Some(v1::check_pool_request::Subject::Pool(name)) => self.stored_config(&name).await?,
@@ -110,7 +136,7 @@ impl AdminService {
         let addresses = addresses.filter_map(|(name, host)| Some((name.clone(), host.address?)));
         let ports = pools::probe(addresses).await;
         let authority = self.pools.identity().map(|identity| identity.authority);
-        let view = self.read().await?;
+        let view = self.consensus.read().await?;
         let mut stored = view.state.pools().values().filter_map(|pool| Some((pool.id, pool.xapi()?)));
         let stored = stored.find(|(_, xapi)| xapi.uuid == seen.uuid);
         if let Some((pool, _)) = stored.filter(|(_, xapi)| is_stored && xapi.refused_at.is_some()) {
@@ -133,14 +159,14 @@ impl AdminService {
     async fn accept_account(&self, pool: PoolId, epoch: u64) {
         let report = PoolReport::AcceptsAccount;
         let operation = Operation::RecordPoolReport { pool, epoch, report };
-        if let Err(error) = self.replica.propose(operation, None, self.clock.wall(), DEADLINE).await {
+        if let Err(error) = self.consensus.propose(operation).await {
             debug!(%error, "the leader is not told that the account works");
         }
     }
 
-    pub(super) async fn stored_config(&self, name: &str) -> Result<XapiConfig, ApiError> {
+    async fn stored_config(&self, name: &str) -> Result<XapiConfig, ApiError> {
         let name = convert::parse_name("pool", name)?;
-        let view = self.read().await?;
+        let view = self.consensus.read().await?;
         let (pool, xapi) = find_xapi(&view, &name)?;
         self.pools.config(&view.state, pool, xapi).map_err(|error| ApiError::Pool {
             reason: Reason::NoClusterKey,
@@ -158,7 +184,7 @@ impl AdminService {
         seen: &PoolSurvey,
     ) -> Result<v1::XapiReceipt, ApiError> {
         let request_id = request_id.map(convert::request_id_from_proto);
-        let receipt = self.commit(caller, operation, request_id).await?;
+        let receipt = self.writer.commit(caller, operation, request_id).await?;
         Ok(v1::XapiReceipt { receipt: Some(receipt), survey: Some(survey_to_proto(seen)) })
     }
 }

@@ -1,50 +1,68 @@
-//! Lists and topologies: the replicated state, with the leader's view of the hosts.
+//! Answers reads from the replicated state and the leader's view of the hosts. Changes nothing.
 
-use std::{collections::BTreeMap, sync::Arc};
+mod bfd;
+mod explain;
+mod plan;
+mod verify;
+mod vms;
+
+use std::collections::BTreeMap;
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{BfdState, HostId, Mode, NetworkState, PrivateNetwork};
-use asterism_planner::{Finding, Targets, Verdicts, judge, links::Fabric, members::Members};
-use asterism_raft::{Peer, View};
+use asterism_model::{BfdState, Mode, NetworkState, NodeId, PrivateNetwork};
+use asterism_planner::{Finding, HealthTimeouts, Targets, Verdicts, judge};
+use asterism_raft::View;
 
-use super::{AdminService, bfd, live, pool_status, pool_vms};
-use crate::leader::{LeaderView, LeadingView};
+use super::{pool_status, pool_vms};
+use crate::{
+    clock::Clock,
+    leader::{LeaderWatch, LeadingView},
+    live,
+};
 
-/// Which replica answers a read.
-pub(super) enum Reading {
-    Here(View),
-    At(Peer),
+/// Builds the answers to reads.
+#[derive(Clone)]
+pub struct Reader {
+    node: NodeId,
+    clock: Clock,
+    timeouts: HealthTimeouts,
+    view: LeaderWatch,
 }
 
-impl AdminService {
-    pub(super) fn mark(&self, view: &View) -> v1::ReadMark {
+impl Reader {
+    pub fn new(node: NodeId, clock: Clock, timeouts: HealthTimeouts, view: LeaderWatch) -> Self {
+        Self { node, clock, timeouts, view }
+    }
+
+    pub fn mark(&self, view: &View) -> v1::ReadMark {
         v1::ReadMark {
             index: view.index,
             revision: view.state.revision(),
             node: self.node.0,
-            is_leader: self.leader_view().leading.is_some(),
+            is_leader: self.view.borrow().leading.is_some(),
         }
     }
 
-    pub(super) fn leader_view(&self) -> Arc<LeaderView> {
-        self.view.borrow().clone()
-    }
-
-    pub(super) fn verdicts(&self, leading: &LeadingView) -> Verdicts {
+    fn verdicts(&self, leading: &LeadingView) -> Verdicts {
         judge(&leading.evidence, &self.timeouts, self.clock.tick())
     }
 
-    pub(super) fn settings(&self, view: &View) -> v1::GetSettingsResponse {
+    pub fn settings(&self, view: &View) -> v1::GetSettingsResponse {
         let settings = convert::settings(view.state.settings());
         v1::GetSettingsResponse { mark: Some(self.mark(view)), settings: Some(settings) }
     }
 
-    pub(super) fn pools(
+    pub fn audit_trail(&self, view: &View, request: &v1::ListAuditRequest) -> v1::ListAuditResponse {
+        let (entries, dropped) = convert::list_audit(&view.state, request);
+        v1::ListAuditResponse { mark: Some(self.mark(view)), entries, dropped }
+    }
+
+    pub fn pools(
         &self,
         view: &View,
         request: &v1::ListPoolsRequest,
     ) -> Result<v1::ListPoolsResponse, ApiError> {
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let pools = convert::list_pools(&view.state, request)?.into_iter().map(|pool| {
             let mut message = convert::pool(&view.state, pool);
             let health = shown.leading.as_ref().and_then(|leading| leading.pools.get(&pool.id));
@@ -56,12 +74,12 @@ impl AdminService {
         Ok(v1::ListPoolsResponse { mark: Some(self.mark(view)), pools: pools.collect() })
     }
 
-    pub(super) fn hosts(
+    pub fn hosts(
         &self,
         view: &View,
         request: &v1::ListHostsRequest,
     ) -> Result<v1::ListHostsResponse, ApiError> {
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let (state, leading) = (&view.state, shown.leading.as_ref());
         let targets = Targets::of(state);
         let hosts = convert::list_hosts(state, request)?.into_iter().map(|host| {
@@ -83,17 +101,17 @@ impl AdminService {
         Ok(v1::ListHostsResponse { mark: Some(self.mark(view)), hosts: hosts.collect() })
     }
 
-    pub(super) fn networks(
+    pub fn networks(
         &self,
         view: &View,
         request: &v1::ListNetworksRequest,
     ) -> Result<v1::ListNetworksResponse, ApiError> {
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
         let networks = networks.into_iter().map(|network| {
             let mut message = convert::network(&view.state, network);
             if let Some(leading) = &shown.leading {
-                message.status = Some(network_status(&view.state, leading, network));
+                message.status = Some(live::network_status(&view.state, leading, network));
                 pool_vms::add(&view.state, leading, network, &mut message);
             }
             message
@@ -101,12 +119,12 @@ impl AdminService {
         Ok(v1::ListNetworksResponse { mark: Some(self.mark(view)), networks: networks.collect() })
     }
 
-    pub(super) fn topologies(
+    pub fn topologies(
         &self,
         view: &View,
         request: &v1::GetTopologyRequest,
     ) -> Result<v1::GetTopologyResponse, ApiError> {
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let verdicts = shown.leading.as_ref().map(|leading| self.verdicts(leading));
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
         let topologies = networks.into_iter().map(|network| {
@@ -153,7 +171,7 @@ fn add_health(state: &NetworkState, leading: &LeadingView, verdicts: &Verdicts, 
 
 /// A network's links with their BFD state.
 fn links(state: &NetworkState, leading: Option<&LeadingView>, network: &PrivateNetwork) -> Vec<v1::Link> {
-    let mut links: Vec<v1::Link> = ends(state, network)
+    let mut links: Vec<v1::Link> = live::ends(state, network)
         .map(|(from, to, is_backup)| {
             let end = |host, peer| leading.and_then(|leading| live::end(leading, network.id, host, peer));
             let (near, far) = (end(from, to), end(to, from));
@@ -173,42 +191,4 @@ fn links(state: &NetworkState, leading: Option<&LeadingView>, network: &PrivateN
         .collect();
     links.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
     links
-}
-
-/// The lower end of each link, and whether the link is on standby.
-pub(super) fn ends(
-    state: &NetworkState,
-    network: &PrivateNetwork,
-) -> impl Iterator<Item = (HostId, HostId, bool)> {
-    let members = Members::of(state);
-    let links = Fabric::of(&members, network).map(|fabric| fabric.links()).unwrap_or_default();
-    links.into_iter().flat_map(|(from, uplinks)| {
-        uplinks.into_iter().enumerate().map(move |(place, to)| (from, to, place > 0))
-    })
-}
-
-pub(crate) fn network_status(
-    state: &NetworkState,
-    leading: &LeadingView,
-    network: &PrivateNetwork,
-) -> v1::NetworkStatus {
-    let hosts: Vec<HostId> = state.members_of(network).map(|host| host.id).collect();
-    let programmed = hosts
-        .iter()
-        .filter(|host| leading.lane(**host).is_some_and(|lane| lane.settled_at.is_some()))
-        .count();
-    let links: Vec<BfdState> = ends(state, network)
-        .map(|(from, to, _)| {
-            let end = |host, peer| {
-                live::end(leading, network.id, host, peer).map_or(BfdState::Unknown, |end| end.state())
-            };
-            live::both_ends(end(from, to), end(to, from))
-        })
-        .collect();
-    v1::NetworkStatus {
-        hosts: live::count(hosts.len()),
-        hosts_programmed: live::count(programmed),
-        links: live::count(links.len()),
-        links_up: live::count(links.iter().filter(|link| live::is_up(**link)).count()),
-    }
 }

@@ -8,11 +8,11 @@ use asterism_api::{ApiError, FieldError, convert, v1};
 use asterism_model::{HostId, NetworkId, NetworkState};
 use asterism_raft::View;
 
-use super::{AdminService, live};
-use crate::leader::LeadingView;
+use super::Reader;
+use crate::{leader::LeadingView, live};
 
-impl AdminService {
-    pub(super) fn explanation(
+impl Reader {
+    pub fn explanation(
         &self,
         view: &View,
         request: &v1::ExplainRequest,

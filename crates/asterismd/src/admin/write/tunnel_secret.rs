@@ -4,31 +4,31 @@
 use asterism_api::{ApiError, Reason, convert, v1};
 use asterism_model::{Caller, Operation, RequestId, SealedSecret};
 
-use super::AdminService;
+use super::Writer;
 use crate::tunnel_keys;
 
-impl AdminService {
+impl Writer {
     /// Creates the secret if an operation needs it and there is none.
     pub(super) async fn provide_tunnel_secret(
         &self,
         caller: &Caller,
         operation: &Operation,
     ) -> Result<(), ApiError> {
-        if !asks_for_encryption(operation) || self.replica.read_stale().state.tunnel_secret().is_some() {
+        if !asks_for_encryption(operation) || self.consensus.state().tunnel_secret().is_some() {
             return Ok(());
         }
-        self.turn_tunnel_keys(caller.clone(), None, true).await.map(drop)
+        self.commit_new_secret(caller.clone(), None, true).await.map(drop)
     }
 
-    pub(super) async fn rotate_tunnel_keys(
+    pub async fn rotate_tunnel_keys(
         &self,
         caller: Caller,
         request: v1::RotateKeysRequest,
     ) -> Result<v1::Receipt, ApiError> {
-        self.turn_tunnel_keys(caller, request.request_id.map(convert::request_id_from_proto), false).await
+        self.commit_new_secret(caller, request.request_id.map(convert::request_id_from_proto), false).await
     }
 
-    async fn turn_tunnel_keys(
+    async fn commit_new_secret(
         &self,
         caller: Caller,
         request_id: Option<RequestId>,
@@ -47,7 +47,7 @@ impl AdminService {
                     .into(),
             )
         })?;
-        let state = self.replica.read_stale().state;
+        let state = self.consensus.state();
         let key = keys.current(state.secrets_key()).map_err(|error| problem(error.to_string()))?;
         tunnel_keys::new_secret(key).map_err(|error| ApiError::Internal(format!("making a secret: {error}")))
     }

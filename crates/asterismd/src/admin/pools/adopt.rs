@@ -8,22 +8,22 @@ use asterism_planner::adoption::{self, Found, Sight};
 use asterism_xapi::{PluginTunnel, is_plugin_at_work};
 use futures::future::join_all;
 
-use super::AdminService;
-use crate::leader::{LeaderView, LeadingView};
+use super::XapiPools;
+use crate::leader::LeadingView;
 
-impl AdminService {
-    pub(super) async fn adoption(
+impl XapiPools {
+    pub async fn adoption(
         &self,
         caller: Caller,
         request: v1::AdoptRequest,
     ) -> Result<v1::Adoption, ApiError> {
-        let view = self.read().await?;
+        let view = self.consensus.read().await?;
         let request_id = request.request_id.map(convert::request_id_from_proto);
         if let Some(reply) = request_id.and_then(|id| view.state.answered(id)) {
             let receipt = convert::receipt(view.index, reply.clone())?;
             return Ok(v1::Adoption { receipt: Some(receipt), ..v1::Adoption::default() });
         }
-        let shown: std::sync::Arc<LeaderView> = self.leader_view();
+        let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref().ok_or(ApiError::NotLeader { leader: None })?;
         let asked = Asked::of(&view.state, &request)?;
         let found = adoption::find(&asked.sight(&view.state, leading));
@@ -35,13 +35,11 @@ impl AdminService {
         let mut answer = v1::Adoption { networks, signs, receipt: None };
         if request.commit {
             let operation = asked.operation(&found, &answer.signs)?;
-            answer.receipt = Some(self.commit(caller, operation, request_id).await?);
+            answer.receipt = Some(self.writer.commit(caller, operation, request_id).await?);
         }
         Ok(answer)
     }
-}
 
-impl AdminService {
     /// Pools where Xen Orchestra's plugin reacts to a change of its tunnels, unless the operator has
     /// confirmed that it is off.
     async fn plugins_at_work(

@@ -1,75 +1,58 @@
-//! Streams: events as they happen, and the progress of a change.
+//! Measures how far a committed change has reached the hosts, and streams that to waiting clients.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use asterism_api::{ApiError, convert, v1};
+use asterism_api::{ApiError, v1};
 use asterism_model::{HostId, Mode, NetworkId, NetworkState};
 use asterism_planner::{
-    LaneStatus, SessionEvidence,
+    HealthTimeouts, LaneStatus, SessionEvidence,
     pools::{Hindered, PoolSession},
     verify,
 };
-use tokio::sync::mpsc;
+use asterism_raft::Replica;
+use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::{AdminService, Streamed, live, pool_status::in_names, read, unanswered::unanswered};
-use crate::leader::LeadingView;
+use super::{STREAM_QUEUE, Streamed, pool_status::in_names, unanswered::unanswered};
+use crate::{
+    clock::Clock,
+    leader::{LeaderWatch, LeadingView},
+    live,
+};
 
-/// How many messages may wait for a slow client, which only delays itself.
-const QUEUE: usize = 64;
 /// How long a host may take until it counts as unreachable, if the first attempt has not even failed. A
 /// session to a host that answers is established within milliseconds.
 const CONNECTING: Duration = Duration::from_secs(5);
 /// How often a wait checks without news, since a host also becomes unreachable by time alone.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
-impl AdminService {
-    pub(super) fn events(&self, request: v1::WatchEventsRequest) -> Streamed<v1::Event> {
-        let (sender, receiver) = mpsc::channel(QUEUE);
-        let service = self.clone();
-        tokio::spawn(async move {
-            // Either the client has disconnected, or the replica stops. Both end the stream.
-            let _ = service.send_events(request, &sender).await;
-        });
-        Box::pin(ReceiverStream::new(receiver))
+/// Answers `Await`.
+#[derive(Clone)]
+pub struct ProgressTracker {
+    replica: Replica,
+    clock: Clock,
+    timeouts: HealthTimeouts,
+    view: LeaderWatch,
+    stopped: watch::Receiver<bool>,
+}
+
+impl ProgressTracker {
+    pub fn new(
+        replica: Replica,
+        clock: Clock,
+        timeouts: HealthTimeouts,
+        view: LeaderWatch,
+        stopped: watch::Receiver<bool>,
+    ) -> Self {
+        Self { replica, clock, timeouts, view, stopped }
     }
 
-    async fn send_events(
-        &self,
-        request: v1::WatchEventsRequest,
-        sender: &mpsc::Sender<Result<v1::Event, Status>>,
-    ) -> Result<(), mpsc::error::SendError<Result<v1::Event, Status>>> {
-        let mut applied = self.replica.watch_applied();
-        let mut stopped = self.stopped.clone();
-        let mut last = request.after;
-        loop {
-            applied.mark_unchanged();
-            let state = self.replica.read_stale().state;
-            for event in state.events().iter().filter(|event| event.sequence > last) {
-                sender.send(Ok(convert::event(event))).await?;
-            }
-            last = last.max(state.events().back().map_or(0, |event| event.sequence));
-            if !request.follow {
-                return Ok(());
-            }
-            let ended = tokio::select! {
-                changed = applied.changed() => changed.is_err(),
-                _ = stopped.wait_for(|stopped| *stopped) => true,
-                () = sender.closed() => return Ok(()),
-            };
-            if ended {
-                sender.send(Err(ApiError::ShuttingDown.into())).await?;
-                return Ok(());
-            }
-        }
-    }
-
-    pub(super) fn progress(&self, request: v1::AwaitRequest) -> Streamed<v1::Progress> {
-        let (sender, receiver) = mpsc::channel(QUEUE);
-        let service = self.clone();
+    pub fn stream(&self, request: v1::AwaitRequest) -> Streamed<v1::Progress> {
+        let (sender, receiver) = mpsc::channel(STREAM_QUEUE);
+        let tracker = self.clone();
         tokio::spawn(async move {
-            let _ = service.send_progress(&request, &sender).await;
+            let _ = tracker.send_progress(&request, &sender).await;
         });
         Box::pin(ReceiverStream::new(receiver))
     }
@@ -111,8 +94,8 @@ impl AdminService {
     /// Waits for news; false if the client has disconnected.
     async fn look_again<T>(
         &self,
-        view: &mut tokio::sync::watch::Receiver<std::sync::Arc<crate::leader::LeaderView>>,
-        stopped: &mut tokio::sync::watch::Receiver<bool>,
+        view: &mut LeaderWatch,
+        stopped: &mut watch::Receiver<bool>,
         sender: &mpsc::Sender<Result<T, Status>>,
     ) -> bool {
         let is_stopping = tokio::select! {
@@ -128,7 +111,7 @@ impl AdminService {
         !is_stopping
     }
 
-    pub(super) fn measure(&self, leading: &LeadingView, request: &v1::AwaitRequest) -> v1::Progress {
+    pub fn measure(&self, leading: &LeadingView, request: &v1::AwaitRequest) -> v1::Progress {
         let state = self.replica.read_stale().state;
         let wanted = match request.stage() {
             v1::Stage::Unspecified | v1::Stage::Committed => v1::Stage::Committed,
@@ -192,7 +175,11 @@ impl AdminService {
             return progress;
         }
         let state = self.replica.read_stale().state;
-        let pending = verify::pending(&state, self.sight(leading), request.revision);
+        let pending = verify::pending(
+            &state,
+            leading.for_verification(&self.timeouts, self.clock.tick()),
+            request.revision,
+        );
         let Some(first) = pending.first() else { return progress };
         let planner = match pending.len() - 1 {
             0 => first.text.clone(),
@@ -273,7 +260,7 @@ fn tunnels_not_up(state: &NetworkState, leading: &LeadingView) -> BTreeSet<HostI
     let mut hosts = BTreeSet::new();
     for network in state.networks().values() {
         let both_answer = |from: HostId, to: HostId| answers(leading, from) && answers(leading, to);
-        for (from, to, _) in read::ends(state, network).filter(|(from, to, _)| both_answer(*from, *to)) {
+        for (from, to, _) in live::ends(state, network).filter(|(from, to, _)| both_answer(*from, *to)) {
             for (host, peer) in [(from, to), (to, from)] {
                 if !live::end(leading, network.id, host, peer).is_some_and(|end| live::is_up(end.state())) {
                     hosts.insert(host);

@@ -1,0 +1,238 @@
+//! Forwards each request to the replica that the access table names, or answers it locally.
+//!
+//! A forwarded request is never forwarded again.
+
+use std::{error::Error as _, time::Duration};
+
+use asterism_api::{
+    ApiError, FORWARDED, FieldError,
+    client::{ServerStreaming, Unary},
+    v1,
+};
+use asterism_model::{Caller, NodeId, Refusal};
+use asterism_raft::{Leadership, Peer, Replica};
+use tonic::{Code, ConnectError, Request, Response, Status, metadata::MetadataValue, transport::Channel};
+
+use super::{Answer, Streamed};
+use crate::{
+    access::{caller, table::AnsweredBy},
+    peers::PeerClients,
+};
+
+/// How long a replaced leader may take to answer earlier requests, in case it is alive.
+const GRACE_PERIOD: Duration = Duration::from_millis(50);
+
+/// The fields of a request that [`AnsweredBy`] refers to. Most requests have neither.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Selector {
+    pub is_stale: bool,
+    pub node: u64,
+}
+
+impl Selector {
+    pub fn of_consistency(consistency: i32) -> Result<Self, ApiError> {
+        match v1::Consistency::try_from(consistency) {
+            Ok(known) => Ok(Self { is_stale: known == v1::Consistency::Stale, ..Self::default() }),
+            Err(_) => {
+                let problem =
+                    format_args!("{consistency} is unknown: expected LINEARIZABLE (1) or STALE (2)");
+                Err(FieldError::new("consistency", problem).into())
+            }
+        }
+    }
+}
+
+/// The replica that a request is forwarded to.
+enum Destination {
+    /// The wait for its answer ends when it is replaced.
+    Leader(Peer),
+    Replica(Peer),
+}
+
+/// Routes every call of the admin service.
+pub struct Router {
+    node: NodeId,
+    replica: Replica,
+    peers: PeerClients,
+}
+
+impl Router {
+    pub fn new(node: NodeId, replica: Replica, peers: PeerClients) -> Self {
+        Self { node, replica, peers }
+    }
+
+    /// Forwards the request, or answers it with `local`.
+    pub async fn unary<R, F>(
+        &self,
+        request: Request<R>,
+        selector: Selector,
+        local: impl FnOnce(Request<R>) -> F,
+    ) -> Answer<R::Answer>
+    where
+        R: Unary,
+        F: Future<Output = Result<R::Answer, ApiError>>,
+    {
+        match self.destination(&request, selector)? {
+            Some(to) => self.forward(to, |client| R::send(client, forwarded(request))).await,
+            None => Ok(Response::new(local(request).await?)),
+        }
+    }
+
+    /// Like [`Self::unary`], for a stream of answers. Only its start is monitored. If the other replica hangs
+    /// later, the connection's keep-alive ends the stream.
+    pub async fn stream<R, F>(
+        &self,
+        request: Request<R>,
+        selector: Selector,
+        local: impl FnOnce(R) -> F,
+    ) -> Answer<Streamed<R::Item>>
+    where
+        R: ServerStreaming<Item: Send + 'static>,
+        F: Future<Output = Result<Streamed<R::Item>, ApiError>>,
+    {
+        let Some(to) = self.destination(&request, selector)? else {
+            return Ok(Response::new(local(request.into_inner()).await?));
+        };
+        let stream = self.forward(to, |client| R::send(client, forwarded(request))).await?;
+        Ok(stream.map(|items| Box::pin(items) as Streamed<R::Item>))
+    }
+
+    /// `None` if this replica answers.
+    fn destination<T>(
+        &self,
+        request: &Request<T>,
+        selector: Selector,
+    ) -> Result<Option<Destination>, ApiError> {
+        let Some(answered_by) = request.extensions().get::<AnsweredBy>() else {
+            return Err(ApiError::Internal("the access table does not list this call".into()));
+        };
+        Ok(match answered_by {
+            AnsweredBy::Receiver => None,
+            AnsweredBy::LeaderUnlessStale if selector.is_stale => None,
+            AnsweredBy::Leader | AnsweredBy::LeaderUnlessStale => {
+                self.leader(request)?.map(Destination::Leader)
+            }
+            AnsweredBy::OutgoingLeader => self.leader(request)?.map(Destination::Replica),
+            AnsweredBy::NamedNode => self.member(request, NodeId(selector.node))?.map(Destination::Replica),
+        })
+    }
+
+    /// `None` if this replica leads.
+    fn leader<T>(&self, request: &Request<T>) -> Result<Option<Peer>, ApiError> {
+        let leadership = self.replica.watch_leadership().borrow().clone();
+        if leadership.is_leader {
+            return Ok(None);
+        }
+        if leadership.leader.is_none() && self.replica.status().members.is_empty() {
+            return Err(Refusal::NotInitialised.into());
+        }
+        match leadership.leader {
+            Some(leader) if !is_forwarded(request) => Ok(Some(leader)),
+            leader => Err(ApiError::NotLeader { leader: leader.map(|peer| (peer.node, peer.address)) }),
+        }
+    }
+
+    /// `None` if `node` is 0 or this replica.
+    fn member<T>(&self, request: &Request<T>, node: NodeId) -> Result<Option<Peer>, ApiError> {
+        if node == NodeId(0) || node == self.node {
+            return Ok(None);
+        }
+        let members = self.replica.status().members;
+        match members.into_iter().find(|member| member.peer.node == node) {
+            Some(member) if !is_forwarded(request) => Ok(Some(member.peer)),
+            Some(_) | None => {
+                let problem = format_args!("{} is no replica of this cluster", node.0);
+                Err(FieldError::new("node", problem).into())
+            }
+        }
+    }
+
+    async fn forward<T, F>(
+        &self,
+        to: Destination,
+        send: impl FnOnce(v1::AdminClient<Channel>) -> F,
+    ) -> Answer<T>
+    where
+        F: Future<Output = Answer<T>>,
+    {
+        let answer = match to {
+            Destination::Leader(leader) => {
+                self.unless_replaced(&leader, send(self.peers.admin(&leader)?)).await
+            }
+            Destination::Replica(peer) => send(self.peers.admin(&peer)?).await,
+        };
+        answer.map_err(translate_error)
+    }
+
+    /// Fails with [`ApiError::LeaderReplaced`] as soon as another replica leads, so that the client does not
+    /// wait for a dead machine.
+    async fn unless_replaced<T>(&self, leader: &Peer, answer: impl Future<Output = Answer<T>>) -> Answer<T> {
+        let mut leadership = self.replica.watch_leadership();
+        let next = async {
+            let is_another =
+                |now: &Leadership| now.leader.as_ref().is_some_and(|now| now.node != leader.node);
+            let next = leadership.wait_for(is_another).await.ok().and_then(|now| now.leader.clone());
+            tokio::time::sleep(GRACE_PERIOD).await;
+            next
+        };
+        tokio::select! {
+            answer = answer => answer,
+            next = next => {
+                let next = next.map(|peer| (peer.node, peer.address));
+                Err(ApiError::LeaderReplaced { leader: next }.into())
+            }
+        }
+    }
+}
+
+/// The forwarded request: with the caller's deadline and name, and marked as forwarded.
+pub(super) fn forwarded<T>(request: Request<T>) -> Request<T> {
+    let (metadata, extensions, message) = request.into_parts();
+    let mut forwarded = Request::new(message);
+    if let Some(timeout) = metadata.get("grpc-timeout") {
+        forwarded.metadata_mut().insert("grpc-timeout", timeout.clone());
+    }
+    if let Some(caller) = extensions.get::<Caller>() {
+        caller::tell(forwarded.metadata_mut(), caller);
+    }
+    forwarded.metadata_mut().insert(FORWARDED, MetadataValue::from_static("1"));
+    forwarded
+}
+
+/// Translates the error of a forwarded request. If the leader can't be connected, nothing was forwarded, and
+/// the client should not conclude that this replica is unreachable. If the leader denies permission, it means
+/// this replica, which was removed and still runs: the client itself had permission here and can ask others.
+fn translate_error(status: Status) -> Status {
+    if status.code() == Code::PermissionDenied {
+        return ApiError::Unheard(status.message().to_owned()).into();
+    }
+    let mut cause = status.source();
+    while let Some(error) = cause {
+        if error.is::<ConnectError>() {
+            return ApiError::NotLeader { leader: None }.into();
+        }
+        cause = error.source();
+    }
+    status
+}
+
+fn is_forwarded<T>(request: &Request<T>) -> bool {
+    request.metadata().contains_key(FORWARDED)
+}
+
+#[cfg(test)]
+mod tests {
+    use asterism_api::{Class, Failure};
+
+    use super::*;
+
+    /// Found by chaos with real processes: clients took the refusal for their own, and gave up though others
+    /// would have answered.
+    #[test]
+    fn a_replica_that_was_removed_sends_callers_to_others() {
+        let refusal = ApiError::NotPermitted("node c2 is no member of the cluster".into());
+        let failure = Failure::from_status(&translate_error(refusal.into()));
+        assert_eq!(failure.class, Class::Unavailable);
+        assert!(failure.message.contains("node c2 is no member"), "{failure}");
+    }
+}

@@ -1,0 +1,67 @@
+//! Compares the feature levels that the members support. Pure.
+
+use asterism_api::v1;
+use asterism_model::FeatureLevel;
+
+use super::MemberReport;
+
+/// The highest level that any replica supports.
+pub fn highest(members: &[MemberReport]) -> u32 {
+    let known = members.iter().filter_map(|(_, answer)| answer.as_ref().ok()).map(level_of);
+    known.max().unwrap_or_default().max(FeatureLevel::HIGHEST.number())
+}
+
+/// The members that may not support a level, with one sentence each.
+pub fn behind(members: &[MemberReport], level: u32) -> Vec<String> {
+    let told = members.iter().filter_map(|(peer, answer)| match answer {
+        Ok(status) if level_of(status) >= level => None,
+        Ok(status) => {
+            Some(format!("{peer} runs {}, which supports level {}", status.version, level_of(status)))
+        }
+        Err(why) => Some(format!("{peer} does not answer: {why}")),
+    });
+    told.collect()
+}
+
+fn level_of(status: &v1::ReplicaStatus) -> u32 {
+    status.feature_level.max(FeatureLevel::FIRST.number())
+}
+
+#[cfg(test)]
+mod tests {
+    use asterism_model::NodeId;
+    use asterism_raft::Peer;
+
+    use super::*;
+
+    fn member(node: u64, answer: Result<u32, &str>) -> MemberReport {
+        let peer = Peer { node: NodeId(node), address: format!("10.0.0.{node}:7400") };
+        let status = |feature_level| v1::ReplicaStatus {
+            feature_level,
+            version: "0.1.0".into(),
+            ..v1::ReplicaStatus::default()
+        };
+        (peer, answer.map(status).map_err(str::to_owned))
+    }
+
+    #[test]
+    fn whoever_is_older_or_silent_is_named() {
+        let own = FeatureLevel::HIGHEST.number();
+        let members = [member(1, Ok(own)), member(2, Ok(0)), member(3, Err("connection refused"))];
+        assert_eq!(
+            behind(&members, highest(&members)),
+            [
+                "node c2 at 10.0.0.2:7400 runs 0.1.0, which supports level 1",
+                "node c3 at 10.0.0.3:7400 does not answer: connection refused",
+            ]
+        );
+        assert!(behind(&members[..1], own).is_empty());
+    }
+
+    #[test]
+    fn the_leader_itself_is_behind_where_another_is_newer() {
+        let own = FeatureLevel::HIGHEST.number();
+        let members = [member(1, Ok(own)), member(2, Ok(own + 1))];
+        assert_eq!(behind(&members, highest(&members)).len(), 1);
+    }
+}

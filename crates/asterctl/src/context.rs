@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::{
     args::{RequestIdArg, Stage, WriteArgs},
     connection::ConnectionArgs,
-    exit::Problem,
+    exit::{Problem, usage},
     health::{Facts, OwnCertificate},
     output,
     view::receipt::ReceiptView,
@@ -96,6 +96,22 @@ impl Context {
         let request_id = self.request_id(args).await?;
         let written = self.client.write_as(request_id, operation);
         settled(request_id, written).await
+    }
+
+    /// Commits the creation or the update of a network.
+    pub async fn commit_network(
+        &mut self,
+        args: &WriteArgs,
+        operation: v1::write_request::Operation,
+    ) -> Result<v1::Receipt> {
+        let request_id = self.request_id(args).await?;
+        let written = self.client.write_message(request_id, operation);
+        settled(request_id, written).await.map_err(|error| match error.downcast_ref::<Failure>() {
+            Some(failure) if failure.is(Reason::PoolIsStatic) => {
+                usage(format!("{failure}; expected --pool POOL:TRANSPORT, without `network=`"))
+            }
+            Some(_) | None => error,
+        })
     }
 
     /// A write that is a call of its own.

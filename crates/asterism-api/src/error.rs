@@ -64,6 +64,11 @@ pub enum ApiError {
         field: &'static str,
         problem: String,
     },
+    /// The leader has no session with the pool whose network the request names by label; nothing changed.
+    #[error(
+        "the network labels of pool `{pool}` are unknown while its XAPI does not answer; use a bridge name: {bridges}"
+    )]
+    LabelsUnknown { pool: String, bridges: String },
     /// The members can't be changed so; nothing was.
     #[error("{problem}")]
     Members {
@@ -91,6 +96,7 @@ impl ApiError {
             | Self::Unheard(_)
             | Self::NoQuorum(_)
             | Self::Busy(_)
+            | Self::LabelsUnknown { .. }
             | Self::ShuttingDown
             | Self::Stopped(_) => Code::Unavailable,
             Self::RateLimited(_) => Code::ResourceExhausted,
@@ -116,6 +122,7 @@ impl ApiError {
             Self::NotPermitted(_) => (Reason::NotPermitted, ""),
             Self::Pool { reason, field, .. } => (*reason, *field),
             Self::Members { reason, .. } => (*reason, ""),
+            Self::LabelsUnknown { .. } => (Reason::LabelsUnknown, "xapi_networks"),
             Self::ShuttingDown => (Reason::ShuttingDown, ""),
             Self::Stopped(_) => (Reason::Stopped, ""),
             Self::Internal(_) => (Reason::Internal, ""),
@@ -128,6 +135,7 @@ impl ApiError {
             | Self::Unheard(_)
             | Self::NoQuorum(_)
             | Self::Busy(_)
+            | Self::LabelsUnknown { .. }
             | Self::RateLimited(_)
             | Self::OutcomeUnknown(_)
             | Self::Deadline(_)
@@ -251,6 +259,7 @@ mod tests {
         assert_eq!((failure.reason.as_str(), failure.field.as_str()), ("mtu_too_small", "mtu"));
         assert_eq!(failure.message, refusal.to_string());
         for (refusal, reason) in [
+            (Refusal::PoolIsStatic { pool: "a".parse().unwrap() }, Reason::PoolIsStatic),
             (Refusal::NotInitialised, Reason::NotInitialised),
             (Refusal::AlreadyInitialised { name: "a".parse().unwrap() }, Reason::AlreadyInitialised),
             (Refusal::UnknownSession { session: SessionId(1) }, Reason::UnknownSession),

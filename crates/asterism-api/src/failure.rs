@@ -4,7 +4,7 @@ use std::fmt;
 
 use tonic::{Code, Status};
 
-use crate::{Reason, status, v1::ErrorDetail};
+use crate::{ApiError, Reason, status, v1::ErrorDetail};
 
 /// What a caller does differently; asterctl has an exit code for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,6 +67,12 @@ impl Failure {
         let ErrorDetail { reason, field, leader } = detail.unwrap_or_default();
         let leader = leader.map(|leader| leader.address);
         Self { class, reason, field, message: status.message().to_owned(), leader }
+    }
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Self {
+        Self::from_status(&error.into())
     }
 }
 

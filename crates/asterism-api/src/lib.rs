@@ -10,6 +10,7 @@ pub mod client;
 pub mod convert;
 mod error;
 mod failure;
+pub mod labels;
 mod reason;
 mod status;
 #[cfg(any(test, feature = "testing"))]

@@ -42,6 +42,7 @@ reasons! {
     NotInitialised = "not_initialised",
     AlreadyInitialised = "already_initialised",
     UnknownSession = "unknown_session",
+    PoolIsStatic = "pool_is_static",
     // Members of the cluster.
     AllDrained = "all_drained",
     MemberChange = "member_change",
@@ -59,6 +60,8 @@ reasons! {
     TimelineUnlikely = "timeline_unlikely",
     // Pools behind a XAPI, and the keys for their passwords.
     KeyMissing = "key_missing",
+    LabelAmbiguous = "label_ambiguous",
+    LabelsUnknown = "labels_unknown",
     NoClusterKey = "no_cluster_key",
     NotAdoptable = "not_adoptable",
     NotXapi = "not_xapi",

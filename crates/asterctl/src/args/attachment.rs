@@ -4,10 +4,10 @@
 use std::{collections::BTreeMap, str::FromStr};
 
 use anyhow::Result;
-use asterism_api::{Class, Client, Failure, v1};
-use asterism_model::{Name, PoolAttachmentSpec, TransportName};
+use asterism_api::v1;
+use asterism_model::{Name, TransportName};
 
-use crate::{context::only, exit::usage, output::table::names};
+use crate::exit::usage;
 
 /// A pool of a network.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,92 +65,34 @@ impl FromStr for AttachmentArg {
     }
 }
 
-/// All pools of one network, with the transports' names.
+/// The pools of a request, by name.
+#[derive(Default)]
+pub struct Attachments {
+    pub pools: BTreeMap<String, v1::PoolAttachment>,
+    /// The server resolves these to transports.
+    pub xapi_networks: BTreeMap<String, String>,
+}
+
+/// Converts the `--pool` arguments.
 ///
 /// # Errors
-/// A pool is given twice, or has no such network, or several.
-pub async fn attachments(
-    client: &mut Client,
-    args: &[AttachmentArg],
-) -> Result<BTreeMap<Name, PoolAttachmentSpec>> {
-    let mut attachments = BTreeMap::new();
+/// A pool is given twice.
+pub fn attachments(args: &[AttachmentArg]) -> Result<Attachments> {
+    let mut all = Attachments::default();
     for AttachmentArg { pool, transport, preferred_host } in args {
-        if attachments.contains_key(pool) {
+        let transport = match transport {
+            TransportArg::Name(name) => name.to_string(),
+            TransportArg::Network(network) => {
+                all.xapi_networks.insert(pool.to_string(), network.clone());
+                String::new()
+            }
+        };
+        let preferred_host = preferred_host.as_ref().map(Name::to_string);
+        if all.pools.insert(pool.to_string(), v1::PoolAttachment { transport, preferred_host }).is_some() {
             return Err(usage(format!("--pool: `{pool}` is given twice; expected each pool once")));
         }
-        let transport = match transport {
-            TransportArg::Name(name) => name.clone(),
-            TransportArg::Network(network) => transport_of(client, pool, network).await?,
-        };
-        let attachment = PoolAttachmentSpec { transport, preferred_host: preferred_host.clone() };
-        attachments.insert(pool.clone(), attachment);
     }
-    Ok(attachments)
-}
-
-async fn transport_of(client: &mut Client, pool: &Name, network: &str) -> Result<TransportName> {
-    let request = v1::ListPoolsRequest { pool: Some(pool.to_string()), ..Default::default() };
-    let found = only(client.call(request).await?.pools)?;
-    let Some(xapi) = found.xapi else {
-        return Err(usage(format!(
-            "--pool: `{pool}` is a static pool; expected {pool}:TRANSPORT, without `network=`"
-        )));
-    };
-    let name = choose(pool, &xapi.transports, network)?;
-    name.parse().map_err(|error| Failure::local(Class::Internal, format_args!("{name}: {error}")).into())
-}
-
-/// The transport that a network's label, bridge or uuid stands for.
-fn choose<'a>(pool: &Name, transports: &'a [v1::PoolTransport], network: &str) -> Result<&'a str, Failure> {
-    let by_name = transports.iter().find(|transport| transport.name == network || transport.uuid == network);
-    if let Some(transport) = by_name {
-        return Ok(&transport.name);
-    }
-    let labelled: Vec<&v1::PoolTransport> =
-        transports.iter().filter(|transport| transport.label == network).collect();
-    match labelled.as_slice() {
-        [transport] => Ok(&transport.name),
-        [] if !transports.is_empty() && transports.iter().all(|transport| transport.label.is_empty()) => {
-            let what = format_args!(
-                "the network labels of pool `{pool}` are unknown while its XAPI does not answer; use a bridge name: {}",
-                listed(transports.iter())
-            );
-            Err(Failure::local(Class::Unavailable, what))
-        }
-        [] => {
-            let what = format_args!(
-                "no network `{network}` of pool `{pool}` can carry tunnels; those that can: {}",
-                listed(transports.iter())
-            );
-            Err(Failure::local(Class::NotFound, what))
-        }
-        several => {
-            let what = format_args!(
-                "several networks of pool `{pool}` are called `{network}`; use the bridge name or the uuid: {}",
-                listed(several.iter().copied())
-            );
-            Err(Failure::local(Class::Refused, what))
-        }
-    }
-}
-
-fn listed<'a>(transports: impl Iterator<Item = &'a v1::PoolTransport>) -> String {
-    let shown: Vec<String> = transports
-        .map(|transport| {
-            let known = [&transport.label, &transport.uuid];
-            let known: Vec<&String> = known.into_iter().filter(|text| !text.is_empty()).collect();
-            if known.is_empty() {
-                transport.name.clone()
-            } else {
-                format!("{} ({})", transport.name, names(&known))
-            }
-        })
-        .collect();
-    if shown.is_empty() {
-        "none, since no host has an address on any of them".to_owned()
-    } else {
-        shown.join("; ")
-    }
+    Ok(all)
 }
 
 #[cfg(test)]
@@ -197,31 +139,5 @@ mod tests {
             let error = bad.parse::<AttachmentArg>().unwrap_err();
             assert!(error.contains(what) && error.contains("POOL:TRANSPORT"), "{error}");
         }
-    }
-
-    #[test]
-    fn a_label_stands_for_one_transport_or_none() {
-        let transport = |name: &str, label: &str, uuid: &str| v1::PoolTransport {
-            name: name.into(),
-            label: label.into(),
-            uuid: uuid.into(),
-            hosts: 2,
-        };
-        let transports = [
-            transport("xenbr0", "mgmt", "u0"),
-            transport("xenbr1", "fast", "u1"),
-            transport("xapi3", "fast", "u3"),
-        ];
-        let pool = "x".parse().unwrap();
-        for (network, found) in [("mgmt", "xenbr0"), ("xenbr1", "xenbr1"), ("u3", "xapi3")] {
-            assert_eq!(choose(&pool, &transports, network).unwrap(), found);
-        }
-        let several = choose(&pool, &transports, "fast").unwrap_err();
-        assert_eq!(several.class, Class::Refused);
-        assert!(several.message.contains("xenbr1 (fast, u1); xapi3 (fast, u3)"), "{several}");
-        assert_eq!(choose(&pool, &transports, "slow").unwrap_err().class, Class::NotFound);
-        let unlabelled = [transport("xenbr0", "", "")];
-        let unknown = choose(&pool, &unlabelled, "mgmt").unwrap_err();
-        assert!(unknown.class == Class::Unavailable && unknown.message.contains("xenbr0"), "{unknown}");
     }
 }

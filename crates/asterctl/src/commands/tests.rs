@@ -3,10 +3,9 @@
 // A command that is not the expected one fails the test, whichever it is.
 #![allow(clippy::wildcard_enum_match_arm)]
 
-use std::time::Duration;
-
 use asterism_api::{
-    Client, ClientConfig, Security, convert::operation_to_proto, v1::explain_request::Subject,
+    convert::{operation_from_request, operation_to_proto},
+    v1::{WriteRequest, explain_request::Subject, write_request::Operation as Message},
 };
 use asterism_model::{ClusterId, Operation};
 use clap::Parser;
@@ -32,22 +31,16 @@ fn operation(words: &str) -> Result<Operation> {
         Noun::Network(network::Verb::MovePoolCenter(verb)) => Ok(verb.operation()),
         Noun::Release(verb) => Ok(verb.operation()),
         Noun::Cluster(cluster::Verb::Settings(verb)) => Ok(verb.operation().expect("something to change")),
-        Noun::Network(network::Verb::Create(verb)) => alone(async |client| verb.operation(client).await),
-        Noun::Network(network::Verb::Update(verb)) => alone(async |client| verb.operation(client).await),
+        Noun::Network(network::Verb::Create(verb)) => decoded(Message::CreateNetwork(verb.message()?)),
+        Noun::Network(network::Verb::Update(verb)) => decoded(Message::UpdateNetwork(verb.message()?)),
         Noun::Network(network::Verb::Delete(verb)) => Ok(verb.operation()),
         other => panic!("{other:?} writes nothing"),
     }
 }
 
-/// With a client that has nobody to ask.
-fn alone(ask: impl AsyncFnOnce(&mut Client) -> Result<Operation>) -> Result<Operation> {
-    let mut client = Client::new(ClientConfig {
-        endpoints: vec!["127.0.0.1:1".into()],
-        security: Security::Plaintext,
-        timeout: Duration::from_secs(1),
-        attempt_timeout: Duration::from_secs(1),
-    })?;
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(ask(&mut client))
+/// The operation that the server makes of a message.
+fn decoded(message: Message) -> Result<Operation> {
+    Ok(operation_from_request(&WriteRequest { request_id: None, operation: Some(message) })?)
 }
 
 /// The request in JSON of the model: shorter than the message's debug form, and the message holds no more.

@@ -82,6 +82,10 @@ impl Attempted {
         }
         let is_told = self.reach == Reach::Answered;
         match (self.failure.class, &self.failure.leader) {
+            // The pool is unavailable, not the replica. Every replica would ask the same leader.
+            (Class::Unavailable, _) if self.failure.is(Reason::LabelsUnknown) => {
+                Verdict::Final(self.failure.clone())
+            }
             (Class::Unavailable, Some(leader)) => Verdict::Ask(leader.clone()),
             (Class::Unavailable, None) => Verdict::TryNext,
             // The session expired: another replica knows no more of it.

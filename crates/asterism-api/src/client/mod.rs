@@ -7,6 +7,8 @@
 mod attempt;
 mod call;
 mod handshake;
+#[cfg(test)]
+mod label_tests;
 mod members;
 mod security;
 mod session;

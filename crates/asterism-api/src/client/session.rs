@@ -4,9 +4,9 @@ use asterism_model::{Effect, Operation, RequestId};
 
 use super::{Client, Unary};
 use crate::{
-    Class, Failure,
+    Class, Failure, Reason,
     convert::{effect_of, operation_to_proto, request_id_to_proto},
-    v1,
+    labels, v1,
 };
 
 /// A session of this client, and what it will ask next.
@@ -47,10 +47,36 @@ impl Client {
         let Some(operation) = operation_to_proto(operation) else {
             return Err(Failure::local(Class::Internal, "this operation is not one for operators"));
         };
-        let request = v1::WriteRequest {
+        self.write_message(request_id, operation).await
+    }
+
+    /// Like [`Client::write_as`], for an operation in its wire form, which may name XAPI networks by label.
+    ///
+    /// # Errors
+    /// See [`Client::write_as`].
+    pub async fn write_message(
+        &mut self,
+        request_id: RequestId,
+        operation: v1::write_request::Operation,
+    ) -> Result<v1::Receipt, Failure> {
+        let mut request = v1::WriteRequest {
             request_id: Some(request_id_to_proto(request_id)),
             operation: Some(operation),
         };
+        let failure = match self.call_as(request_id, request.clone()).await {
+            Err(failure) if failure.is(Reason::Invalid) && failure.field.ends_with(".transport") => failure,
+            answer => return answer,
+        };
+        // An older replica drops `xapi_networks`, also when it only forwards the request. The leader then
+        // refuses the empty transport before it proposes anything, so the request id is still unused.
+        let unresolved = labels::take(&mut request)?;
+        if unresolved.is_empty() {
+            return Err(failure);
+        }
+        for attachment in unresolved {
+            let pools = self.call(attachment.query()).await?.pools;
+            attachment.resolve(&pools)?;
+        }
         self.call_as(request_id, request).await
     }
 

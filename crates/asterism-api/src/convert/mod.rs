@@ -26,7 +26,7 @@ pub use audit::{denied_from_proto, list_audit};
 pub use enums::Mirror;
 pub use event::event;
 pub use host::{find_host, host, list_hosts, list_pools, pool};
-pub use network::{find_network, list_networks, network};
+pub use network::{change_to_proto, find_network, list_networks, network, spec_to_proto};
 pub use operation::{operation_from_request, operation_to_proto, request_id_from_proto, request_id_to_proto};
 pub use receipt::{effect_of, receipt};
 pub use settings::{secrets, settings};

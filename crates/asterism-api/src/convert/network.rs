@@ -27,7 +27,7 @@ pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec
     })
 }
 
-pub(super) fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
+pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
     v1::CreateNetwork {
         name: spec.name.to_string(),
         encapsulation: v1::Encapsulation::from(spec.encapsulation).into(),
@@ -39,6 +39,7 @@ pub(super) fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
         detection: v1::Detection::from(spec.detection).into(),
         is_encrypted: spec.is_encrypted,
         authentication: v1::Authentication::from(spec.authentication).into(),
+        xapi_networks: BTreeMap::new(),
     }
 }
 
@@ -64,7 +65,7 @@ pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<NetworkCh
     })
 }
 
-pub(super) fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetwork {
+pub fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetwork {
     let preferences = change.prefer_hosts.iter();
     v1::UpdateNetwork {
         network: network.to_string(),
@@ -82,6 +83,7 @@ pub(super) fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::Upd
             .authentication
             .map_or(v1::Authentication::Unspecified, v1::Authentication::from)
             .into(),
+        xapi_networks: BTreeMap::new(),
     }
 }
 

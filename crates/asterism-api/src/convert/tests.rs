@@ -229,7 +229,7 @@ proptest! {
             preferred_pool: Some(texts[5].clone()),
             detection: choice,
             is_encrypted: choice < 0,
-            authentication: choice,
+            authentication: choice, xapi_networks: [].into(),
         };
         for operation in [
             v1::write_request::Operation::AddHost(host),

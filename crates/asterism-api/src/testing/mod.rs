@@ -61,6 +61,7 @@ pub struct FakeReplica {
 struct Script {
     faults: VecDeque<Fault>,
     calls: Vec<&'static str>,
+    ignores_labels: bool,
 }
 
 struct Shared {
@@ -233,6 +234,11 @@ impl FakeReplica {
     /// Fails the next calls so, one after the other; then it answers again.
     pub fn fail(&self, faults: impl IntoIterator<Item = Fault>) {
         self.script().faults.extend(faults);
+    }
+
+    /// Ignores `xapi_networks` from now on, like a version without that field.
+    pub fn ignore_labels(&self) {
+        self.script().ignores_labels = true;
     }
 
     /// Forgets the faults that are left: it answers again.

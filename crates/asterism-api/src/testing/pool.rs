@@ -6,7 +6,7 @@ use super::Shared;
 use crate::{
     ApiError, Reason, convert,
     convert::{TrustRequest, WholeAccess},
-    v1,
+    labels, v1,
 };
 
 pub(super) fn add(shared: &Shared, request: &v1::AddXapiPoolRequest) -> Result<v1::XapiReceipt, ApiError> {
@@ -75,4 +75,14 @@ fn write(
 ) -> Result<v1::XapiReceipt, ApiError> {
     let (index, reply) = shared.apply(request_id.map(convert::request_id_from_proto), operation);
     Ok(v1::XapiReceipt { receipt: Some(convert::receipt(index, reply)?), survey: Some(survey) })
+}
+
+/// A fake replica has no sessions with pools, so only bridge names resolve.
+pub(super) fn resolve_labels(shared: &Shared, request: &mut v1::WriteRequest) -> Result<(), ApiError> {
+    for attachment in labels::take(request)? {
+        let state = shared.lock().state.clone();
+        let pools = convert::list_pools(&state, &attachment.query())?;
+        attachment.resolve(&pools.into_iter().map(|pool| convert::pool(&state, pool)).collect::<Vec<_>>())?;
+    }
+    Ok(())
 }

@@ -190,8 +190,12 @@ impl v1::Admin for Replica {
     }
 
     async fn write(&self, request: Request<v1::WriteRequest>) -> Result<Response<v1::Receipt>, Status> {
-        let request = request.into_inner();
+        let mut request = request.into_inner();
+        let ignores_labels = self.script.lock().unwrap_or_else(PoisonError::into_inner).ignores_labels;
         self.answer("write", |shared| {
+            if !ignores_labels {
+                pool::resolve_labels(shared, &mut request)?;
+            }
             let operation = convert::operation_from_request(&request)?;
             let request_id = request.request_id.map(convert::request_id_from_proto);
             let (index, reply) = shared.apply(request_id, operation);

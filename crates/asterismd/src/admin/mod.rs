@@ -96,8 +96,15 @@ impl AdminService {
         let (receipts, timer) =
             receipts(metrics.counters.clone(), progress.clone(), replica.clone(), view.clone());
         let proposer = Proposer::new(consensus.clone(), statuses.clone());
-        let writer =
-            Writer::new(consensus.clone(), proposer.clone(), view.clone(), pools.clone(), receipts, traces);
+        let writer = Writer::new(
+            consensus.clone(),
+            proposer.clone(),
+            reader.clone(),
+            view.clone(),
+            pools.clone(),
+            receipts,
+            traces,
+        );
         let upgrades = Upgrades::new(consensus.clone(), proposer.clone(), statuses.clone());
         let service = Self {
             router: Router::new(node, replica.clone(), peers.clone()),

@@ -2,19 +2,22 @@
 
 mod tunnel_secret;
 
-use asterism_api::{ApiError, FieldError, Reason, convert, v1};
+use asterism_api::{ApiError, FieldError, Reason, convert, labels, v1};
 use asterism_model::{Caller, NetworkSpec, Operation, RequestId};
 use tokio::time::Instant;
 use tracing::info;
 
-use super::{propose::Proposer, receipts::Receipts};
-use crate::{consensus::Consensus, leader::LeaderWatch, live, pools::PoolAccess, traces::Traces};
+use super::{propose::Proposer, read::Reader, receipts::Receipts};
+use crate::{
+    busy::aside, consensus::Consensus, leader::LeaderWatch, live, pools::PoolAccess, traces::Traces,
+};
 
 /// Commits changes on the leader.
 #[derive(Clone)]
 pub struct Writer {
     consensus: Consensus,
     proposer: Proposer,
+    reader: Reader,
     view: LeaderWatch,
     pools: PoolAccess,
     receipts: Receipts,
@@ -25,18 +28,35 @@ impl Writer {
     pub fn new(
         consensus: Consensus,
         proposer: Proposer,
+        reader: Reader,
         view: LeaderWatch,
         pools: PoolAccess,
         receipts: Receipts,
         traces: Traces,
     ) -> Self {
-        Self { consensus, proposer, view, pools, receipts, traces }
+        Self { consensus, proposer, reader, view, pools, receipts, traces }
     }
 
-    pub async fn write(&self, caller: Caller, request: v1::WriteRequest) -> Result<v1::Receipt, ApiError> {
+    pub async fn write(
+        &self,
+        caller: Caller,
+        mut request: v1::WriteRequest,
+    ) -> Result<v1::Receipt, ApiError> {
+        let request_id = request.request_id.map(convert::request_id_from_proto);
+        let unresolved = labels::take(&mut request)?;
+        if !unresolved.is_empty() {
+            let view = self.consensus.read().await?;
+            // A retry gets its first answer, even if the label has changed or the pool is down by now.
+            if let Some(reply) = request_id.and_then(|id| view.state.answered(id)) {
+                return Ok(convert::receipt(view.index, reply.clone())?);
+            }
+            for attachment in unresolved {
+                let pools = aside(|| self.reader.pools(&view, &attachment.query()))?.pools;
+                attachment.resolve(&pools)?;
+            }
+        }
         let operation = convert::operation_from_request(&request)?;
         self.require_free_key(&operation)?;
-        let request_id = request.request_id.map(convert::request_id_from_proto);
         self.provide_tunnel_secret(&caller, &operation).await?;
         self.commit(caller, operation, request_id).await
     }

@@ -9,6 +9,7 @@ mod outset;
 #[path = "../support/ports.rs"]
 mod ports;
 mod replica;
+mod transports;
 mod trust;
 mod vms;
 

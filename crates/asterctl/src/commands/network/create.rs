@@ -1,12 +1,22 @@
 //! `asterctl network create`
 
+use std::collections::BTreeMap;
+
 use anyhow::Result;
-use asterism_api::Client;
-use asterism_model::{Name, NetworkSpec, Operation, Vni};
+use asterism_api::{
+    convert,
+    v1::{self, write_request::Operation},
+};
+use asterism_model::{Name, NetworkSpec, Vni};
 use clap::Args;
 
 use super::{AuthenticationArg, DetectionArg, EncapsulationArg, ResilienceArg, parse_vni};
-use crate::args::{AttachmentArg, WriteArgs, attachments};
+use crate::{
+    args::{AttachmentArg, WriteArgs, attachments},
+    context::Context,
+    remarks,
+    wait::moves::Goal,
+};
 
 /// Create a private network over one or more pools.
 #[derive(Debug, Args)]
@@ -64,30 +74,36 @@ pub struct Create {
     prefer_pool: Option<Name>,
 
     #[command(flatten)]
-    pub write: WriteArgs,
+    write: WriteArgs,
 }
 
 impl Create {
-    pub async fn operation(&self, client: &mut Client) -> Result<Operation> {
-        Ok(Operation::CreateNetwork(NetworkSpec {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let receipt = context.commit_network(&self.write, Operation::CreateNetwork(self.message()?)).await?;
+        let goal = Goal::Populated { network: self.network.clone() };
+        context.reach(&self.write, &receipt, Some(goal), format!("network {} created", self.network)).await?;
+        remarks::on_network(&mut context.client, &self.network).await;
+        Ok(())
+    }
+
+    pub fn message(&self) -> Result<v1::CreateNetwork> {
+        let attached = attachments(&self.pools)?;
+        let spec = NetworkSpec {
             name: self.network.clone(),
             encapsulation: self.encapsulation.into(),
             mtu: self.mtu,
             vni: self.vni,
             resilience: self.resilience.into(),
             detection: self.detection.into(),
-            pools: attachments(client, &self.pools).await?,
+            pools: BTreeMap::new(),
             preferred_pool: self.prefer_pool.clone(),
             is_encrypted: self.encrypted,
             authentication: self.authentication.into(),
-        }))
-    }
-
-    pub fn name(&self) -> &Name {
-        &self.network
-    }
-
-    pub fn done(&self) -> String {
-        format!("network {} created", self.network)
+        };
+        Ok(v1::CreateNetwork {
+            pools: attached.pools,
+            xapi_networks: attached.xapi_networks,
+            ..convert::spec_to_proto(&spec)
+        })
     }
 }

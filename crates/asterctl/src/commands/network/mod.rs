@@ -14,7 +14,7 @@ use anyhow::Result;
 use asterism_model::{Authentication, Detection, Encapsulation, Resilience};
 use clap::{Subcommand, ValueEnum};
 
-use crate::{context::Context, remarks, wait::moves::Goal};
+use crate::context::Context;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -33,20 +33,8 @@ pub enum Verb {
 impl Verb {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         match self {
-            Self::Create(verb) => {
-                let operation = verb.operation(&mut context.client).await?;
-                let goal = Some(Goal::Populated { network: verb.name().clone() });
-                context.write_and_reach(&verb.write, &operation, goal, verb.done()).await?;
-                remarks::on_network(&mut context.client, verb.name()).await;
-                Ok(())
-            }
-            Self::Update(verb) => {
-                let operation = verb.operation(&mut context.client).await?;
-                let goal = verb.goal(&mut context.client).await?;
-                context.write_and_reach(&verb.write, &operation, goal, verb.done()).await?;
-                remarks::on_network(&mut context.client, verb.name()).await;
-                Ok(())
-            }
+            Self::Create(verb) => verb.run(context).await,
+            Self::Update(verb) => verb.run(context).await,
             Self::Delete(verb) => verb.run(context).await,
             Self::MoveCenter(verb) => {
                 let (operation, goal) = (verb.operation()?, Some(verb.goal()?));

@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use asterism_api::Client;
-use asterism_model::{HostRef, Name, NetworkChange, Operation};
+use asterism_api::{
+    Client, convert,
+    v1::{self, write_request::Operation},
+};
+use asterism_model::{HostRef, Name, NetworkChange};
 use clap::{Args, ValueEnum};
 
 use super::{
@@ -13,7 +16,9 @@ use super::{
 };
 use crate::{
     args::{AttachmentArg, Stage, WriteArgs, attachments},
+    context::Context,
     exit::usage,
+    remarks,
     wait::moves::Goal,
 };
 
@@ -88,18 +93,28 @@ pub struct Update {
     confirm: ConfirmArgs,
 
     #[command(flatten)]
-    pub write: WriteArgs,
+    write: WriteArgs,
 }
 
 impl Update {
-    pub async fn operation(&self, client: &mut Client) -> Result<Operation> {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let operation = Operation::UpdateNetwork(self.message()?);
+        let goal = self.goal(&mut context.client).await?;
+        let receipt = context.commit_network(&self.write, operation).await?;
+        context.reach(&self.write, &receipt, goal, format!("network {} updated", self.network)).await?;
+        remarks::on_network(&mut context.client, &self.network).await;
+        Ok(())
+    }
+
+    pub fn message(&self) -> Result<v1::UpdateNetwork> {
+        let attached = attachments(&self.pools)?;
         let change = NetworkChange {
             mtu: self.mtu,
             resilience: self.resilience.map(Into::into),
             detection: self.detection.map(Into::into),
             is_encrypted: self.encrypted.map(|switch| matches!(switch, Switch::On)),
             authentication: self.authentication.map(Into::into),
-            set_pools: attachments(client, &self.pools).await?,
+            set_pools: BTreeMap::new(),
             remove_pools: self.remove_pools.clone(),
             prefer_hosts: self.preferences()?,
             prefer_pool: match (&self.prefer_pool, self.no_prefer_pool) {
@@ -108,17 +123,21 @@ impl Update {
                 (None, false) => None,
             },
         };
-        if change == NetworkChange::default() {
+        if change == NetworkChange::default() && attached.pools.is_empty() {
             return Err(usage("nothing to change: see `asterctl network update --help` for what can be"));
         }
-        Ok(Operation::UpdateNetwork { network: self.network.clone(), change })
+        Ok(v1::UpdateNetwork {
+            set_pools: attached.pools,
+            xapi_networks: attached.xapi_networks,
+            ..convert::change_to_proto(&self.network, &change)
+        })
     }
 
     /// The pools that are taken out let go of the network; VMs that lose it are named before.
     ///
     /// # Errors
     /// The operator would rather not.
-    pub async fn goal(&self, client: &mut Client) -> Result<Option<Goal>> {
+    async fn goal(&self, client: &mut Client) -> Result<Option<Goal>> {
         if self.remove_pools.is_empty() {
             return Ok(None);
         }
@@ -141,13 +160,5 @@ impl Update {
             }
         }
         Ok(preferences)
-    }
-
-    pub fn name(&self) -> &Name {
-        &self.network
-    }
-
-    pub fn done(&self) -> String {
-        format!("network {} updated", self.network)
     }
 }

@@ -1,0 +1,49 @@
+//! The leader resolves the label of a XAPI network to a transport, for any gRPC client.
+
+use asterism_api::{
+    Class, Reason,
+    convert::request_id_to_proto,
+    v1::{self, write_request::Operation},
+};
+
+use super::{pool, replica::Replica, with_pool};
+
+const ETH1: &str = "Pool-wide network associated with eth1";
+
+fn create(name: &str, label: &str) -> v1::WriteRequest {
+    let network = v1::CreateNetwork {
+        name: name.into(),
+        pools: [("xcp".into(), v1::PoolAttachment::default())].into(),
+        xapi_networks: [("xcp".into(), label.into())].into(),
+        ..Default::default()
+    };
+    v1::WriteRequest { request_id: None, operation: Some(Operation::CreateNetwork(network)) }
+}
+
+async fn transports(replica: &mut Replica) -> Vec<String> {
+    let networks = replica.call(v1::ListNetworksRequest::default()).await.unwrap().networks;
+    networks.iter().map(|network| network.pools["xcp"].transport.clone()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_label_selects_the_transport_and_a_retry_needs_no_pool() {
+    let pool = pool(61, 1);
+    let mut replica = with_pool(&pool).await;
+    let has_labels = |xapi: &v1::XapiPool| xapi.transports.iter().any(|it| it.label == ETH1);
+    replica.pool_where("xcp", "the labels are known", has_labels).await;
+
+    let unknown = replica.call(create("blue", "Storage")).await.unwrap_err();
+    assert!(unknown.class == Class::NotFound && unknown.message.contains(ETH1), "{unknown}");
+    let request_id = Some(request_id_to_proto(replica.client.next_request_id().await.unwrap()));
+    let request = v1::WriteRequest { request_id, ..create("blue", ETH1) };
+    let first = replica.call(request.clone()).await.unwrap();
+    assert_eq!(transports(&mut replica).await, ["xenbr1"]);
+
+    pool.stop_toolstack("h1");
+    replica.pool_where("xcp", "the labels are unknown", |xapi| !has_labels(xapi)).await;
+    assert_eq!(replica.call(request).await.unwrap().revision, first.revision);
+    let down = replica.call(create("red", ETH1)).await.unwrap_err();
+    assert!(down.class == Class::Unavailable && down.is(Reason::LabelsUnknown), "{down}");
+    replica.call(create("red", "xenbr1")).await.unwrap();
+    assert_eq!(transports(&mut replica).await, ["xenbr1", "xenbr1"]);
+}

@@ -9,6 +9,7 @@ mod cluster;
 mod outset;
 #[path = "../support/ports.rs"]
 mod ports;
+mod routing;
 
 use std::{
     fs,

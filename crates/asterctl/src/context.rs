@@ -1,4 +1,4 @@
-//! What every command works with: a client, and the steps that all writes share.
+//! The client of a command, and the steps that all writes share.
 
 use anyhow::{Result, anyhow};
 use asterism_api::{Class, Client, Failure, Reason, client::Unary, convert::request_id_to_proto, v1};
@@ -39,13 +39,13 @@ impl Context {
         Ok(Facts { own: self.certificate.clone(), ..facts })
     }
 
-    /// Makes a change once, waits for as long as was asked, and shows the receipt. `done` says in words what
-    /// was done.
+    /// Commits a change once, waits for the requested stage, and prints the receipt. `done` describes the
+    /// change.
     pub async fn write(&mut self, args: &WriteArgs, operation: &Operation, done: String) -> Result<()> {
         self.write_and_reach(args, operation, None, done).await
     }
 
-    /// The same, and waits for a planned move to end before the hosts are looked at.
+    /// Like [`Self::write`], but waits for `goal` before it waits for the hosts.
     pub async fn write_and_reach(
         &mut self,
         args: &WriteArgs,
@@ -57,7 +57,7 @@ impl Context {
         self.reach(args, &receipt, goal, done).await
     }
 
-    /// What follows a change that was committed: the wait that was asked for, and the receipt.
+    /// Waits until a committed change reaches `goal` and the requested stage, and prints the receipt.
     pub async fn reach(
         &mut self,
         args: &WriteArgs,
@@ -114,7 +114,7 @@ impl Context {
         })
     }
 
-    /// A write that is a call of its own.
+    /// Commits a change that has its own gRPC method.
     pub async fn commit_as<R: Unary>(
         &mut self,
         args: &WriteArgs,
@@ -139,7 +139,7 @@ async fn settled<T>(request_id: RequestId, change: impl Future<Output = Result<T
     let how = format!("run it again with --request-id {} to learn the outcome", RequestIdArg(request_id));
     let change = async {
         change.await.map_err(|failure| match failure.class {
-            // After its session is gone, the same identity tells no more.
+            // After the session has expired, a retry with the same id can't reveal the outcome.
             Class::OutcomeUnknown if !failure.is(Reason::UnknownSession) => failure.with_hint(&how).into(),
             Class::OutcomeUnknown
             | Class::Refused

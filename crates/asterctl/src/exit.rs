@@ -1,4 +1,4 @@
-//! What the exit code means, and how a failure is told.
+//! Exit codes, and the output of failures.
 
 use std::{fmt, io, process::ExitCode};
 
@@ -39,9 +39,9 @@ pub enum Problem {
     Certificate(String),
     /// The change is made, and the hosts are not there yet.
     NotReached(String),
-    /// What was to be verified is not as it should be.
+    /// A verification or check found a problem.
     NotWell(String),
-    /// It can't be told, since no replica leads.
+    /// The result is unknown, because no replica leads.
     Unavailable(String),
     /// By Ctrl-C.
     Interrupted(String),
@@ -78,7 +78,7 @@ struct ErrorView<'a> {
     message: String,
 }
 
-/// Tells a failure on stderr, and gives its exit code.
+/// Prints a failure to stderr, and returns its exit code.
 pub fn report(error: &anyhow::Error, as_json: bool) -> ExitCode {
     if is_broken_pipe(error) {
         // `asterctl events | head`: the reader has seen enough.
@@ -113,7 +113,7 @@ fn hint(error: &anyhow::Error) -> &'static str {
     }
 }
 
-/// The exit code and its class in a word.
+/// The exit code and the name of its class.
 fn classify(error: &anyhow::Error) -> (u8, &'static str) {
     if let Some(problem) = error.chain().find_map(|cause| cause.downcast_ref::<Problem>()) {
         return match problem {

@@ -1,4 +1,4 @@
-//! Why a replica does not do what it was asked: what the service answers with.
+//! The errors of the admin service.
 
 use asterism_model::{NodeId, Refusal};
 use tonic::{Code, Status};
@@ -8,7 +8,7 @@ use crate::{
     v1::{ErrorDetail, Leader},
 };
 
-/// A failed call, as the server tells it. Becomes a [`Status`] with an [`ErrorDetail`].
+/// A failed call on the server. Becomes a [`Status`] with an [`ErrorDetail`].
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// The state refused it; nothing changed.
@@ -17,7 +17,7 @@ pub enum ApiError {
     /// A field is malformed; nothing was proposed.
     #[error(transparent)]
     Invalid(#[from] FieldError),
-    /// What was asked for is not there.
+    /// The requested object does not exist.
     #[error("{0}")]
     NotFound(String),
     /// Another replica leads, or none does; nothing was proposed. The client asks the leader, or tries again.
@@ -40,7 +40,7 @@ pub enum ApiError {
     /// The leader can't reach a majority; nothing happened.
     #[error("no quorum: {0}")]
     NoQuorum(String),
-    /// Too much is under way; nothing happened.
+    /// Too much work is in progress; nothing happened.
     #[error("busy: {0}; try again later")]
     Busy(String),
     /// One caller asks for too many changes at once; nothing happened.
@@ -60,7 +60,7 @@ pub enum ApiError {
     Pool {
         /// See `ErrorDetail.reason`.
         reason: Reason,
-        /// Of the request, that would have to be another.
+        /// The field of the request that must change.
         field: &'static str,
         problem: String,
     },
@@ -69,7 +69,7 @@ pub enum ApiError {
         "the network labels of pool `{pool}` are unknown while its XAPI does not answer; use a bridge name: {bridges}"
     )]
     LabelsUnknown { pool: String, bridges: String },
-    /// The members can't be changed so; nothing was.
+    /// The change of the cluster is not possible; nothing changed.
     #[error("{problem}")]
     Members {
         /// See `ErrorDetail.reason`.
@@ -78,7 +78,7 @@ pub enum ApiError {
     },
     #[error("this replica is shutting down")]
     ShuttingDown,
-    /// Its disk failed, say, and its process is about to end. Another one is to be asked.
+    /// The process is about to exit, for example after a disk failure. The client asks another replica.
     #[error("this replica has stopped: {0}")]
     Stopped(String),
     /// A bug: told as it is.
@@ -269,8 +269,7 @@ mod tests {
         }
     }
 
-    /// Found by chaos with real processes: clients took it for the cluster's last word, and gave up though
-    /// others would have answered.
+    /// Clients must not treat this failure as final, since other replicas can answer.
     #[test]
     fn a_replica_whose_disk_failed_sends_callers_to_others() {
         let failure = Failure::from_status(&ApiError::Stopped("can't sync the log".into()).into());

@@ -1,4 +1,4 @@
-//! Why a call failed, as the client tells it.
+//! A failed call on the client.
 
 use std::fmt;
 
@@ -6,16 +6,16 @@ use tonic::{Code, Status};
 
 use crate::{ApiError, Reason, status, v1::ErrorDetail};
 
-/// What a caller does differently; asterctl has an exit code for each.
+/// The kinds of failure that callers handle differently; asterctl has an exit code for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     /// The state or the service refused it; nothing changed. Ask for something else.
     Refused,
     /// A name is not there; nothing changed.
     NotFound,
-    /// Nobody could do it: no replica answers, none leads, or there is no quorum. Nothing changed; try again.
+    /// No replica answers, none leads, or there is no quorum. Nothing changed; try again.
     Unavailable,
-    /// No answer in time: a write may have happened. Look, or retry with the same request id.
+    /// No answer in time: a write may have happened. Check the state, or retry with the same request id.
     OutcomeUnknown,
     /// Certificates: the client's, the server's, or what the client's allows.
     NotPermitted,
@@ -38,7 +38,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// A failure that no replica told of.
+    /// A failure that the client detected itself.
     pub fn local(class: Class, message: impl fmt::Display) -> Self {
         Self {
             class,
@@ -54,7 +54,7 @@ impl Failure {
         self.reason == reason.as_str()
     }
 
-    /// The same with a hint at what to do.
+    /// Appends advice to the message.
     #[must_use]
     pub fn with_hint(self, hint: impl fmt::Display) -> Self {
         Self { message: format!("{}; {hint}", self.message), ..self }

@@ -1,8 +1,8 @@
-//! The admin API on the wire: the `.proto`, the code made of it, and what stands between it and the model.
+//! The admin API: the `.proto`, its generated code, and the conversions to the model.
 //!
-//! Owns [`v1`] (generated), the conversions to and from the model's nouns ([`convert`]), the failures that a
-//! status can carry ([`ApiError`] at the server, [`Failure`] at the client), and the [`client`] that asterctl
-//! and forwarding replicas use. Serves nothing and decides nothing: the service itself is asterismd's.
+//! [`v1`] is generated. [`convert`] converts to and from the model's types, and [`labels`] resolves XAPI
+//! networks. A failure is an [`ApiError`] on the server and a [`Failure`] on the client. asterctl and
+//! forwarding replicas use the [`client`]. The service itself is in asterismd.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -24,7 +24,7 @@ pub use reason::Reason;
 
 /// Messages and service as generated from `proto/asterism/admin/v1`.
 #[allow(clippy::pedantic, clippy::wildcard_enum_match_arm, clippy::cast_lossless, missing_docs)]
-// A replica's status is large beside why it can't be had; there are a few of them in one answer.
+// A replica's status is much larger than the alternative error text, but an answer has only a few of them.
 #[allow(clippy::large_enum_variant)]
 pub mod v1 {
     tonic::include_proto!("asterism.admin.v1");
@@ -46,6 +46,6 @@ pub mod v1 {
 /// The DNS name in every replica's certificate: what clients verify, whichever address they dial.
 pub const SERVER_NAME: &str = "controller.asterism";
 
-/// Set on a request that one replica passes on to another, which then answers itself or says that it does not
-/// lead: two replicas that take each other for the leader don't send a request in circles.
+/// Marks a forwarded request. The receiver answers it or reports that it does not lead, so two replicas that
+/// consider each other the leader do not forward in a loop.
 pub const FORWARDED: &str = "asterism-forwarded";

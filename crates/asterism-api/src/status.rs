@@ -1,5 +1,5 @@
-//! How an [`ErrorDetail`] travels: inside a `google.rpc.Status` in the trailer `grpc-status-details-bin`,
-//! where gRPC's own tools look for it.
+//! Encodes an [`ErrorDetail`] inside a `google.rpc.Status` in the trailer `grpc-status-details-bin`, where
+//! gRPC tools expect it.
 
 use prost::Message;
 use tonic::{Code, Status};
@@ -29,7 +29,7 @@ pub(crate) fn with_detail(code: Code, message: &str, detail: &ErrorDetail) -> St
     Status::with_details(code, message, status.encode_to_vec().into())
 }
 
-/// The detail in a status; `None` if a proxy, tonic itself or somebody else made it.
+/// The detail in a status; `None` if the status is not from a replica, for example from a proxy or tonic.
 pub(crate) fn detail(status: &Status) -> Option<ErrorDetail> {
     let details = RpcStatus::decode(status.details()).ok()?.details;
     let any = details.into_iter().find(|any| any.type_url == TYPE_URL)?;

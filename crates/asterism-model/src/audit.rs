@@ -12,7 +12,8 @@ use crate::{Caller, Operation, Reply, Timestamp};
 /// megabyte of each snapshot.
 pub const MAX_AUDIT: usize = 2000;
 
-/// Longest text of an entry's details or refusal, in bytes; what is longer is cut and ends in an ellipsis.
+/// The maximum length of an entry's details or refusal, in bytes. A longer text is cut and ends in an
+/// ellipsis.
 const MAX_TEXT: usize = 400;
 
 /// Fields without interest for an auditor, or with secrets that must not be shown even encrypted.

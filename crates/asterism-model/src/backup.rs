@@ -7,8 +7,8 @@
 //! sha256 <of all before this line, in hexadecimal>
 //! ```
 //!
-//! Text, so that `sed -n 2p FILE | jq` shows what it is to whoever has no `asterctl` at hand. Secrets in it
-//! are sealed as they are in the log. No replica starts from such a file: it is put in place through the log
+//! The file is text, so `sed -n 2p FILE | jq` describes it without `asterctl`. Secrets are encrypted, as in
+//! the log. A replica does not start from such a file; the file is restored through the log
 //! ([`crate::Operation::RestoreState`]).
 
 use std::collections::BTreeMap;
@@ -25,20 +25,20 @@ const MAGIC: &str = "asterism-snapshot ";
 const VERSION: u32 = 1;
 const SUM: &str = "sha256 ";
 
-/// What a backup tells of itself.
+/// The metadata of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupHead {
     pub cluster: ClusterIdentity,
     /// The node that saved the state.
     pub node: NodeId,
     pub members: BTreeMap<NodeId, String>,
-    /// Of the last entry in the state.
+    /// The index of the last log entry in the state.
     pub index: u64,
     /// In which that replica was.
     pub term: u64,
     pub epoch: u64,
     pub revision: u64,
-    /// Of the state: [`crate::stored::digest`].
+    /// The state's [`crate::stored::digest`].
     pub digest: String,
     /// By that replica's clock.
     pub taken_at: Timestamp,
@@ -49,7 +49,7 @@ pub struct BackupHead {
     pub networks: usize,
 }
 
-/// A state with what it tells of itself.
+/// A state and its metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Backup {
     pub head: BackupHead,
@@ -67,7 +67,7 @@ pub struct TakenAt {
     pub program: String,
 }
 
-/// Why bytes are no backup.
+/// Why a file is not a valid backup.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     #[error("it is not an Asterism snapshot: it does not begin with `{MAGIC}`")]

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What a certificate lets its holder do; each role may do what those before it may.
+/// The permissions of a certificate's holder. Each role includes the earlier roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AccessRole {
@@ -28,7 +28,7 @@ impl AccessRole {
         }
     }
 
-    /// The DNS name that stands for it in a certificate.
+    /// The DNS name of the role in a certificate.
     pub fn dns_name(self) -> &'static str {
         match self {
             Self::Viewer => "viewer.asterism",
@@ -53,7 +53,7 @@ impl std::str::FromStr for AccessRole {
     }
 }
 
-/// Who asked, as the replica saw it that was asked first.
+/// The sender of a request, as identified by the first replica that received it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caller {
     /// The common name in the certificate.

@@ -138,7 +138,7 @@ pub enum Operation {
     ReportDivergence {
         node: NodeId,
         epoch: u64,
-        /// Of the log entry after which they were compared.
+        /// The log index at which the states were compared.
         index: u64,
     },
     /// The replicated clock is ahead of the voters' clocks, and goes back.
@@ -199,7 +199,7 @@ pub enum Operation {
     RestoreState {
         /// Without its sessions and events.
         state: Box<NetworkState>,
-        /// Who the controllers are today.
+        /// The current members.
         members: BTreeSet<NodeId>,
     },
     /// Starts a new timeline from this state. It is applied to a survivor's disk while no replica runs. It is
@@ -297,14 +297,14 @@ pub struct NetworkSpec {
     pub authentication: Authentication,
 }
 
-/// How a pool shall take part in a network.
+/// How a pool takes part in a network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolAttachmentSpec {
     pub transport: TransportName,
     pub preferred_host: Option<Name>,
 }
 
-/// What to change of a network; what is absent stays.
+/// A change of a network; absent fields keep their values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NetworkChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -2,8 +2,8 @@
 
 use crate::{BondMode, HostId, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort, Tunnel, XapiUuid};
 
-/// The changes of one host, carried out as one OVSDB transaction. It names rows of ours only, but for those
-/// of an adopted network that are taken over or cleared away, and never removes what it adds again unchanged.
+/// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
+/// adopted network that are taken over or removed. It never removes a row that it adds again unchanged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostDiff {
     pub host: HostId,
@@ -57,7 +57,7 @@ impl HostDiff {
         new.chain(members).chain(self.change_interfaces.iter().map(|change| &change.tunnel))
     }
 
-    /// How many rows are named, those of new bridges' ports included.
+    /// The number of affected rows, including the ports of new bridges.
     pub fn len(&self) -> usize {
         let new_ports: usize = self.add_bridges.iter().map(|bridge| bridge.ports.len()).sum();
         self.add_bridges.len()
@@ -172,7 +172,7 @@ pub struct PortClaim {
     pub bridge: RowUuid,
     pub bridge_name: String,
     pub port: RowUuid,
-    /// As it was seen, and must still be.
+    /// The observed port, which must still be unchanged.
     pub seen: PluginPort,
     pub network: NetworkId,
     pub is_protected: bool,

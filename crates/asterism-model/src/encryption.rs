@@ -60,7 +60,7 @@ impl fmt::Display for Guard {
 pub struct IpsecDaemon(String);
 
 impl IpsecDaemon {
-    /// From what a host tells under [`DAEMON_KEY`].
+    /// Parses the value of a host's [`DAEMON_KEY`].
     pub fn told(text: &str) -> Self {
         Self(text.replace('_', " "))
     }
@@ -181,7 +181,7 @@ pub enum Protection {
     /// None: the tunnel carries no frames. It has the host's IPsec daemon encrypt all others of its kind to
     /// that peer, with a key that comes from this secret.
     Carrier(SecretId),
-    /// The same, with the host's own certificate and that of the peer, which has this name in it.
+    /// A carrier that authenticates with certificates; the peer's certificate has this name.
     Certified(Name),
 }
 
@@ -198,7 +198,7 @@ impl fmt::Display for SecretId {
 impl FromStr for SecretId {
     type Err = String;
 
-    /// As it prints itself, and no other spelling.
+    /// Accepts only the form that `Display` writes.
     fn from_str(text: &str) -> Result<Self, String> {
         let id = u64::from_str_radix(text, 16).map(Self).ok().filter(|id| id.to_string() == text);
         id.ok_or_else(|| format!("`{text}` is no secret's id: expected 16 hexadecimal digits"))
@@ -212,7 +212,7 @@ impl fmt::Debug for SecretId {
 }
 
 impl SealedSecret {
-    /// Of the random nonce that it was sealed with: no two sealings share one.
+    /// Derived from the random nonce of its encryption, which differs for each new secret.
     pub fn id(&self) -> SecretId {
         self.sealed.get(..16).and_then(|digits| digits.parse().ok()).unwrap_or(SecretId(0))
     }

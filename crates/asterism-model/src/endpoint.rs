@@ -26,7 +26,7 @@ pub enum OvsdbEndpoint {
     Unix(String),
 }
 
-/// A text that is no endpoint.
+/// An invalid endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` is not an OVSDB endpoint: expected tcp:IP[:PORT], ssl:IP[:PORT] (IPv6 in brackets) or unix:/PATH of \
@@ -38,13 +38,12 @@ pub struct EndpointError(String);
 const MAX_PATH: usize = 107;
 
 impl OvsdbEndpoint {
-    /// What is equal for two endpoints that reach one server, in clear, through TLS, or in IPv6's spelling of
-    /// IPv4.
+    /// Identifies the server: equal for plain TCP, TLS, and the IPv4-mapped form of an address.
     pub(crate) fn server(&self) -> (Option<SocketAddr>, &str) {
         match self {
             Self::Tcp(address) | Self::Ssl(address) => {
                 let canonical = match (address.ip().to_canonical(), address) {
-                    // The flow label stands in no text, and must not tell endpoints apart.
+                    // The text form has no flow label, so the label must not distinguish endpoints.
                     (IpAddr::V6(ip), SocketAddr::V6(v6)) => {
                         SocketAddrV6::new(ip, v6.port(), 0, v6.scope_id()).into()
                     }

@@ -1,7 +1,7 @@
 //! An error as a line of text: what outlives it, in logs, answers to operators, and evidence.
 //!
-//! It stands here since edges and glue know the model and not one another. (The laboratory's own errors know
-//! neither.)
+//! It is in the model because the edge crates depend on the model and not on one another. (The laboratory's
+//! errors are separate.)
 
 use std::error::Error;
 

@@ -1,4 +1,4 @@
-//! The operator's story: what happened in the state, in order, with causes.
+//! Events for operators: what happened in the state, in order, with causes.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use crate::{
 /// How many events the state keeps; older ones are dropped.
 pub const MAX_EVENTS: usize = 1000;
 
-/// One thing that happened. Names are those of the time; what was gone by then stands with its id.
+/// One event. It has the names of that time; an object that was already removed appears by its id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     /// Counts up by one with every event of the cluster.
@@ -89,7 +89,7 @@ pub enum EventKind {
     SettingsChanged {
         settings: ClusterSettings,
     },
-    /// Every replica runs a version that understands what this level opens, and there is no way back.
+    /// Every replica supports the features of this level. It can't be undone.
     LevelRaised {
         level: FeatureLevel,
     },
@@ -97,7 +97,7 @@ pub enum EventKind {
     SecretsKeyChanged {
         key_id: String,
     },
-    /// Of the controllers' own cluster.
+    /// A change of the controllers' membership.
     MemberChanged {
         node: NodeId,
         change: MemberEvent,
@@ -156,7 +156,7 @@ pub enum EventKind {
         network: Name,
         vni: Vni,
     },
-    /// `from` and `to` are hosts of `pool`; no `to` means that the pool has no able host.
+    /// `from` and `to` are hosts of `pool`. `to` is absent if the pool has no available host.
     StarCenterElected {
         network: Name,
         pool: Name,

@@ -33,7 +33,7 @@ impl fmt::Display for Fence {
     }
 }
 
-/// A text that is no fence.
+/// An invalid fence.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a fence: expected <cluster id>:<epoch>:<revision>")]
 pub struct FenceError(String);
@@ -91,7 +91,7 @@ pub enum Outcome {
     Fenced,
     /// The host refused it for the reason given. Nothing happened.
     Rejected(String),
-    /// No answer: it may have happened, or may yet. The reply to this is to look again.
+    /// No answer: the transaction may have been applied, or may still be. Read the host again.
     Unknown(String),
 }
 

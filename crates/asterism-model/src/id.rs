@@ -69,7 +69,7 @@ pub struct RowUuid(pub u128);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct XapiUuid(pub u128);
 
-/// A text that is no identity of the wanted kind.
+/// An invalid id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not a {kind}: expected {expected}")]
 pub struct IdError {

@@ -1,9 +1,8 @@
 //! Feature levels: what replicas of different versions may do together.
 //!
-//! While a cluster is upgraded, two versions of this program share one log, and whoever is led by a newer
-//! replica has to read what that one writes. So the state keeps a *level*, the one up to which every replica
-//! understands everything. What came later is closed until an operator says that there is no way back:
-//! `asterctl upgrade finalize`. Until then any replica can be put back to the version before.
+//! During an upgrade, two versions share one log, and an older follower must read what a newer leader writes.
+//! The state therefore has a *level* that every replica supports. Newer features are disabled until an
+//! operator runs `asterctl upgrade finalize`. Until then, any replica can be downgraded.
 //!
 //! **To add something that older versions would not read, or would apply otherwise:**
 //!
@@ -17,8 +16,8 @@
 //!    [`NetworkState::level`] there. This includes the text of a [`crate::Refusal`], since the audit trail is
 //!    replicated and contains it.
 //!
-//! A test lists the operations of level 1 and fails for a new one without a gate (`tests/level.rs`). In
-//! scripts of tests the line `level 2` opens what is closed at first.
+//! A test lists the operations of level 1, and fails for a new operation without a gate
+//! (`tests/apply/level.rs`). In test scripts, the line `level 2` enables the features of that level.
 
 use std::fmt;
 
@@ -34,7 +33,7 @@ use crate::{Authentication, Guard, NetworkState, Operation, Refusal};
 pub struct FeatureLevel(u32);
 
 impl FeatureLevel {
-    /// Of the versions that knew no levels, and of every state that says nothing else.
+    /// The level of versions without levels, and the default of a state.
     pub const FIRST: Self = Self(1);
     /// The highest that this program understands.
     pub const HIGHEST: Self = Self(3);
@@ -100,7 +99,7 @@ impl From<FeatureLevel> for u32 {
 /// Something that older versions do not understand.
 #[derive(Debug)]
 pub struct Feature {
-    /// As operators read it, after "opens" and before "needs".
+    /// The feature's name in messages for operators.
     pub name: &'static str,
     pub level: FeatureLevel,
     is_used_by: fn(&Operation) -> bool,
@@ -140,8 +139,8 @@ impl NetworkState {
         self.level
     }
 
-    /// Whether every replica can read and apply the operation. Asked before it enters the log, since an older
-    /// replica can go no further than where it stands.
+    /// Checks that every replica can read and apply the operation. Call it before the operation enters the
+    /// log, since an older replica would stop at that entry.
     ///
     /// # Errors
     /// It uses what the cluster's level does not open yet.

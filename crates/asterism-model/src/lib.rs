@@ -1,4 +1,4 @@
-//! The nouns of Asterism and the one verb that changes them.
+//! Asterism's data types, and `apply`, which changes them.
 //!
 //! Pure: no I/O, no clock, no randomness, no hash order. Everything here is a value that can be compared,
 //! ordered and stored. [`NetworkState`] is what the controllers agree on through Raft;

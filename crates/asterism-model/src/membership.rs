@@ -22,7 +22,7 @@ pub struct Membership {
     /// Those that are to become members; the leader sees to it.
     #[serde(default, skip_serializing_if = "is_default")]
     invited: BTreeMap<NodeId, Invitation>,
-    /// Those that shall not lead.
+    /// Members that must not lead.
     #[serde(default, skip_serializing_if = "is_default")]
     drained: BTreeSet<NodeId>,
     /// Those that were removed. None of them is a member ever again.

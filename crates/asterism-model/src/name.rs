@@ -89,7 +89,7 @@ impl Name {
 }
 
 impl From<HostId> for Name {
-    /// What stands for the name of a host that is forgotten.
+    /// The placeholder name of a forgotten host.
     fn from(id: HostId) -> Self {
         // A letter and digits, which is spelt like a name.
         Self(id.to_string())
@@ -97,7 +97,7 @@ impl From<HostId> for Name {
 }
 
 impl From<PoolId> for Name {
-    /// What stands for the name of a pool that is removed.
+    /// The placeholder name of a removed pool.
     fn from(id: PoolId) -> Self {
         Self(id.to_string())
     }

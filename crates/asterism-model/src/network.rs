@@ -43,9 +43,9 @@ pub struct PrivateNetwork {
 }
 
 impl PrivateNetwork {
-    /// Whether the host is one of the network's: of one of its pools, with the transport that carries it
-    /// there, and not leaving; and of an encrypted one, able to encrypt. A host of a static pool has that
-    /// transport, or is refused; a pool's XAPI may list hosts that lack it.
+    /// Whether the host takes part in the network: it is in one of its pools, has the network's transport, is
+    /// not leaving, and can encrypt if the network is encrypted. A host of a static pool is refused without
+    /// that transport; a pool's XAPI may list hosts that lack it.
     pub fn spans(&self, host: &Host) -> bool {
         host.is_member() && self.transport_of(host).is_some() && self.obstacle_on(host).is_none()
     }
@@ -95,7 +95,7 @@ pub enum Shape {
     OneStar,
 }
 
-/// How frames are wrapped between hosts (schema: `Interface.type`).
+/// The tunnel protocol between hosts (schema: `Interface.type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Encapsulation {

@@ -32,7 +32,7 @@ pub struct ObservedHost {
     pub guard: Guard,
     /// The name in its certificate for IPsec, if it has one.
     pub certificate: Option<Name>,
-    /// Its IPsec daemon, if the host tells.
+    /// The IPsec daemon, if the host reports it.
     #[serde(default)]
     pub ipsec_daemon: Option<IpsecDaemon>,
     /// Ways on which rows that are not ours have the host encrypt, by `Interface.type` and
@@ -129,7 +129,7 @@ pub struct ObservedBridge {
     pub own_interface: Option<(RowUuid, Option<u16>)>,
     /// Ports that carry our key, the bridge's own left out.
     pub ports: BTreeMap<RowUuid, ObservedPort>,
-    /// Of those that don't, the ones that Xen Orchestra's plugin left, on an adopted bridge.
+    /// The ports that Xen Orchestra's plugin left on an adopted bridge.
     pub plugin_ports: BTreeMap<RowUuid, PluginPort>,
     /// Ports that don't: VMs' interfaces, the operator's. The bridge is never deleted while there are any.
     pub foreign_ports: usize,

@@ -23,7 +23,7 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// What is known of its XAPI, if it is behind one.
+    /// `None` for a static pool.
     pub fn xapi(&self) -> Option<&XapiPool> {
         match &self.management {
             Management::Static => None,
@@ -83,7 +83,7 @@ impl Host {
 pub enum Standing {
     /// Carries networks and may be a center.
     Enabled,
-    /// Carries networks (its VMs stay connected), is no center: for maintenance.
+    /// Drained for maintenance: the host carries networks, so its VMs stay connected, but is not a center.
     Disabled,
     /// Being removed: its target is empty, and it is removed from the state once its OVSDB has no row of
     /// ours.
@@ -97,8 +97,8 @@ pub enum Uplinks {
     /// An active-backup bond of tunnels. Taken for granted of a host that was never seen.
     #[default]
     Several,
-    /// It has no active-backup bonds: it waits for an election when its center dies, whatever a network's
-    /// resilience.
+    /// The host has no active-backup bonds. When its center dies, it waits for an election, regardless of the
+    /// network's resilience.
     One,
 }
 

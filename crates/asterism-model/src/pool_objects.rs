@@ -1,4 +1,4 @@
-//! What a network needs in a pool's XAPI, what is there, and the calls in between.
+//! The XAPI objects of networks: wanted, observed, and the calls that change them.
 //!
 //! The counterpart of [`target`](crate::target), [`observed`](crate::observed) and [`diff`](crate::diff) for
 //! a pool: the objects are a consequence of the state, and made again when they are missing.
@@ -124,7 +124,7 @@ pub struct TunnelStatus {
 pub struct ObservedPool {
     /// Counts up with each picture of one session.
     pub picture: u64,
-    /// Networks that carry [`POOL_NETWORK_KEY`], of whatever cluster.
+    /// Networks that carry [`POOL_NETWORK_KEY`], of any cluster.
     pub networks: BTreeMap<ObjectRef, ObservedPoolNetwork>,
     /// Networks that carry keys of Xen Orchestra's plugin, ours or not.
     pub plugin_networks: BTreeMap<ObjectRef, PluginNetwork>,
@@ -221,7 +221,7 @@ pub struct PluginNetwork {
     /// The uuid of the private network, the same in all of its pools; the network's own where the plugin's
     /// first versions gave none.
     pub plugin: XapiUuid,
-    /// As it stands there; `None` where it says nothing, which means GRE.
+    /// As the plugin stored it; `None` means GRE.
     pub encapsulation: Option<String>,
     /// As it stands there.
     pub vni: Option<String>,
@@ -243,7 +243,7 @@ pub struct ObservedTunnel {
     pub transport: Option<TransportName>,
     /// `None` for a protocol that is none of ours. Absent in old versions, where it means GRE.
     pub protocol: Option<Encapsulation>,
-    /// `tunnel.status`, as it stands there.
+    /// The unparsed `tunnel.status`.
     pub status: BTreeMap<String, String>,
 }
 
@@ -461,7 +461,7 @@ impl fmt::Display for PoolCall {
     }
 }
 
-/// What became of a call; believed only once the records show it.
+/// The outcome of a call. The call counts as done only when the records show its effect.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallOutcome {
     Done,

@@ -245,8 +245,8 @@ pub enum Refusal {
     InvalidPlan { network: String, what: String },
 }
 
-/// Some names of many, for a sentence. A refusal is kept in its client's session and so in the state, which
-/// is why what is left out is counted and not kept.
+/// The first names of a list, for a message. The other names are only counted, because a refusal is stored in
+/// its client's session, which is part of the state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing<T> {
     pub shown: Box<[T]>,
@@ -254,7 +254,7 @@ pub struct Listing<T> {
     pub more: usize,
 }
 
-/// As many as a line of a terminal shows.
+/// This many names fit on one line of a terminal.
 const SHOWN: usize = 8;
 
 impl<T> Listing<T> {

@@ -1,4 +1,4 @@
-//! Secrets in the replicated state: sealed with the cluster's key, which stands in no log.
+//! Secrets in the replicated state. They are encrypted with the cluster key, which is never in the log.
 //!
 //! Sealing and opening is the daemon's (`asterismd/src/secrets.rs`). What the state knows is whose each one
 //! is, and under which key. **A new kind of secret** needs a variant of [`SecretOwner`] and a line in
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Management, NetworkState, XapiUuid};
 
-/// A secret as it stands in the log.
+/// An encrypted secret, as stored in the log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedSecret {
     /// Which of the cluster's keys opens it.
@@ -35,7 +35,7 @@ pub enum SecretOwner {
 }
 
 impl SecretOwner {
-    /// What is authenticated beside the text, so that one secret, copied into another's place, opens nothing.
+    /// The associated data of the encryption. A secret that is copied to another owner can't be decrypted.
     ///
     /// No two owners have the same: a pool's password has the 16 bytes of the uuid alone, as in the first
     /// version; every other kind begins with its name and a zero, and is longer.
@@ -47,7 +47,7 @@ impl SecretOwner {
     }
 }
 
-/// The same secret, sealed anew.
+/// A secret before and after a rotation of the cluster key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResealedSecret {
     pub before: SealedSecret,

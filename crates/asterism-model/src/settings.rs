@@ -52,7 +52,7 @@ impl fmt::Display for Mode {
     }
 }
 
-/// What to change of the settings; what is absent stays.
+/// A change of the settings; absent fields keep their values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SettingsChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -97,12 +97,12 @@ impl NetworkState {
         self.epoch
     }
 
-    /// Who claimed the epoch.
+    /// The node that claimed the epoch.
     pub fn epoch_holder(&self) -> Option<NodeId> {
         self.epoch_holder
     }
 
-    /// What is kept of the controllers' own cluster.
+    /// The wanted membership of the controllers.
     pub fn membership(&self) -> &Membership {
         &self.membership
     }
@@ -140,12 +140,12 @@ impl NetworkState {
         &self.topologies
     }
 
-    /// Oldest first; a bounded tail of the cluster's story.
+    /// The most recent events, oldest first.
     pub fn events(&self) -> &VecDeque<Arc<Event>> {
         &self.events
     }
 
-    /// Oldest first; the bounded tail of who changed what.
+    /// The most recent audit entries, oldest first.
     pub fn audit(&self) -> &VecDeque<Arc<AuditEntry>> {
         &self.audit
     }

@@ -1,11 +1,10 @@
-//! The stored form of commands and states: what stands in the log, in snapshots and on the wire between
-//! replicas.
+//! The stored form of commands and states, used in the log, in snapshots and between replicas.
 //!
-//! JSON under a version: names of fields and variants are part of the format, a field that is added later has
-//! a default and is left out while it has it, so that a state without it keeps its digest. The bytes of
-//! version 1 are kept as a test; a version that cannot be read so is a new number with a conversion, never a
-//! changed meaning. What an older version would not know is kept from it by the cluster's [`crate::level`]; a
-//! replica that meets such a thing all the same says so, and goes no further.
+//! The format is versioned JSON, and includes the names of fields and variants. An added field has a default
+//! and is omitted while it has that value, so that a state without it keeps its digest. A test keeps the
+//! bytes of version 1. An incompatible format gets a new version and a conversion; meanings never change. The
+//! cluster's [`crate::level`] keeps unknown data from older replicas. A replica that still meets such data
+//! reports it and stops.
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::error::Category;
@@ -28,7 +27,7 @@ struct StoredVersion {
     version: u32,
 }
 
-/// Bytes that are no stored form that this version reads.
+/// Why this version can't read stored bytes.
 #[derive(Debug, thiserror::Error)]
 pub enum StoredError {
     #[error(
@@ -56,7 +55,7 @@ impl StoredError {
     /// serialiser, as text.
     pub const UNKNOWN: &str = "holds what this program does not know";
 
-    /// Whether another version of the program would read it, in place of nobody.
+    /// Whether the data is from a newer version rather than damaged.
     pub fn is_newer(&self) -> bool {
         match self {
             Self::Newer { .. } | Self::Unknown { .. } => true,
@@ -110,8 +109,8 @@ fn decode<T: Serialize + DeserializeOwned>(what: &'static str, bytes: &[u8]) -> 
         Category::Data => StoredError::Unknown { what, source: Some(source) },
         Category::Io | Category::Syntax | Category::Eof => malformed(source),
     })?;
-    // serde passes over a field that it does not know. A replica that did so would apply another command than
-    // the one that wrote it, so what was read must say all that stands there.
+    // serde ignores unknown fields. A replica would then apply another command than the leader wrote, so the
+    // decoded value must contain all stored data.
     if encode(&stored.value) != bytes {
         return Err(StoredError::Unknown { what, source: None });
     }

@@ -96,10 +96,10 @@ pub enum BondMode {
     /// has no LACP continues as before. A bond becomes ready before it is opened. If both happened at once,
     /// it might send over any member until LACP has started.
     Ready,
-    /// Sends, and takes what is for many, by the active member; takes what is for one address from any: as
-    /// ready, but `bond_mode` is `balance-slb`, and decides about nothing but what is taken
-    /// (ovs-vswitchd.conf.db(5), "Bonding Configuration"). What it has seen come from below is not taken from
-    /// above.
+    /// Sends, and accepts broadcast and multicast, on the active member; accepts unicast on any member. Like
+    /// a ready bond, but `bond_mode` is `balance-slb`, which here affects only what is accepted
+    /// (ovs-vswitchd.conf.db(5), "Bonding Configuration"). Frames from addresses that were learned on other
+    /// ports are not accepted on the bond.
     Open,
     /// Anything else: it may send by all members at once, or by none, or go back to one of them by itself.
     Other,
@@ -151,7 +151,7 @@ pub struct Tunnel {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bfd {
     /// Both `min_tx` and `min_rx`, in milliseconds. A peer counts as down after three intervals without a
-    /// word.
+    /// packet.
     pub interval_ms: u32,
     /// `cpath_down`: tells the peer not to send frames over this tunnel, while the session stays up.
     pub is_drained: bool,
@@ -200,7 +200,7 @@ impl Bfd {
 }
 
 impl Tunnel {
-    /// The content of `Interface.options`; in the place of a secret stands its id.
+    /// The content of `Interface.options`, with a secret replaced by its id.
     pub fn to_options(&self) -> BTreeMap<String, String> {
         let mut column = to_column(self.pairs());
         column.extend(self.protecting().map(|(key, value)| (key.to_owned(), value.to_string())));
@@ -288,8 +288,7 @@ fn shows_all<const N: usize>(
     })
 }
 
-/// What is left of a text when what is written to it is taken off its front; an error where that does not
-/// stand there.
+/// A writer that strips what is written from the front of a text, and fails on a mismatch.
 struct Left<'a>(&'a str);
 
 impl fmt::Write for Left<'_> {
@@ -347,7 +346,7 @@ pub fn carrier_network(encapsulation: Encapsulation, place: u32) -> NetworkId {
     NetworkId(MAX_ID + kind + place * 3)
 }
 
-/// Whether it is no network, but a host's carriers.
+/// Whether the id denotes a host's carriers rather than a network.
 pub fn is_carrier_network(network: NetworkId) -> bool {
     network.0 > MAX_ID
 }

@@ -11,8 +11,7 @@ use crate::{HostId, PoolId, Timestamp, Vni};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
     pub vni: Vni,
-    /// The pools that have a star-center. A pool of the network without any able host has none, and no
-    /// tunnels.
+    /// The pools that have a star-center. A pool without an available host has no star-center and no tunnels.
     pub stars: BTreeMap<PoolId, Star>,
     /// The pool whose star-center is the root; one of `stars`, and some exactly when `stars` is not empty.
     pub pool_center: Option<Choice<PoolId>>,
@@ -30,8 +29,8 @@ impl Topology {
         self.stars.get(&pool).map(|star| star.center.holder)
     }
 
-    /// Where a host of that pool stands in the order that all uplinks descend (DESIGN: loop-free by
-    /// construction). `None` where the pool has no star, or the network no root.
+    /// The rank of a host of that pool. Every uplink leads to a lower rank, which prevents loops. `None` if
+    /// the pool has no star, or the network has no root.
     pub fn rank(&self, host: HostId, pool: PoolId) -> Option<Rank> {
         let root_pool = self.pool_center.as_ref()?.holder;
         let star = self.stars.get(&pool)?;
@@ -83,23 +82,23 @@ pub struct Drain {
 
 /// From whom.
 ///
-/// A host that leaves one uplink for another tells the switches above where its VMs are now. When it does so
-/// at one time with a host below it, what the two say may cross, and addresses are learned where they are
-/// not: seen to cut silent VMs off. So a star-center is drained of its standby first, and of the leaves when
-/// that has left. The drained host itself goes on to look for them where they were, until its ports to them
-/// are taken away; their bonds are [open](crate::BondMode::Open) meanwhile.
+/// A host that changes its uplink announces its VMs' addresses to the switches above. If a host below it does
+/// so at the same time, the announcements may cross, and the switches learn wrong ports, which cuts off
+/// silent VMs. So the standby leaves a drained star-center first, and the leaves follow. The drained host
+/// keeps sending over its old ports to these hosts until the ports are removed; their bonds are
+/// [open](crate::BondMode::Open) meanwhile.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DrainExtent {
-    /// Nobody yet: those below are about to be told, and their bonds open.
+    /// No host has left yet. The lower hosts open their bonds.
     Announced,
     /// The center's own standby alone.
     Standby,
     /// All hosts below; of a root all but its standby, by which it stays joined to the others. A star-center
     /// has no tunnel to its own standby any more.
     All,
-    /// It has no tunnels to hosts below, but the root to its standby: what its switch learned on them is
-    /// forgotten. A host that hands over begins as standby so.
+    /// The host has no tunnels to lower hosts, except from the root to its standby, so its switch forgets the
+    /// addresses it learned on them. A former center starts as standby in this state.
     Cut,
 }
 
@@ -108,7 +107,7 @@ pub enum DrainExtent {
 pub struct NextPool {
     pub pool: PoolId,
     pub cause: Cause,
-    /// Those below the root and its standby are about to be told to leave, and their bonds open.
+    /// The hosts below the root and its standby are about to leave, and open their bonds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_announced: bool,
     /// Traffic is led away from the root and its standby, but for the link between the root and its
@@ -134,7 +133,7 @@ pub struct Choice<T> {
 pub enum Cause {
     /// There was none.
     First,
-    /// The operator prefers this one, and it is able.
+    /// The operator prefers it, and it is available.
     Preferred,
     /// The holder before was disabled.
     Disabled,
@@ -223,7 +222,7 @@ pub struct StarPlan {
 }
 
 impl StarPlan {
-    /// A star around a center, without standby and at rest.
+    /// A star with a center, no standby and no move.
     pub fn around(center: HostId, cause: Cause) -> Self {
         Self { center, cause, evidence: None, standby: None, next: None, drained: None }
     }

@@ -1,4 +1,4 @@
-//! How a pool's XAPI is reached and believed.
+//! The addresses of a pool's XAPI, and how it is authenticated.
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
@@ -9,7 +9,7 @@ use crate::{
     network::is_default,
 };
 
-/// Who keeps the list of a pool's hosts.
+/// The source of a pool's list of hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Management {
@@ -23,7 +23,7 @@ pub enum Management {
 /// A pool of XCP-ng or XenServer hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct XapiPool {
-    /// `pool.uuid`: no other pool is ever taken for this one, whatever answers at its addresses.
+    /// `pool.uuid`. Another pool that answers at the same addresses is refused.
     pub uuid: XapiUuid,
     pub access: XapiAccess,
     /// What it last said; absent until it was first read.
@@ -48,7 +48,7 @@ pub struct XapiPool {
 /// How to access a pool's XAPI: addresses, account, and how to verify it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct XapiAccess {
-    /// Never empty. Its hosts' addresses of today are in the hosts; these are where to begin.
+    /// The addresses for the first contact; never empty. The current addresses are stored with the hosts.
     pub addresses: BTreeSet<XapiAddress>,
     pub user: String,
     pub password: SealedSecret,
@@ -56,7 +56,7 @@ pub struct XapiAccess {
 }
 
 impl XapiAccess {
-    /// Whether it is the same way in, whatever certificates are trusted.
+    /// Whether the access is the same, apart from the trusted certificates.
     pub fn is_same_way(&self, other: &Self) -> bool {
         self.addresses == other.addresses && self.user == other.user && self.password == other.password
     }
@@ -67,7 +67,7 @@ impl XapiAccess {
 #[serde(transparent)]
 pub struct XapiAddress(String);
 
-/// A text that is no address of a XAPI.
+/// An invalid XAPI address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a XAPI address: expected https://HOST[:PORT] without a path, IPv6 in brackets")]
 pub struct XapiAddressError(String);
@@ -117,7 +117,7 @@ impl fmt::Debug for XapiAddress {
     }
 }
 
-/// By what the certificates of a pool's hosts are known.
+/// How the certificates of a pool's hosts are verified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum XapiTrust {
@@ -132,7 +132,7 @@ pub enum XapiTrust {
 #[serde(try_from = "String", into = "String")]
 pub struct CertificateFingerprint(pub [u8; 32]);
 
-/// A text that is no fingerprint.
+/// An invalid fingerprint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` is not a fingerprint: expected the 32 bytes of a SHA-256 in hexadecimal, with colons or without"

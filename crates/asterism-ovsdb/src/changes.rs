@@ -1,21 +1,20 @@
 //! Turns a [`HostDiff`] into one guarded transaction.
 //!
-//! Pure. In this order: the guard on the stored fence, a `wait` for each row that the diff relies on, the new
-//! fence, then the removals, the additions, the changes in place. A `mutate` of a row that has vanished
-//! counts 0 rows and is no error in OVSDB, and a port inserted for it would vanish silently; the `wait`s make
-//! the whole transaction fail instead.
+//! Pure. The order is: the fence condition, a `wait` for each row that the diff relies on, the new fence,
+//! removals, additions, changes in place. In OVSDB, a `mutate` of a deleted row is not an error, and a port
+//! inserted for that row would be dropped silently. The `wait`s make the whole transaction fail instead.
 //!
 //! Names are compared when all is done, and rows that nothing refers to any more are gone by then: a name
 //! that one row gives up may be given to a new one in the same transaction, in any order. So does an
 //! interface move between ports.
 //!
-//! What is committed is not yet done: the switch reads it a moment later. So the transaction counts
-//! `next_cfg` up, as `ovs-vsctl` does, and the switch sets `cur_cfg` to that when it is through (schema:
+//! The switch applies a committed transaction a moment later. The transaction therefore increments
+//! `next_cfg`, as `ovs-vsctl` does, and the switch copies it to `cur_cfg` when it is done (schema:
 //! `Open_vSwitch`).
 //!
-//! *Invariant:* no row is named that is not ours, except that the list of ports of a foreign bridge loses a
-//! port of ours, and that what Xen Orchestra's plugin left on the bridge of an adopted network is taken over.
-//! A diff that names one is refused here, whoever made it.
+//! *Invariant:* a diff that names a foreign row is refused. There are two exceptions: our port may be removed
+//! from a foreign bridge, and the rows of Xen Orchestra's plugin on the bridge of an adopted network are
+//! taken over.
 
 mod adoption;
 mod bridge;
@@ -37,7 +36,7 @@ use crate::{
     value::{map_json, uuid_json},
 };
 
-/// A diff that the rows at hand contradict: it was made from an older picture, or is no diff of ours.
+/// A diff that contradicts the current rows: it comes from an older picture, or is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeRefusal {
     #[error("{what} is gone")]

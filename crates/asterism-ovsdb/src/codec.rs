@@ -47,14 +47,14 @@ pub struct Codec {
     buffer: Vec<u8>,
     /// Where the message being read begins in `buffer`.
     start: usize,
-    /// How far `buffer` has been looked at.
+    /// How many bytes of `buffer` are scanned.
     scanned: usize,
     place: Place,
     depth: u32,
     failed: Option<CodecError>,
 }
 
-/// Where in the JSON grammar the scan stands: just enough to know which braces count.
+/// The scanner's position in the JSON grammar: just enough to know which braces count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     Between,

@@ -17,8 +17,8 @@ pub struct SessionConfig {
     pub call_deadline: Duration,
     pub liveness: Liveness,
     pub backoff: Backoff,
-    /// Shortest time between two pictures that nobody waits for, so that a host whose BFD flaps costs a
-    /// bounded share of a core. What our own transactions change is shown at once.
+    /// The minimum interval between unrequested pictures, which limits the CPU time for a host whose BFD
+    /// flaps. The effects of our own transactions are shown at once.
     pub picture_interval: Duration,
     pub limits: Limits,
 }

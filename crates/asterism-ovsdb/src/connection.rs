@@ -49,7 +49,7 @@ pub enum DialerError {
     },
 }
 
-/// Why a host was not reached. Cheap to clone, so that it can stand in a state that many watch.
+/// Why a host was not reached. Cheap to clone, because it is part of a watched state.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ConnectError {
     #[error("connecting to {endpoint} timed out after {after:?}")]
@@ -89,7 +89,7 @@ impl Dialer {
         Ok(Self { endpoint, tls, deadline })
     }
 
-    /// The same way with other certificates.
+    /// A dialer for the same endpoint with other certificates.
     pub fn with_tls(&self, tls: Option<&TlsConfig>) -> Result<Self, DialerError> {
         Self::new(self.endpoint.clone(), tls, self.deadline)
     }
@@ -122,9 +122,9 @@ impl Dialer {
         ConnectError::Dial { endpoint: self.endpoint.clone(), source: Arc::new(error) }
     }
 
-    /// A session that is given up must leave nothing behind that the kernel would still deliver: a
-    /// transaction that arrives minutes after its caller looked again could not be told from someone else's.
-    /// So closing resets the connection (lingering for zero seconds) instead of flushing it.
+    /// Sets the linger time to zero, so that closing resets the connection instead of flushing it. Otherwise
+    /// the kernel might deliver a transaction of an abandoned session minutes later, and it would look like
+    /// another writer's.
     fn prepare(&self, stream: &TcpStream) -> Result<(), ConnectError> {
         stream
             .set_nodelay(true)

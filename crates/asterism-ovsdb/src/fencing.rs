@@ -14,7 +14,7 @@ use crate::{
     value::{map_json, uuid_json},
 };
 
-/// Why a host's stored fence stands against a writer.
+/// Why a host's stored fence excludes a writer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FenceRefusal {
     /// A later leader, or this one at a later revision, wrote to the host.
@@ -35,12 +35,12 @@ fn show(fence: Option<Fence>) -> String {
     fence.map_or_else(|| "no fence".to_owned(), |fence| format!("fence {fence}"))
 }
 
-/// What is to be done to claim a host.
+/// The step that claims a host.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Claim {
     /// The host stores this very fence.
     Held,
-    /// To be committed. When its guard fails the fence changed in between: look again.
+    /// The transaction to commit. If its fence condition fails, the fence has changed: read it again.
     Needed(Transaction),
 }
 
@@ -67,9 +67,9 @@ pub fn claim(root: RowUuid, stored: &StoredFence, stamp: impl Into<Stamp>) -> Re
     let ours = stamp.fence;
     match stored {
         StoredFence::Absent => {
-            // OVSDB cannot say "the key is absent". But inserting a pair leaves a key alone that is there
-            // (RFC 7047 §5.1), so this is the guard: insert, then demand that what is there is ours. Either
-            // both hold or nothing is kept.
+            // OVSDB has no condition for an absent key, but an insert leaves an existing key unchanged (RFC
+            // 7047 §5.1). So the transaction inserts our fence, and then requires that the stored fence is
+            // ours. Otherwise nothing is committed.
             let mut transaction = Transaction::default();
             transaction.push("writing the fence", write(root, &[STATE_KEY], stamp));
             transaction.push_guard(guard(root, ours));

@@ -1,15 +1,14 @@
-//! Talks to the ovsdb-server of each host: RFC 7047 on the wire, the model's nouns at the door.
+//! An RFC 7047 client for the ovsdb-server of each host, with the model's types as its interface.
 //!
-//! [`HostSession`] is the front door. It shows a host as whole pictures ([`asterism_model::ObservedHost`]),
-//! and carries out a [`asterism_model::HostDiff`] as one transaction that the host refuses unless it stores
-//! the fence that we think.
+//! [`HostSession`] is the entry point. It shows a host as complete pictures
+//! ([`asterism_model::ObservedHost`]), and applies a [`asterism_model::HostDiff`] as one transaction. The
+//! host refuses the transaction unless it stores the expected fence.
 //!
-//! From the socket upward: [`connection`] (with [`tls`]) gives a byte stream, [`codec`] cuts it into JSON,
-//! [`message`] tells requests from replies, [`rpc`] matches them in a task of its own, [`monitor`] keeps a
-//! [`replica`] of the [`row`]s of the [`schema`]'s tables, made of [`value`]s. [`observe`] (with `plugin`,
-//! for what others left, and [`secret`], which hides what must not be seen) turns rows into a picture;
-//! [`changes`] and [`fencing`] turn what is wanted into a [`transaction`]. [`host_session`] and its task join
-//! all of it.
+//! From the socket upward: [`connection`] (with [`tls`]) provides a byte stream, [`codec`] splits it into
+//! JSON, [`message`] distinguishes requests from replies, and [`rpc`] matches them in a separate task.
+//! [`monitor`] keeps a [`replica`] of the [`row`]s and [`value`]s of the [`schema`]'s tables. [`observe`]
+//! turns rows into a picture; `plugin` reads the rows of Xen Orchestra's plugin, and [`secret`] hides keys.
+//! [`changes`] and [`fencing`] build a [`transaction`]. [`host_session`] and its task connect these parts.
 //!
 //! It knows no XAPI, no planner and no Raft, and decides nothing: what to write and whether to retry is the
 //! caller's.

@@ -21,7 +21,7 @@ pub struct Notification {
 
 /// The `error` member of a reply: the server did not carry out the method at all.
 ///
-/// An error within a transaction is no `RpcError`; it stands in the result's place of the failed operation.
+/// An error within a transaction is not an `RpcError`; it is the result of the failed operation.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 #[error("the server answered: {}", self.text())]
 pub struct RpcError(pub Value);
@@ -43,7 +43,7 @@ impl RpcError {
     }
 }
 
-/// A JSON object that is no JSON-RPC message.
+/// A JSON object that is not a JSON-RPC message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("not a JSON-RPC message: {reason}")]
 pub struct MessageError {

@@ -5,9 +5,9 @@
 //! remembers past transactions, from which one could resume, for clustered databases alone, and a host's
 //! database is never one.
 //!
-//! Any doubt ends the monitor with an error, and its owner opens a new session: that is the resync. A server
-//! whose database is replaced or converted closes the sessions of clients that, like this one, did not ask to
-//! be told.
+//! Any inconsistency ends the monitor with an error, and its owner resynchronises by opening a new session.
+//! If the database is replaced or converted, the server closes the session, because this client does not
+//! request a notification.
 
 use std::time::Duration;
 
@@ -42,7 +42,7 @@ pub struct Monitor {
     replica: Replica,
 }
 
-/// The copy can be had or trusted no longer.
+/// The copy of the rows is unavailable or no longer reliable.
 #[derive(Debug, thiserror::Error)]
 pub enum MonitorError {
     #[error("the monitor could not be started")]

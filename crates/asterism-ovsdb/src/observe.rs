@@ -84,9 +84,8 @@ fn guard(root: &Row, schema: &Schema, ovs_version: Option<&str>) -> Guard {
     }
 }
 
-/// The name in the certificate with which the host's IPsec daemon knows others and is known, if it has all
-/// that belongs to one. The database holds files' names; what stands in the certificate is the host's
-/// `system-id`, as OVN has it too.
+/// The name in the certificate of the host's IPsec daemon, if its configuration is complete. The database has
+/// only file names. The name in the certificate is the host's `system-id`, as in OVN.
 fn certificate(root: &Row) -> Option<Name> {
     let has_all = CERTIFYING.iter().all(|key| root.get("other_config", key).is_some());
     root.get("external_ids", "system-id").filter(|_| has_all)?.parse().ok()
@@ -137,9 +136,9 @@ pub const PRIMARY_KEY: &str = "bond-primary";
 /// addresses that it has learned there.
 pub const FORGETTING_KEY: &str = "qinq-ethtype";
 
-/// Whether a port names a primary member though its bond has begun, which is all that one is named for: the
-/// bond would go back to it by itself. The switch tells `mac_in_use` of a new interface in the transaction
-/// that ends a reconfiguration, and has chosen the member by then.
+/// Whether a port still names a primary member after its bond has started. The primary only selects the first
+/// member; if it stayed, the bond would return to it. The switch reports `mac_in_use` of a new interface in
+/// the transaction that ends a reconfiguration, and has chosen the member by then.
 pub fn has_done_with_primary(replica: &Replica, port: &Row) -> bool {
     let is_made = |uuid| {
         replica.row(Table::Interface, uuid).is_some_and(|interface| !interface.text("mac_in_use").is_empty())
@@ -166,7 +165,7 @@ pub fn is_ours(row: &Row) -> bool {
     row.get("external_ids", NETWORK_KEY).is_some()
 }
 
-/// The network that a row of ours belongs to; `None` also where our key holds what is no network's id.
+/// The network of one of our rows; also `None` if our key is not a network id.
 fn network(row: &Row) -> Option<NetworkId> {
     let text = row.get("external_ids", NETWORK_KEY)?;
     text.parse().ok().map(NetworkId).filter(|network| network.0.to_string() == text)
@@ -251,9 +250,8 @@ impl View<'_> {
         }
     }
 
-    /// The one interface that has the address which the switch gives for a bond's active one. None is that,
-    /// or several are, while a change of the bond is under way. A port that was a bond once keeps the column
-    /// as it last was.
+    /// The only interface with the address that the switch reports as the bond's active member. While the
+    /// bond changes, none or several may match. A former bond keeps the last value of the column.
     fn active<'r>(&'r self, port: &'r Row) -> Option<&'r str> {
         let address = Some(port.text("bond_active_slave")).filter(|address| !address.is_empty())?;
         let is_bond = port.uuids("interfaces").nth(1).is_some();
@@ -339,9 +337,9 @@ fn observe_interface(row: &Row) -> ObservedInterface {
 }
 
 /// Schema: `Interface.bfd_status`, keys `state`, `forwarding` and `flap_count`. A session that is up does not
-/// forward if the peer says that its concatenated path is down; the end that says so forwards. The switch
-/// counts each change between forwarding and not, the first one to forwarding included: at 0 the session was
-/// never up, and its being down is no word on the peer.
+/// forward if the peer signals that its concatenated path is down; the signalling end forwards. `flap_count`
+/// counts each change of `forwarding`, including the first. At 0 the session was never up, so its state is no
+/// evidence about the peer.
 fn bfd_state(row: &Row) -> BfdState {
     let status = |key| row.get("bfd_status", key);
     match (status("state"), status("forwarding"), status("flap_count")) {

@@ -77,7 +77,7 @@ impl Replica {
                 }
             }
         }
-        // Two copies of the same rows are equal, whatever each once held.
+        // Two copies of the same rows must be equal, regardless of their history.
         self.tables.retain(|_, rows| !rows.is_empty());
         Ok(())
     }

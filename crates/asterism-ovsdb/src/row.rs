@@ -65,7 +65,7 @@ impl Row {
     ) -> Result<Self, (&'static str, ValueError)> {
         let mut row = Self::default();
         for (name, json) in json {
-            // Columns that were not asked for are no concern of ours.
+            // Columns that were not requested are ignored.
             let Some((&column, _)) = columns.get_key_value(name.as_str()) else { continue };
             row.0.insert(column, Datum::from_json(json).map_err(|error| (column, error))?);
         }
@@ -108,8 +108,8 @@ impl Row {
     }
 }
 
-/// What a column that must have a value has before one is set (RFC 7047 §5.2.1), as far as columns that are
-/// read go. The dialects differ in whether they tell it.
+/// Whether this is the default value of a mandatory column (RFC 7047 §5.2.1), for the columns that we read.
+/// Not every monitor dialect reports defaults.
 fn is_default(atom: &Atom) -> bool {
     matches!(atom, Atom::Boolean(false) | Atom::Integer(0)) || text_of(atom) == Some("")
 }

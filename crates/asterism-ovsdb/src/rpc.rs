@@ -130,8 +130,8 @@ pub(crate) struct Request {
 }
 
 impl RpcSession {
-    /// Starts a session on a connected stream. `peer` is how errors name the server; `heard` gets the time of
-    /// whatever arrives from it.
+    /// Starts a session on a connected stream. `peer` names the server in errors; `heard` gets the time of
+    /// the last received data.
     pub fn start<S>(
         stream: S,
         peer: impl Into<Arc<str>>,
@@ -148,7 +148,7 @@ impl RpcSession {
         let task = Task::new(stream, liveness, limits, heard, request_queue, inbox);
         let task = tokio::spawn(async move {
             let end = task.run().await;
-            // Nobody may be left to hear it.
+            // There may be no receiver left.
             end_sender.send_replace(Some(Arc::new(end)));
         });
         (Self { peer: peer.into(), requests, end, task: task.abort_handle() }, notifications)
@@ -198,8 +198,8 @@ impl Drop for RpcSession {
 }
 
 impl PendingReply {
-    /// Waits for the reply, without a deadline: that is the caller's. Cancel safe: a reply that comes while
-    /// nobody waits is kept.
+    /// Waits for the reply; the caller sets the deadline. Cancel safe: a reply that arrives between two waits
+    /// is kept.
     pub async fn wait(&mut self) -> Result<Reply, CallError> {
         match (&mut self.answer).await {
             Ok(reply) => Ok(reply),

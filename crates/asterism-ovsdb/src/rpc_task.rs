@@ -1,8 +1,8 @@
 //! The task behind an [`crate::rpc::RpcSession`]: one loop over the socket, the requests, the inbox and the
 //! clock.
 //!
-//! The only owner of the socket. No branch of the loop waits while another could go on, so that a peer that
-//! does not read is still listened to, and a consumer that does not take is still written for.
+//! The task is the only owner of the socket. No branch of its loop blocks another: it keeps reading from a
+//! peer that does not read, and keeps writing while the consumer is slow.
 
 use std::{collections::BTreeMap, pin::pin};
 
@@ -131,8 +131,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         self.pending.insert(id, request.answer);
     }
 
-    /// Any byte counts as a sign of life: the answer to a probe may stand behind a picture that takes long to
-    /// arrive.
+    /// Any byte counts as a sign of life, because the answer to a probe may be queued behind a large picture.
     fn hear(&mut self) {
         let now = Instant::now();
         self.last_heard = now;
@@ -140,7 +139,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         self.heard.send_replace(Some(now));
     }
 
-    /// Hands on all whole messages, up to one for which there is no place.
+    /// Delivers all complete messages, until the queue is full.
     fn take_messages(&mut self) -> Result<(), RpcEnd> {
         while self.held.is_none() {
             let Some(json) = self.codec.next_message().map_err(RpcEnd::Garbled)? else { break };
@@ -178,7 +177,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
             return Ok(());
         }
         let Some(answer) = self.pending.remove(&number) else { return Err(RpcEnd::UnknownReply { id }) };
-        // A caller that waits no longer is no error: its deadline passed.
+        // The caller may have stopped waiting at its deadline.
         drop(answer.send(Reply { result, after: self.delivered }));
         Ok(())
     }

@@ -1,8 +1,7 @@
-//! Secrets of carriers: what stands in `options:psk`, told apart without being shown.
+//! The pre-shared keys of carriers (`options:psk`), which can be compared without being shown.
 //!
-//! The text begins with the id of the cluster's secret that the key comes from and ends with a check over
-//! both, so that a picture can say whose key a row holds, and whether somebody has changed it, and hold none
-//! itself.
+//! The text starts with the id of the cluster's secret that the key is derived from, and ends with a checksum
+//! over id and key. A picture can thus identify a row's key and detect changes without containing the key.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -12,7 +11,7 @@ use openssl::sha::sha256;
 /// Digits of an id, of a key and of a check.
 const PARTS: (usize, usize, usize) = (16, 64, 16);
 
-/// What is shown of a secret that is not ours, or that somebody has changed.
+/// The placeholder for a foreign or modified secret.
 pub const OTHER_SECRET: &str = "(not shown)";
 
 /// The secret of two hosts' carriers, as `options:psk` holds it: hexadecimal digits. The copy of a host's
@@ -21,7 +20,7 @@ pub const OTHER_SECRET: &str = "(not shown)";
 pub struct TunnelSecret(String);
 
 impl TunnelSecret {
-    /// Of a key that comes from the cluster's secret of that id.
+    /// `key` is derived from the cluster's secret with this id.
     pub fn new(id: SecretId, key: &[u8; 32]) -> Self {
         let mut text = id.to_string();
         text.push_str(&hex::encode(key));
@@ -30,7 +29,7 @@ impl TunnelSecret {
         Self(text)
     }
 
-    /// Of the cluster's secret that it comes from.
+    /// The id of the cluster's secret that the key is derived from.
     pub(crate) fn id(&self) -> &str {
         &self.0[..PARTS.0]
     }
@@ -40,20 +39,19 @@ impl TunnelSecret {
         &self.0
     }
 
-    /// What stands beside it in [`LIFETIME_OPTION`].
+    /// The value of [`LIFETIME_OPTION`] for this secret.
     pub(crate) fn lifetime(&self) -> String {
         let id = u64::from_str_radix(self.id(), 16).expect("an id is hexadecimal digits");
         format!("{}s", LONGEST_LIFETIME_S - id % LIFETIMES)
     }
 }
 
-/// How long strongSwan keeps a connection until both ends introduce themselves anew (`ikelifetime` in
-/// `ipsec.conf`): another time with each secret.
+/// How long strongSwan keeps a connection until both ends authenticate again (`ikelifetime` in `ipsec.conf`).
+/// Each secret has a different value.
 ///
-/// It goes on with the connection that it has to a peer for as long as all that is said of the peer, but the
-/// secret, is the same. Yet after a change of secrets that connection serves no tunnel any more: each end
-/// refuses what the other asks for (`TS_UNACCEPTABLE`), until Open vSwitch's monitor has ended it. With
-/// another lifetime they begin a new one at once.
+/// strongSwan keeps its connection to a peer if only the secret changes. That connection then serves no
+/// tunnel: each end refuses the other's requests (`TS_UNACCEPTABLE`) until Open vSwitch's monitor ends it. A
+/// changed lifetime makes both ends reconnect at once.
 pub(crate) const LIFETIME_OPTION: &str = "ipsec_ikelifetime";
 
 /// In seconds.
@@ -68,10 +66,10 @@ impl fmt::Debug for TunnelSecret {
     }
 }
 
-/// Those that a transaction needs, by the host at the other end.
+/// The secrets that a transaction needs, by peer.
 pub type TunnelSecrets = BTreeMap<HostId, TunnelSecret>;
 
-/// The same options with a secret's id in the place of the secret, and of what comes with it.
+/// The options, with the secret and its related options replaced by the secret's id.
 pub fn without_secret<'a>(
     options: impl Iterator<Item = (&'a str, &'a str)>,
 ) -> impl Iterator<Item = (&'a str, &'a str)> {

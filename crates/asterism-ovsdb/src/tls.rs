@@ -1,8 +1,8 @@
-//! TLS toward hosts: OpenSSL, because hosts of today speak suites that rustls leaves out.
+//! The TLS settings for a host's OVSDB. The client uses OpenSSL, because rustls lacks the hosts' cipher
+//! suites.
 //!
-//! XCP-ng 8.3 starts ovsdb-server with TLS 1.2 alone and five suites with RSA key exchange (see `CIPHERS`).
-//! The host is always verified, either by a CA or by the fingerprint of its certificate; there is no third
-//! way.
+//! XCP-ng 8.3 starts ovsdb-server with only TLS 1.2 and five suites with RSA key exchange (see `CIPHERS`).
+//! The host is always verified, by a CA or by the fingerprint of its certificate.
 
 use asterism_model::CertificateFingerprint;
 use asterism_pki::tls::{Accept, TlsConnector, TlsOptions};
@@ -24,17 +24,17 @@ pub struct TlsConfig {
     pub trust: Trust,
     /// What the host asks for: it trusts the CA that its pool was given as `sdn-controller-ca.pem`.
     pub identity: Option<Identity>,
-    /// A DNS name or IP address that the host's certificate must carry besides. `None`, the usual case:
-    /// hosts' certificates carry no useful names.
+    /// A DNS name or IP address that the host's certificate must also contain. Usually `None`, since hosts'
+    /// certificates have no useful names.
     pub required_name: Option<String>,
 }
 
-/// By what a host's certificate is known.
+/// How a host's certificate is verified.
 #[derive(Debug, Clone)]
 pub enum Trust {
     /// A chain up to one of these certificates (PEM, one or more).
     Authority { pem: Vec<u8> },
-    /// This very certificate, whoever signed it and whenever it expires.
+    /// Exactly this certificate, regardless of issuer and expiry.
     Pinned(CertificateFingerprint),
 }
 

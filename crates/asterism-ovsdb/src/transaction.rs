@@ -1,7 +1,7 @@
 //! One OVSDB transaction (RFC 7047 §4.1.3), and what its answer means.
 //!
-//! Pure. All operations happen or none does. Each is noted with what it is for, so that the one that failed
-//! can be named, and the guard on the fence told from other conditions by its place.
+//! Pure. A transaction is atomic. The purpose of each operation is recorded, so that a failure can be named,
+//! and the fence condition can be distinguished from other conditions by its position.
 
 use serde_json::{Value, json};
 
@@ -32,7 +32,7 @@ pub enum Verdict {
     GuardFailed,
     /// Something else failed, named here. Nothing happened.
     Failed(String),
-    /// The answer makes no sense, so that nobody can say what happened.
+    /// The answer is malformed, so the outcome is unknown.
     Unintelligible(String),
 }
 
@@ -44,7 +44,7 @@ impl Transaction {
         transaction
     }
 
-    /// Appends a `wait` that stands for "the fence is what we think".
+    /// Appends the `wait` that requires the expected fence.
     pub fn push_guard(&mut self, guard: Value) {
         self.operations.push(guard);
         self.purposes.push(Purpose::Guard);

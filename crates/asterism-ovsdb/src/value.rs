@@ -20,7 +20,7 @@ pub enum Atom {
     Uuid(RowUuid),
 }
 
-/// A finite number that is no integer, ordered by value.
+/// A finite number that is not an integer, ordered by value.
 #[derive(Debug, Clone, Copy)]
 pub struct Real(f64);
 
@@ -31,7 +31,7 @@ pub enum Datum {
     Map(BTreeMap<Atom, Atom>),
 }
 
-/// JSON that is no OVSDB value. It is not shown, since it may hold a secret (`options:psk`).
+/// JSON that is not an OVSDB value. The error omits it, since it may contain a secret (`options:psk`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not an OVSDB {expected}")]
 pub struct ValueError {

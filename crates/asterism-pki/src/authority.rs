@@ -1,4 +1,4 @@
-//! Who signs: an authority of the cluster's own.
+//! The cluster's own CA.
 
 use openssl::{pkey::PKey, rand::rand_bytes, rsa::Rsa};
 use rcgen::{
@@ -14,7 +14,7 @@ const BEFORE: i64 = 3600;
 /// Bytes of a serial number: random, and positive as RFC 5280 §4.1.2.2 has it.
 const SERIAL: usize = 16;
 
-/// What is made for tests and laboratories is valid from 2000 to 2099, whatever the clock says.
+/// Certificates for tests and the laboratory are valid from 2000 to 2099, so they do not depend on the clock.
 const TIMELESS: (i64, i64) = (946_684_800, 4_070_908_800);
 
 /// Which kind of key a certificate has.
@@ -70,7 +70,7 @@ impl Authority {
         Self::create(name, keys, starts, (ends - starts) / DAY)
     }
 
-    /// One that was made before, by us or with OpenSSL.
+    /// Opens an existing CA, created by Asterism or with OpenSSL.
     ///
     /// # Errors
     /// They are no authority's certificate and its key.
@@ -111,7 +111,7 @@ impl Authority {
         self.issue_between(subject, now, now + days * DAY)
     }
 
-    /// The same for tests and laboratories, valid at any time.
+    /// Issues a certificate for tests and the laboratory that is valid at any time.
     ///
     /// # Errors
     /// A name is malformed; the key can't be made.
@@ -120,7 +120,7 @@ impl Authority {
         self.issue_between(subject, starts, ends)
     }
 
-    /// The same with both ends given, also in the past: what tests of an expired certificate need.
+    /// Issues a certificate with the given validity, which may be in the past, for tests of expiry.
     ///
     /// # Errors
     /// A name is malformed; the key can't be made.

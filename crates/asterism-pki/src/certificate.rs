@@ -1,4 +1,4 @@
-//! What a certificate says: who holds it, for how long, and by whom it is signed.
+//! Reads a certificate's holder, validity and issuer.
 
 use std::net::IpAddr;
 
@@ -13,10 +13,10 @@ use openssl::{
 
 use crate::{DAY, IPSEC, NODE, OVSDB, PkiError, PrivateKey, pem, signing::require_may_sign};
 
-/// Days before its end from which a long-lived certificate counts as ending soon.
+/// A long-lived certificate counts as expiring soon this many days before its expiry.
 const SOON_DAYS: i64 = 30;
 
-/// A certificate that was read. That somebody trusted signed it is for TLS to check.
+/// A parsed certificate. TLS checks whether it is trusted.
 #[derive(Clone)]
 pub struct Certificate {
     x509: X509,
@@ -26,7 +26,7 @@ pub struct Certificate {
     ends: i64,
 }
 
-/// Whom a certificate is for. One that names two kinds of holders is nobody's.
+/// The holder of a certificate. A certificate that names two kinds of holder counts as neither.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Holder {
     Node(NodeId),
@@ -175,7 +175,7 @@ impl Certificate {
         (self.starts..=self.ends).contains(&now)
     }
 
-    /// Whole days until it ends; negative when it has.
+    /// Whole days until the expiry; negative afterwards.
     pub fn days_left(&self, now: i64) -> i64 {
         (self.ends - now).div_euclid(DAY)
     }

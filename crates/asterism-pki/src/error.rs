@@ -1,10 +1,10 @@
-//! What goes wrong with certificates. Keys are never told.
+//! Errors with certificates. They never contain keys.
 
 use std::{io, path::PathBuf};
 
 use asterism_model::{address::MachineError, text::TextError};
 
-/// Why there is no such certificate.
+/// Why a certificate can't be read or created.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
     #[error("{doing}")]

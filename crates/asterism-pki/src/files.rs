@@ -12,10 +12,10 @@ use nix::unistd::geteuid;
 
 use crate::{Authority, Certificate, Chain, Issued, PkiError, PrivateKey};
 
-/// Of an authority in its directory.
+/// The file name of the CA in its directory.
 pub const AUTHORITY: &str = "ca";
 
-/// The directory of what was renewed, beside the new.
+/// The subdirectory for the old files of a renewal.
 pub const REPLACED: &str = "replaced";
 
 const PRIVATE: u32 = 0o600;
@@ -123,8 +123,8 @@ pub fn write_for_orchestra(dir: &Path, authority: &Authority, issued: &Issued) -
     files.iter().try_for_each(|(path, text, mode)| write_new(path, text.as_bytes(), *mode))
 }
 
-/// Puts a new pair in the place of one that is there, which is kept in [`REPLACED`] under the serial number
-/// of its certificate. A reader in between finds two that don't belong together, and looks again.
+/// Replaces a certificate and its key. The old pair is kept in [`REPLACED`] under the certificate's serial
+/// number. A concurrent reader may find a mismatched pair, and then reads again.
 ///
 /// # Errors
 /// The old pair is not there, or files can't be moved.
@@ -138,7 +138,7 @@ pub fn replace_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiEr
         (&certificate, &issued.certificate_pem, PUBLIC, certificate_path(&kept_in, &kept)),
     ] {
         let new = path.with_extension("new");
-        // Of a renewal that was cut short; nobody has it.
+        // An interrupted renewal may have left this unused file.
         match fs::remove_file(&new) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(io_error("removing", &new)(error));
@@ -152,7 +152,7 @@ pub fn replace_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiEr
     Ok(())
 }
 
-/// Writes a secret that is no certificate's.
+/// Writes a secret that does not belong to a certificate.
 ///
 /// # Errors
 /// The file is there already.

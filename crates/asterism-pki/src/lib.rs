@@ -1,5 +1,4 @@
-//! The cluster's certificates: an authority of its own, what it issues, and what a certificate says of its
-//! holder.
+//! The cluster's CA and certificates, and the [`tls`] client for hosts.
 //!
 //! [`Authority`] signs for a [`Subject`]; [`Certificate`] reads what anybody presents, and its [`Holder`] is
 //! all that a replica goes by. [`Chain`] and [`PrivateKey`] read files in whatever form they are. [`files`]

@@ -1,4 +1,4 @@
-//! Whom a certificate is for: a node, a person with a role, or the controllers as hosts see them.
+//! The subjects of certificates: a node, a person with a role, or the controllers toward hosts.
 
 use asterism_model::{AccessRole, Machine, Name, NodeId};
 
@@ -7,7 +7,7 @@ use crate::{Certificate, Holder, IPSEC, Keys, NODE, OVSDB, PkiError};
 /// Bits of the RSA keys that are shown to hosts.
 const RSA_BITS: u32 = 3072;
 
-/// Whom a certificate is for.
+/// The subject of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
     /// A replica, reached at these IP addresses or DNS names.
@@ -20,7 +20,7 @@ pub enum Subject {
     Orchestra,
     /// A host of encrypted networks, toward other hosts. The name is its `system-id`.
     Host { name: Name },
-    /// Anybody else, by DNS names and IP addresses: hosts of a laboratory, and strangers.
+    /// Any other subject, by DNS names and IP addresses, such as the hosts of the laboratory.
     Other { name: String, names: Vec<String>, keys: Keys },
 }
 
@@ -36,9 +36,9 @@ impl Subject {
         }
     }
 
-    /// Days that a certificate lasts unless asked otherwise. People's are short, since what they hold is
-    /// carried about; a node's is renewed on its own machine, four times a year; one that hosts know is
-    /// changed with the most care.
+    /// The default lifetime in days. A person's certificate is short-lived, because it is carried around. A
+    /// node's is renewed on its machine four times a year. A certificate that hosts trust is the hardest to
+    /// change.
     pub fn days(&self) -> i64 {
         match self {
             Self::Node { .. } => 90,
@@ -84,7 +84,7 @@ impl Subject {
         }
     }
 
-    /// Whom a certificate of ours is for, so that it can be made again. `None` for another's.
+    /// The subject of one of our certificates, for its renewal. `None` for a foreign certificate.
     pub fn of(certificate: &Certificate) -> Option<Self> {
         match certificate.holder() {
             Holder::Node(node) => {

@@ -1,8 +1,8 @@
-//! Talks to a pool's XAPI: JSON-RPC on the wire, the model's nouns at the door.
+//! A JSON-RPC client for a pool's XAPI, with the model's types as its interface.
 //!
-//! [`PoolSession`] is the front door. It shows a pool as whole pictures ([`asterism_model::PoolInventory`]
-//! and [`asterism_model::ObservedPool`]), and carries out [`asterism_model::PoolCall`]s. [`survey()`] looks
-//! at a pool once, before anything about it is stored.
+//! [`PoolSession`] is the entry point. It shows a pool as complete pictures
+//! ([`asterism_model::PoolInventory`] and [`asterism_model::ObservedPool`]), and executes
+//! [`asterism_model::PoolCall`]s. [`survey()`] examines a pool once, before it is added.
 //!
 //! From the socket upward: [`connection`] (with [`tls`]) carries HTTP, [`http`] keeps a few connections to
 //! one host, [`jsonrpc`] and [`failure`] tell results from refusals, `session` logs in and sees that it is
@@ -18,13 +18,12 @@
 //!                 +-- the session ends: expired, master gone, connection broken
 //! ```
 //!
-//! What is believed: an event is a wake-up, the cached records are checked against XAPI's own counts, and
-//! each new session reads everything again, because a new master's database may be an old one. What was asked
-//! for counts as done once the records show it. Every byte that arrives may be hostile: nothing here panics
-//! on one.
+//! An event is only a wake-up, and the cached records are checked against XAPI's own counts. Each new session
+//! reads everything again, because a new master's database may be outdated. A call counts as done when the
+//! records show its effect. No input causes a panic.
 //!
-//! It knows no OVSDB, no planner and no Raft, and decides nothing: what to call and whether to retry is the
-//! caller's. XAPI is where networks' objects are made, never where our intent is kept.
+//! The crate does not depend on OVSDB, the planner or Raft. The caller decides what to call and whether to
+//! retry. Asterism creates networks' objects in XAPI, but never stores its intent there.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 

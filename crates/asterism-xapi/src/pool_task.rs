@@ -1,8 +1,8 @@
 //! The task behind a [`crate::PoolSession`]: finds the master, serves, and finds it again.
 //!
-//! Owns the order of things: search, then [`crate::serving`] until the session ends for whatever reason, then
-//! a pause with jitter. Remembers across sessions who served last, which hosts the pool has, and which
-//! certificates they show. Whoever asks for something while there is no session gets a refusal at once.
+//! The order is: search, [`crate::serving`] until the session ends for any reason, and a random pause. The
+//! task remembers the last master, the pool's hosts and their certificates across sessions. Requests without
+//! a session are refused at once.
 
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc};
 
@@ -33,14 +33,13 @@ pub(crate) struct PoolTask {
     known: Known,
 }
 
-/// What is remembered of a pool from one session to the next.
+/// The data that is kept from one session to the next.
 #[derive(Debug, Default)]
 pub(crate) struct Known {
     pub(crate) master: Option<XapiAddress>,
     pub(crate) members: BTreeSet<XapiAddress>,
     pub(crate) certificates: BTreeSet<CertificateFingerprint>,
-    /// The number of the last picture: it goes up over the life of the handle, so that a later one is told
-    /// from an earlier one whatever happened between them.
+    /// The number of the last picture. It increases across sessions, so that any two pictures can be ordered.
     pub(crate) pictures: u64,
 }
 
@@ -60,7 +59,7 @@ impl PoolTask {
 
     pub(crate) async fn run(mut self) {
         let span = info_span!("xapi", pool = %self.pool);
-        // The error has one meaning: nobody holds the handle.
+        // The only error: the handle was dropped.
         let Err(Dropped) = self.keep_connected().instrument(span).await;
     }
 
@@ -76,8 +75,7 @@ impl PoolTask {
                     info!(master = %session.address(), "logged in");
                     let began = Instant::now();
                     let error = self.serve(session).await?;
-                    // A session that outlived the longest pause was a good one; one that is lost at once is
-                    // no reason to hurry.
+                    // Only a session that lasted longer than the longest pause resets the back-off.
                     if began.elapsed() > self.config.backoff.longest {
                         failures = 0;
                     }
@@ -97,8 +95,7 @@ impl PoolTask {
             let is_expired = matches!(error, XapiError::Expired { .. });
             last_error = Some(Arc::new(error));
             self.connecting(failures + 1, last_error.clone());
-            // Sessions end by themselves, at every restart of XAPI and after a day: that is no failure of the
-            // pool's.
+            // Sessions expire at every restart of XAPI and after a day. That is not a failure of the pool.
             if !(is_expired && failures == 1) {
                 let pause = self.config.backoff.pause(failures, rand::random());
                 let reason = last_error.as_ref().map(|error| chain(error)).unwrap_or_default();
@@ -140,7 +137,7 @@ impl PoolTask {
     }
 }
 
-/// Waits for `work`, and refuses whatever is asked for meanwhile.
+/// Waits for `work`, and refuses all requests meanwhile.
 async fn refusing<T>(
     commands: &mut mpsc::Receiver<Command>,
     reason: &str,
@@ -158,7 +155,7 @@ async fn refusing<T>(
 impl Command {
     /// Answers without having sent anything.
     pub(crate) fn refuse(self, reason: &str) {
-        // A caller that waits no longer is no error.
+        // The caller may have stopped waiting.
         drop(self.answer.send(CallOutcome::Refused(format!("not sent, there is no session: {reason}"))));
     }
 }

@@ -1,4 +1,4 @@
-//! TLS toward a pool's hosts: by what their certificates are known.
+//! The TLS settings for a pool's XAPI.
 //!
 //! OpenSSL, as on the OVSDB leg (ADR 2): one stack for one host. XAPI's front (stunnel on 443) offers TLS 1.2
 //! with ECDHE and, by default, a certificate that it signed itself.
@@ -13,16 +13,15 @@ pub use asterism_pki::tls::{TlsConnector, TlsError, fingerprint_of_pem};
 /// out, so that a distribution's `openssl.cnf` with a stricter default does not lock all hosts out.
 const CIPHERS: &str = "DEFAULT:@SECLEVEL=2";
 
-/// By what a host is believed.
+/// How a host's certificate is verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trust {
-    /// A chain up to one of these certificates (PEM, one or more). Names are not looked at: we dial
-    /// addresses, and hosts' certificates carry names at best. So it must be an authority that signs for the
-    /// pool's hosts only.
+    /// A chain to one of these CAs (PEM). Names are not checked, because we connect to addresses, and hosts'
+    /// certificates have at most DNS names. The CA must therefore sign only for the pool's hosts.
     Authority(String),
-    /// These very certificates, whoever signed them and whenever they expire.
+    /// Exactly these certificates, regardless of issuer and expiry.
     Fingerprints(BTreeSet<CertificateFingerprint>),
-    /// Whatever is shown, in order to show it to an operator. For a survey's first contact only.
+    /// Any certificate, so that an operator can see it. Only for a survey's first contact.
     Observe,
 }
 

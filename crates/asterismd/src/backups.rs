@@ -1,5 +1,4 @@
-//! Snapshots that each replica keeps by itself: files as `asterctl snapshot save` writes them, of its own
-//! state.
+//! Periodic snapshots of this replica's state, in the format of `asterctl snapshot save`.
 //!
 //! Every replica keeps its own, so that any disk that survives has them. A state that is in the newest file
 //! already is not written again. The newest file is never removed, however old. [`BackupStanding`] says
@@ -160,7 +159,7 @@ struct Kept {
     file: PathBuf,
 }
 
-/// Writes a file whole or not at all, and removes those that are too many or too old.
+/// Writes a file atomically, and removes surplus and expired files.
 fn keep(plan: &SnapshotPlan, backup: &Backup, now: Timestamp) -> anyhow::Result<PathBuf> {
     let shown = plan.dir.display();
     fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: making {shown}"))?;
@@ -214,7 +213,7 @@ pub fn stamp(time: Timestamp) -> String {
     humantime::format_rfc3339_millis(time).to_string().replace(['-', ':'], "")
 }
 
-/// Of a file that this module wrote.
+/// The time of a snapshot file that this module wrote.
 fn taken_at(name: &str) -> Option<Timestamp> {
     let text = name.strip_suffix(".snapshot")?;
     let (day, time) = text.split_once('T')?;

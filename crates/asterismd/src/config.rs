@@ -33,7 +33,7 @@ use crate::{
     traces::{RawTraces, TraceConfig},
 };
 
-/// What the program uses.
+/// The validated configuration.
 #[derive(Debug, Clone)]
 pub struct Config {
     pub node: NodeId,
@@ -44,7 +44,7 @@ pub struct Config {
     pub advertise: String,
     /// Where other replicas are, if all have moved.
     pub peers: BTreeMap<NodeId, String>,
-    /// Certificates and keys, and how often they are looked for.
+    /// The files of certificates and keys, and their reload interval.
     pub files: CredentialFiles,
     pub texts: CredentialTexts,
     pub reload_every: Duration,
@@ -55,7 +55,7 @@ pub struct Config {
     /// How sessions with hosts are kept.
     pub sessions: SessionConfig,
     pub settings: Settings,
-    /// What this node has for pools behind a XAPI.
+    /// This node's access to XCP-ng pools.
     pub pools: PoolAccess,
     pub log: LogConfig,
     /// Where `/metrics`, `/healthz` and `/readyz` are served, if anywhere.
@@ -196,7 +196,7 @@ const DISK_FREE_MIN_MIB: u64 = 512;
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Reading a handful of files costs nothing, and an operator who copied them waits.
+/// Short, because reading a few files is cheap, and the operator who copied them waits.
 const RELOAD: Duration = Duration::from_secs(5);
 
 impl Config {
@@ -261,7 +261,7 @@ impl Config {
         self.timing.election_max * 2
     }
 
-    /// What consensus needs of it.
+    /// The configuration of consensus.
     pub fn replica(&self) -> ReplicaConfig {
         ReplicaConfig {
             timing: self.timing,

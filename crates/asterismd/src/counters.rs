@@ -1,4 +1,4 @@
-//! What is counted as it happens, over all leaderships of the process.
+//! Counters for the metrics, over all leaderships of the process.
 
 use std::{
     collections::BTreeMap,
@@ -73,7 +73,7 @@ impl Default for Counters {
             last_pictures: Arc::default(),
             pool_calls: Family::default(),
             writes: Family::default(),
-            // From 5 ms, two replicas that sync, to 80 s, longer than anybody waits.
+            // From 5 ms, the sync of two replicas, to 80 s, longer than clients wait.
             receipts: Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.005, 2.0, 15))),
             receipts_overdue: Counter::default(),
         }
@@ -85,7 +85,7 @@ impl Counters {
         self.leaderships.inc();
     }
 
-    /// A topology that the planner chose, for so many networks.
+    /// Counts a proposed plan that changes this number of networks.
     pub fn planned(&self, networks: usize, outcome: &ProposalOutcome) {
         let outcome = match outcome {
             ProposalOutcome::Applied => {
@@ -118,7 +118,7 @@ impl Counters {
         self.claims.get_or_create(&HostOutcomeLabels { host: host.to_owned(), outcome }).inc();
     }
 
-    /// A transaction of so many rows was answered, or not.
+    /// Counts a transaction and its rows.
     pub fn transacted(&self, host: &str, rows: usize, outcome: &Outcome) {
         let outcome = match outcome {
             Outcome::Applied => {
@@ -151,7 +151,7 @@ impl Counters {
         self.receipts.get_or_create(&StageLabels { stage }).observe(seconds);
     }
 
-    /// A change was not verified in the time that it is looked after.
+    /// Counts a change that was not verified before its measurement ended.
     pub fn overdue(&self) {
         self.receipts_overdue.inc();
     }

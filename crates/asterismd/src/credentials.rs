@@ -1,7 +1,8 @@
-//! What this node shows and whom it trusts: read from files, and read again while it runs.
+//! This node's certificates, keys and trusted CAs, which are reloaded from their files while it runs.
 //!
-//! Owns the way from files to what the port, the other replicas, hosts and pools are met with. What does not
-//! fit together is not taken: the old stays in use, and [`Standing`] says why. Warns before something ends.
+//! The port and the connections to replicas, hosts and pools use them. Inconsistent files are not loaded: the
+//! old credentials stay in use, and [`CredentialState`] says why. A warning is logged before a certificate
+//! expires.
 
 mod acceptance;
 mod files;
@@ -30,7 +31,7 @@ use crate::{clock::Clock, peers::PeerClients, pools::HostIdentity, secrets::Keyr
 
 pub use files::{CredentialFiles, CredentialTexts, HostFiles, TlsTexts};
 
-/// How often a certificate that ends soon is warned about.
+/// The interval between warnings about an expiring certificate.
 const WARN_AGAIN: Duration = Duration::from_secs(24 * 3600);
 
 /// What is made of them.
@@ -38,17 +39,17 @@ pub struct Credentials {
     texts: CredentialTexts,
     /// For the port.
     pub server: Arc<ServerConfig>,
-    /// For sessions with hosts that stand in the configuration of nobody but us.
+    /// For sessions with hosts of static pools.
     pub static_hosts: Option<OvsdbTls>,
     /// For hosts of pools behind a XAPI.
     pub identity: Option<HostIdentity>,
     /// For secrets in the replicated state.
     pub keys: Option<Keyring>,
-    /// What has an end, by the key that names it.
+    /// The certificates, by configuration key.
     certificates: Vec<(&'static str, Certificate)>,
 }
 
-/// What is in use, and why nothing newer is.
+/// The credentials in use, and why newer files are not loaded.
 #[derive(Clone)]
 pub struct Standing {
     pub credentials: Arc<Credentials>,
@@ -56,10 +57,10 @@ pub struct Standing {
 }
 
 impl Credentials {
-    /// Puts together what was read, for this node.
+    /// Validates and combines this node's files.
     ///
     /// # Errors
-    /// What does not fit, by its key.
+    /// A file is invalid; the error names its configuration key.
     pub fn new(node: NodeId, texts: CredentialTexts) -> anyhow::Result<Self> {
         let own = Certificate::from_pem("tls.cert", &texts.tls.certificate)?;
         if own.holder() != Holder::Node(node) {
@@ -117,19 +118,18 @@ impl Credentials {
         TlsPeers::new(&self.texts.tls.ca, &self.texts.tls.certificate, &self.texts.tls.key)
     }
 
-    /// For calls to other replicas on somebody's behalf.
+    /// For admin calls to other replicas.
     pub fn security(&self) -> Security {
         let TlsTexts { ca, certificate, key } = self.texts.tls.clone();
         Security::MutualTls { ca_pem: ca, cert_pem: certificate, key_pem: key }
     }
 
-    /// When the node's own certificate ends, in seconds since the Unix epoch.
+    /// When the node's own certificate expires, in seconds since the Unix epoch.
     pub fn ends(&self) -> i64 {
         self.certificates.first().map_or(0, |(_, own)| own.ends())
     }
 
-    /// When each certificate ends, in seconds since the Unix epoch, by the key that names it; of several in a
-    /// file the first.
+    /// The earliest expiry in each file, by configuration key, in seconds since the Unix epoch.
     pub fn all_ends(&self) -> BTreeMap<&'static str, i64> {
         let mut ends = BTreeMap::new();
         for (key, certificate) in &self.certificates {
@@ -159,7 +159,7 @@ impl Credentials {
         &self.texts.exposed
     }
 
-    /// What ends soon or has ended, in words; `now` in seconds since the Unix epoch.
+    /// Messages about expiring and expired certificates; `now` is in seconds since the Unix epoch.
     pub fn ending(&self, now: i64) -> Vec<String> {
         let ending = self.certificates.iter().filter(|(_, certificate)| certificate.ends_soon(now));
         let told = ending.map(|(key, certificate)| match certificate.days_left(now) {
@@ -171,7 +171,7 @@ impl Credentials {
 }
 
 impl Standing {
-    /// What an operator should look at; empty when all is well. `now` in seconds since the Unix epoch.
+    /// Problems that need an operator. `now` is in seconds since the Unix epoch.
     pub fn alarms(&self, now: i64) -> Vec<String> {
         let mut alarms = self.credentials.warnings(now);
         alarms.extend(
@@ -183,7 +183,7 @@ impl Standing {
     }
 }
 
-/// Looks after the files while the node runs.
+/// Reloads the files while the node runs.
 pub struct Keeper {
     pub node: NodeId,
     pub files: CredentialFiles,
@@ -206,8 +206,7 @@ impl Keeper {
                 _ = stopped.wait_for(|stopped| *stopped) => return,
             }
             let problem = self.look().await.err().map(|error| format!("{error:#}"));
-            // Files are replaced one by one: what does not fit at one look and does at the next is no
-            // problem.
+            // Files are replaced one by one, so a mismatch counts only if the next check finds it too.
             let is_lasting = problem == suspected;
             if is_lasting {
                 self.tell(problem.clone());
@@ -257,7 +256,7 @@ impl Keeper {
         Ok(())
     }
 
-    /// Says what is wrong, once.
+    /// Reports each problem once.
     fn tell(&self, problem: Option<String>) {
         self.standing.send_if_modified(|standing| {
             if standing.problem == problem {

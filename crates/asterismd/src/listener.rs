@@ -1,8 +1,7 @@
-//! The port: takes TCP connections within limits, and makes TLS of them with the certificates of the moment.
+//! Accepts TCP connections within limits, and runs TLS handshakes with the current certificates.
 //!
-//! Each handshake runs in a task of its own and has a deadline, so that a client that says nothing delays
-//! nobody. What is over a limit is closed at once, before it costs a handshake; the log says so, once for as
-//! long as it lasts.
+//! Each handshake has its own task and a deadline, so a silent client delays no other. A connection over a
+//! limit is closed before its handshake. The log reports this once per overload.
 
 use std::{
     collections::BTreeMap,
@@ -38,8 +37,7 @@ const HANDSHAKE: Duration = Duration::from_secs(10);
 const QUEUE: usize = 64;
 /// Between two words about certificates that are out of date.
 const TELL_AGAIN: Duration = Duration::from_secs(60);
-/// Pause after a failure to accept, which is most often a lack of file descriptors: somebody has to close one
-/// first.
+/// The pause after a failed accept. Usually file descriptors have run out, and one must be closed first.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// How many connections may be open at once.
@@ -124,7 +122,7 @@ fn is_out_of_date(error: &io::Error) -> bool {
     )
 }
 
-/// Who has connections open.
+/// Counts the open connections.
 #[derive(Clone)]
 struct Ledger {
     limits: ConnectionLimits,

@@ -1,8 +1,7 @@
-//! What a supervisor is told, as sd_notify(3) has it: that the replica serves, that it lives, that it stops.
+//! Notifies a supervisor by sd_notify(3) that the replica is ready, alive or stopping.
 //!
-//! Without `NOTIFY_SOCKET` in the environment nobody is told. The watchdog is fed only while consensus
-//! answers; a replica without a quorum answers, one that is deadlocked does not, and is killed and started
-//! again.
+//! Without `NOTIFY_SOCKET`, nothing is sent. The watchdog is fed only while consensus answers. A replica
+//! without a quorum still answers; a deadlocked replica does not, and is restarted.
 
 use std::{
     env, io,
@@ -26,7 +25,7 @@ use tracing::warn;
 #[derive(Debug, Clone, Default)]
 pub struct Supervisor {
     socket: Option<Arc<(UnixDatagram, SocketAddr)>>,
-    /// After this long without a word the process is killed.
+    /// The supervisor kills the process after this long without a notification.
     patience: Option<Duration>,
 }
 
@@ -34,7 +33,7 @@ impl Supervisor {
     /// From `NOTIFY_SOCKET`, `WATCHDOG_USEC` and `WATCHDOG_PID`.
     ///
     /// # Errors
-    /// The socket's address is none, or no socket can be had.
+    /// The socket's address is invalid, or no socket can be created.
     pub fn from_environment() -> io::Result<Self> {
         let Some(name) = env::var_os("NOTIFY_SOCKET") else { return Ok(Self::default()) };
         let address = match name.as_bytes() {
@@ -48,7 +47,7 @@ impl Supervisor {
         })
     }
 
-    /// The port is bound: whoever waits for this replica may go on.
+    /// Reports that the port is bound.
     pub fn ready(&self, status: &str) {
         self.tell(&format!("READY=1\nSTATUS={status}"));
     }
@@ -57,7 +56,7 @@ impl Supervisor {
         self.tell("STOPPING=1");
     }
 
-    /// Feeds the watchdog for ever, if there is one.
+    /// Feeds the watchdog until the task is aborted, if there is a watchdog.
     pub async fn feed(self, replica: Replica) {
         let Some(patience) = self.patience else { return };
         // Twice in its patience, as sd_watchdog_enabled(3) advises, and time left for the answer.

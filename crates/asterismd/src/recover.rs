@@ -1,6 +1,6 @@
 //! `asterismd recover`: the last resort when a majority of the controllers is lost for good.
 //!
-//! Says first what is certain and what may be lost; changes the data directory only when told so.
+//! First reports what is safe and what may be lost. Changes the data directory only after confirmation.
 
 use std::process::ExitCode;
 

@@ -1,10 +1,9 @@
-//! Secrets of the replicated state: sealed with a key of the cluster before they enter the log, and opened
-//! where they are used.
+//! Encrypts (seals) secrets with a cluster key before they enter the log, and decrypts (opens) them for use.
 //!
-//! The keys are in a file that every replica's configuration names, and nowhere else: not in the log, not in
-//! snapshots, not on the wire. AES-256-GCM (NIST SP 800-38D) with a random nonce; whose a secret is
-//! ([`SecretOwner`]) is authenticated beside the text, so that one pool's password, copied into another's
-//! record, opens nothing. What [`Secret`], [`ClusterKey`] and [`Keyring`] hold never shows in a log.
+//! The keys are only in a file that every replica's configuration names: not in the log, in snapshots or on
+//! the wire. The cipher is AES-256-GCM (NIST SP 800-38D) with a random nonce. The [`SecretOwner`] is the
+//! associated data, so a password that is copied to another pool can't be decrypted. [`Secret`],
+//! [`ClusterKey`] and [`Keyring`] never print their content.
 
 use std::{fmt, fs, path::Path, sync::Arc};
 
@@ -21,8 +20,8 @@ use zeroize::Zeroizing;
 
 /// Of AES-256, in bytes.
 const KEY: usize = 32;
-/// What GCM takes without hashing it first. Random nonces repeat after some 2^48 sealings; a cluster makes
-/// one for each change of a password.
+/// The nonce length that GCM uses without hashing. Random nonces repeat after about 2^48 encryptions; a
+/// cluster does one for each change of a password.
 const NONCE: usize = 12;
 /// GCM's longest, which all of its promises are made for.
 const TAG: usize = 16;
@@ -91,7 +90,7 @@ impl Keyring {
     /// only.
     ///
     /// # Errors
-    /// What is wrong with the file. Its content is not told.
+    /// The file is invalid. The error omits its content.
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let shown = path.display();
         require_private(path)?;
@@ -166,7 +165,7 @@ impl ClusterKey {
         Self { key: Arc::new(key), id }
     }
 
-    /// Which key it is: the first 8 hexadecimal digits of its SHA-256. Tells nothing of the key.
+    /// The first 8 hexadecimal digits of the key's SHA-256. They do not reveal the key.
     pub fn id(&self) -> &str {
         &self.id
     }
@@ -179,12 +178,11 @@ impl ClusterKey {
         self.seal_with(nonce, owner, secret)
     }
 
-    /// Seals what another key had sealed as `before`. The nonce stays: whoever tells a secret from the one
-    /// before it by its nonce sees the same one. No nonce may come twice with one key, and this is another
-    /// key.
+    /// Encrypts a secret that another key had encrypted as `before`. The nonce stays, because it identifies
+    /// the secret. This is safe: a nonce must be unique only per key.
     ///
     /// # Errors
-    /// `before` is no sealed text.
+    /// `before` is malformed.
     pub fn reseal(
         &self,
         owner: SecretOwner,
@@ -274,7 +272,8 @@ mod tests {
         assert_eq!(ring(&[2]).open(POOL, &after).unwrap(), Secret::new("hunter2"));
     }
 
-    /// As the first version sealed it, which knew pools' passwords alone; made with another implementation.
+    /// The format of the first version, which encrypted only pools' passwords; created with another
+    /// implementation.
     #[test]
     fn a_password_of_the_first_version_opens() {
         let sealed = "000000000000000000000000d740f6a81049318897d98fff546111d70e54b09709d788".to_owned();

@@ -32,7 +32,7 @@ use crate::{
 /// A connection that is silent for twice this is closed: half-open ones must not pile up.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// What serves: the port's connections, the gate, and the services behind it.
+/// What the server uses of the rest of the replica.
 pub struct Parts {
     pub replica: Replica,
     pub clock: Clock,
@@ -42,11 +42,11 @@ pub struct Parts {
     pub counters: Counters,
     pub traces: Traces,
     pub vitals: Vitals,
-    /// Told what comparing the replicas came to.
+    /// Receives the result of each comparison of the replicas.
     pub compared: watch::Sender<Compared>,
 }
 
-/// What serves, and what ends the process if this replica turns out to be wrong.
+/// The server's task, and the task that ends if this replica's state diverges.
 pub struct Serving<S, A> {
     pub server: S,
     pub agreement: A,

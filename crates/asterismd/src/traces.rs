@@ -1,11 +1,10 @@
 //! Operators' changes as OpenTelemetry traces: from the request through the log and the plan to the rows on
 //! the hosts.
 //!
-//! Each change is a trace. Its root span begins with the request and ends when the tunnels are up, or when
-//! nobody looks after the change any more (`admin/receipts.rs`). What the leader does afterwards it does for
-//! the state as a whole, so a plan or a transaction is a span in the trace of each change that is committed
-//! and not yet on all hosts. Nothing global: who traces has a handle, and where nothing is configured the
-//! handle does nothing.
+//! Each change is a trace. Its root span starts with the request, and ends when the tunnels are up or the
+//! measurement ends (`admin/receipts.rs`). The leader works on the state as a whole, so a plan or a
+//! transaction is a span in the trace of each change that is committed and not yet on all hosts. There is no
+//! global tracer; without configuration, a handle does nothing.
 
 use std::{
     collections::BTreeMap,
@@ -32,10 +31,10 @@ use tracing::warn;
 
 use crate::clock;
 
-/// Changes that the leader's steps are told to, the newest ones: after a burst of hundreds each step would be
-/// hundreds of spans.
+/// Only this many of the newest changes get spans for the leader's steps. Otherwise, after a burst of
+/// changes, each step would create hundreds of spans.
 const TOLD: usize = 16;
-/// How long a collector may take for what it is sent, and the last of it when the process ends.
+/// The deadline for each export to the collector, including the last one at exit.
 const DEADLINE: Duration = Duration::from_secs(3);
 /// A silent collector is asked for a sign of life this often: spans must not go to a machine that was reset.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
@@ -134,7 +133,7 @@ impl Traces {
         Ok(Self { sending: Some(Arc::new(Sending { provider, tracer, open: Mutex::default() })) })
     }
 
-    /// The trace of a change that somebody asks for.
+    /// Starts the trace of an operator's change.
     pub fn change(&self, operation: &str, caller: &Caller) -> Trace {
         let root = self.sending.clone().map(|sending| {
             // Its name is the kind of the change: names are what traces are grouped by.
@@ -161,7 +160,7 @@ impl Traces {
         Step { begun }
     }
 
-    /// Sends what is left. Blocks for a few seconds at the most.
+    /// Sends the remaining spans. Blocks for a few seconds at most.
     pub fn stop(&self) {
         let Some(sending) = &self.sending else { return };
         if let Err(error) = sending.provider.shutdown_with_timeout(DEADLINE) {
@@ -184,12 +183,12 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Something that is done for this change alone; it ends when what is returned is dropped.
+    /// Starts a span for this change alone. It ends when the result is dropped.
     pub fn step(&self, name: &'static str) -> Option<Span> {
         self.root.as_ref().map(|(sending, root)| sending.tracer.start_with_context(name, root))
     }
 
-    /// From now on what the leader does belongs to it.
+    /// From now on, the leader's steps belong to this trace.
     pub fn committed(&mut self, index: u64, revision: u64) {
         let Some((sending, root)) = &self.root else { return };
         let number = |number: u64| Value::from(i64::try_from(number).unwrap_or(i64::MAX));
@@ -201,7 +200,7 @@ impl Trace {
         self.revision = Some(revision);
     }
 
-    /// All hosts that answer have it: what the leader does from now on it does for others.
+    /// All hosts that answer have the change, so later steps of the leader do not belong to this trace.
     pub fn programmed(&mut self) {
         self.reached("programmed");
         self.leave();
@@ -241,10 +240,10 @@ impl Drop for Trace {
     }
 }
 
-/// Something that the leader does; ends when it is dropped.
+/// A step of the leader; it ends when it is dropped.
 ///
-/// Only then it is put into traces: the leader may take a state up before whoever asked for the change hears
-/// that it is committed.
+/// The step is added to traces only when it ends, because the leader may see a new state before the request's
+/// handler learns of the commit.
 pub struct Step {
     begun: Option<Begun>,
 }
@@ -254,7 +253,7 @@ struct Begun {
     name: String,
     revision: u64,
     since: SystemTime,
-    /// A word for it, and whether it is a failure.
+    /// The name of the outcome, and whether it is a failure.
     outcome: Option<(String, bool)>,
 }
 

@@ -1,9 +1,9 @@
-//! The keys with which two hosts meet in encrypted networks: made of one secret that the cluster keeps, and
-//! nowhere stored but in the hosts' own databases.
+//! The pre-shared keys of encrypted networks. They are derived from one secret of the cluster, and stored
+//! only in the hosts' databases.
 //!
-//! HKDF's second step (RFC 5869 §2.3) over HMAC-SHA-256, with the ids of the two hosts: the secret is random
-//! and as long as the hash, which is what the first step is there to make. One key for a pair, whatever kinds
-//! of tunnels they have: an IPsec daemon knows a peer by its address, and offers one key to it.
+//! The derivation is HKDF-Expand (RFC 5869 §2.3) with HMAC-SHA-256 and the ids of the two hosts. HKDF-Extract
+//! is not needed, because the secret is random and as long as the hash. A pair has one key for all tunnel
+//! types, because an IPsec daemon selects the key by the peer's address.
 
 use asterism_model::{HostDiff, HostId, NetworkState, Protection, SealedSecret, SecretOwner, hex};
 use asterism_ovsdb::{TunnelSecret, TunnelSecrets};
@@ -22,10 +22,10 @@ pub fn new_secret(key: &ClusterKey) -> Result<SealedSecret, SecretError> {
     key.seal(SecretOwner::Tunnels, &Secret::new(text))
 }
 
-/// What the carriers hold that a diff writes.
+/// The keys of the carriers that a diff writes.
 ///
 /// # Errors
-/// Why this replica can't make them, for whoever looks at the host.
+/// This replica can't derive the keys; the text appears in the host's status.
 pub fn secrets_for(
     diff: &HostDiff,
     state: &NetworkState,
@@ -52,7 +52,7 @@ pub fn secrets_for(
         .collect()
 }
 
-/// The same from either end.
+/// Both hosts of a pair get the same key.
 fn key_of(secret: &Secret, one: HostId, other: HostId) -> Result<[u8; 32], ErrorStack> {
     let (low, high) = (one.min(other), one.max(other));
     let secret = PKey::hmac(secret.expose().as_bytes())?;

@@ -1,6 +1,6 @@
 //! How the machine under this replica is: room on the disk, the process, the certificates' time, the backups.
 //!
-//! Looked at when somebody asks; nothing is remembered, and nothing is decided here.
+//! The values are read on request and not cached.
 
 use std::{fs, path::PathBuf};
 
@@ -20,7 +20,7 @@ pub struct Vitals {
     data_dir: PathBuf,
     /// Free bytes below which the disk is an alarm.
     disk_min: u64,
-    /// What is in use at the moment.
+    /// The credentials in use.
     credentials: Option<watch::Receiver<Standing>>,
     /// `None` where none are to be kept.
     backups: Option<watch::Receiver<BackupStanding>>,
@@ -30,13 +30,13 @@ pub struct Vitals {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Disk {
     pub size: u64,
-    /// Those that this process may use.
+    /// The bytes that this process may use.
     pub free: u64,
     /// Below this it is an alarm.
     pub min: u64,
 }
 
-/// When a certificate in this replica's configuration ends.
+/// The expiry of a certificate in this replica's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
     /// By its key in the configuration: `tls.cert`.
@@ -44,7 +44,7 @@ pub struct Certificate {
     pub ends: Timestamp,
 }
 
-/// What the process takes of the machine.
+/// The resource usage of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Process {
     pub resident_bytes: u64,
@@ -79,7 +79,7 @@ impl Vitals {
         Self { data_dir, disk_min, credentials: None, backups: None }
     }
 
-    /// `None` where the system does not tell.
+    /// `None` if the system does not report it.
     pub fn disk(&self) -> Option<Disk> {
         let stat = statvfs(&self.data_dir).ok()?;
         let unit = stat.fragment_size();
@@ -105,7 +105,7 @@ impl Vitals {
 }
 
 impl Process {
-    /// Zero where `/proc` does not tell.
+    /// Values that `/proc` lacks are zero.
     pub fn now() -> Self {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let limits = fs::read_to_string("/proc/self/limits").unwrap_or_default();

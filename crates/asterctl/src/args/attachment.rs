@@ -1,5 +1,4 @@
-//! `POOL:TRANSPORT[,prefer=HOST]`, or `POOL:network=NETWORK[,prefer=HOST]` by what a pool's XAPI calls the
-//! transport.
+//! Parses `POOL:TRANSPORT[,prefer=HOST]`, and `POOL:network=NETWORK[,prefer=HOST]` for a XAPI network.
 
 use std::{collections::BTreeMap, str::FromStr};
 
@@ -35,7 +34,7 @@ impl FromStr for AttachmentArg {
             )
         };
         let (pool, rest) = text.split_once(':').ok_or_else(|| error("`:` is missing"))?;
-        // A label may hold commas: there the option is what comes last.
+        // A label may contain commas, so the option is searched from the end.
         let split = match rest.strip_prefix("network=") {
             Some(network) => network.rsplit_once(",prefer=").map(|(_, host)| ("prefer=", host)),
             None => rest.split_once(',').map(|(_, options)| ("", options)),

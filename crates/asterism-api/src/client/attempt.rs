@@ -26,9 +26,9 @@ enum Reach {
     NotSent,
     /// The replica refuses this client's certificate, as any other would: nothing was taken in.
     TurnedAway,
-    /// Sent, and no word from the replica.
+    /// The request was sent, and the replica did not answer.
     NotAnswered,
-    /// The replica itself told of the failure.
+    /// The replica itself reported the failure.
     Answered,
 }
 
@@ -36,7 +36,7 @@ enum Reach {
 pub(super) enum Verdict {
     /// Every replica would say the same, or asking again is not safe.
     Final(Failure),
-    /// Ask the leader, who is at that address.
+    /// Ask the leader at this address.
     Ask(String),
     /// Ask the new leader, even if it was asked before it led.
     AskAnew(String),
@@ -60,7 +60,8 @@ impl Attempted {
             return Self::of_certificates(problem);
         }
         let failure = Failure::from_status(status);
-        // A request that is too large, or one too many, is refused at the door: no service saw it.
+        // The server refuses a request that is too large, or exceeds its limit of requests, before any
+        // service sees it.
         let is_at_the_door = matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted);
         let is_told = is_at_the_door || !failure.reason.is_empty();
         let reach = if is_told { Reach::Answered } else { Reach::NotAnswered };
@@ -165,12 +166,12 @@ impl Client {
     }
 }
 
-/// For eyes: what is left of a deadline has nanoseconds.
+/// Rounds for display: the rest of a deadline has nanoseconds.
 fn rounded(time: Duration) -> String {
     format!("{} ms", time.as_millis())
 }
 
-/// What became of a call's attempts: the last failure at each address.
+/// The last failure of a call at each address.
 #[derive(Debug, Default)]
 pub(super) struct History {
     last: BTreeMap<String, Known>,
@@ -184,9 +185,9 @@ struct Known {
 }
 
 impl History {
-    /// What tells less than what is known does not replace it: a connection that is refused for its
-    /// certificate may also just break under the request, as the alert and the request cross; and a replica
-    /// that said why it can't may, asked again with little time left, say nothing.
+    /// A less informative failure does not replace a known one. A connection that is refused for its
+    /// certificate may also just break, if the TLS alert and the request cross. A replica that gave a reason
+    /// may not answer a retry with little time left.
     pub fn add(&mut self, address: String, attempted: Attempted) {
         self.may_have_happened |= attempted.may_have_happened();
         let Attempted { failure, reach } = attempted;
@@ -220,7 +221,7 @@ impl History {
         told.collect::<Vec<_>>().join("; ")
     }
 
-    /// What all replicas that were asked say alike: there is no cluster.
+    /// The failure if all replicas that were asked report that there is no cluster.
     pub fn no_cluster(&self) -> Option<Failure> {
         let is_said = |known: &Known| known.failure.is(Reason::NotInitialised);
         let is_certain = !self.may_have_happened && self.last.values().all(is_said);

@@ -6,13 +6,14 @@ use tonic::{Request, Response, Status, Streaming, transport::Channel};
 
 use crate::v1::{self, AdminClient};
 
-/// For what asks a pool's XAPI: the cluster gives up on the pool before that, and says what it waited for.
+/// Extra time for calls that contact a pool's XAPI. The leader gives up earlier, and reports what it waited
+/// for.
 const POOL: Duration = Duration::from_secs(75);
 
-/// What it means that a request may have been carried out without an answer.
+/// Whether a request may be repeated after an attempt without an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Retry {
-    /// Nothing: it changes nothing that anybody would miss.
+    /// The request changes nothing that matters.
     ReadOnly,
     /// A change may be made, and repeating the request makes it once.
     Idempotent,
@@ -26,7 +27,7 @@ pub trait Unary: Clone {
 
     fn retry(&self) -> Retry;
 
-    /// How long the cluster may take besides for what it asks of somebody else.
+    /// Extra time that the server needs to wait for pools or other replicas.
     fn work(&self) -> Duration {
         Duration::ZERO
     }
@@ -37,7 +38,7 @@ pub trait Unary: Clone {
     ) -> impl Future<Output = Result<Response<Self::Answer>, Status>> + Send;
 }
 
-/// A request that has a stream of answers, which can be taken up again where it broke.
+/// A request with a stream of answers, which can resume where it broke.
 pub trait ServerStreaming: Clone {
     type Item: Clone;
 
@@ -46,7 +47,7 @@ pub trait ServerStreaming: Clone {
         request: Request<Self>,
     ) -> impl Future<Output = Result<Response<Streaming<Self::Item>>, Status>> + Send;
 
-    /// What to ask after a break, so that nothing comes twice.
+    /// Updates the request so that a resumed stream repeats no item.
     fn advance(&mut self, item: &Self::Item);
 
     /// Whether a stream that ended after `last` is complete; if not, it broke.
@@ -166,7 +167,7 @@ impl Unary for v1::WriteRequest {
 
     fn retry(&self) -> Retry {
         match &self.operation {
-            // A session that nobody uses expires.
+            // An unused session expires.
             Some(v1::write_request::Operation::OpenSession(_)) => Retry::ReadOnly,
             _ => of_write(self.request_id),
         }

@@ -8,7 +8,7 @@ use tonic::{Request, Response, Status, transport::Channel};
 use super::call::{Retry, Unary};
 use crate::v1::{self, AdminClient};
 
-/// For what waits for other replicas.
+/// Extra time for calls that wait for other replicas.
 const REPLICAS: Duration = Duration::from_secs(20);
 
 /// How much of a file goes in one message.
@@ -36,7 +36,7 @@ impl Unary for v1::ChangeMembersRequest {
 impl Unary for v1::TransferLeadershipRequest {
     type Answer = v1::TransferLeadershipResponse;
 
-    /// Whoever leads, nothing is changed by it.
+    /// A change of the leader does not change the state.
     fn retry(&self) -> Retry {
         Retry::ReadOnly
     }

@@ -39,13 +39,13 @@ use session::OpenedSession;
 /// follower that passes a request on to a leader that just froze costs little. It doubles with each round, so
 /// that an answer that needs longer gets its time.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How long a connection with its TLS handshake may take in the first round before the next replica is asked:
-/// one that is frozen accepts and never answers, and each command would meet it anew. It doubles with each
-/// round, too, for those who are far away.
+/// The deadline for a connection and its TLS handshake in the first round. A frozen replica accepts
+/// connections and never answers, which would delay every command. The deadline doubles with each round, for
+/// distant replicas.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 const ATTEMPT_MIN: Duration = Duration::from_millis(50);
-/// Pauses between rounds over all endpoints: a small share of what the call has waited already, so that one
-/// that sits out an election is late by no more than that, and one that sits out an outage asks seldom.
+/// The pause between rounds is a small share of the time that the call has waited. A call thus ends soon
+/// after an election, and retries rarely during an outage.
 const PAUSE_SHARE: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -80,7 +80,7 @@ pub struct Client {
     channels: BTreeMap<String, Channel>,
     /// Whose channels have carried an answer.
     answered: BTreeSet<String>,
-    /// Who answered last, or was named as leader: asked first.
+    /// The replica to ask first: it answered last, or was named as the leader.
     preferred: Option<String>,
     session: Option<OpenedSession>,
     /// In this round; see [`CONNECT_TIMEOUT`].
@@ -89,10 +89,10 @@ pub struct Client {
 }
 
 impl Client {
-    /// Connects to nobody yet.
+    /// Does not connect yet.
     ///
     /// # Errors
-    /// There is no endpoint, one is malformed, or the certificates are.
+    /// There is no endpoint, or an endpoint or a certificate is malformed.
     pub fn new(config: ClientConfig) -> Result<Self, Failure> {
         if config.endpoints.is_empty() {
             return Err(Failure::local(Class::Refused, "endpoints: there are none; expected HOST:PORT"));
@@ -118,7 +118,7 @@ impl Client {
         Self { on_delay: Some(tell), ..self }
     }
 
-    /// Asks until somebody answers, refuses, or the call's deadline passes.
+    /// Tries the replicas until one answers or refuses, or the call's deadline passes.
     ///
     /// # Errors
     /// The refusal; or, when the deadline passed, what became of the last attempt at each endpoint:
@@ -135,7 +135,7 @@ impl Client {
         .await
     }
 
-    /// Opens a stream that goes on over failures of single replicas; see [`Follow`].
+    /// Opens a stream that survives failures of single replicas; see [`Follow`].
     ///
     /// # Errors
     /// As [`Client::call`].
@@ -173,7 +173,7 @@ impl Client {
             let mut asked = Vec::new();
             while let Some(address) = round.pop() {
                 let time_left = deadline.saturating_duration_since(Instant::now());
-                // An attempt that has no time for an answer would only blur what is known.
+                // An attempt without time for an answer would only hide the known failures.
                 if time_left < ATTEMPT_MIN && !history.is_empty() {
                     return Err(history.conclude(retry, timeout));
                 }

@@ -16,7 +16,7 @@ const CONNECT: Duration = Duration::from_secs(3);
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 const TCP_PROBES: u32 = 1;
 
-/// What a client shows and what it trusts.
+/// A client's certificate and trusted CA.
 #[derive(Clone)]
 pub enum Security {
     /// The replica must show a certificate of this authority with [`SERVER_NAME`], the client shows its own.

@@ -9,7 +9,7 @@ use crate::{
     labels, v1,
 };
 
-/// A session of this client, and what it will ask next.
+/// A session of this client, with its next request id.
 #[derive(Debug)]
 pub(super) struct OpenedSession {
     next: RequestId,

@@ -5,7 +5,7 @@ use tonic::Streaming;
 use super::{Client, ServerStreaming};
 use crate::{Class, Failure};
 
-/// The answers to one request, taken up at another replica where a stream breaks.
+/// The answers to one request. A broken stream resumes at another replica.
 pub struct Follow<'a, R: ServerStreaming> {
     client: &'a mut Client,
     request: R,
@@ -23,8 +23,7 @@ impl<'a, R: ServerStreaming> Follow<'a, R> {
     /// may be is the caller's to say.
     ///
     /// # Errors
-    /// What a replica answered to the request; or nobody could take the stream up within the client's
-    /// time-out.
+    /// A replica refused the request, or no replica resumed the stream within the client's time-out.
     pub async fn next(&mut self) -> Result<Option<R::Item>, Failure> {
         loop {
             match self.stream.message().await {

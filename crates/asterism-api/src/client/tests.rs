@@ -120,7 +120,7 @@ async fn a_write_without_any_answer_has_an_unknown_outcome_and_can_be_taken_up_l
     let failure = client.write_as(id, &add_pool("p1")).await.unwrap_err();
     assert_eq!(failure.class, Class::OutcomeUnknown, "{failure}");
 
-    // Another client, later, under the same identity: done already, and told so.
+    // Another client retries with the same request id, and gets the first answer.
     cluster.replicas[0].clear();
     let receipt = Client::new(cluster.config()).unwrap().write_as(id, &add_pool("p1")).await.unwrap();
     assert_eq!(receipt.effect, Some(v1::receipt::Effect::Pool(1)));
@@ -169,8 +169,7 @@ async fn a_refusal_is_final_and_the_next_write_goes_on() {
     assert_eq!(pools(&cluster), ["p1", "p2"]);
 }
 
-/// Found by chaos with real processes: a node that waited to join refused for good what the cluster was about
-/// to do.
+/// A node that waits to join refuses requests that the cluster would carry out, so its refusal is not final.
 #[tokio::test]
 async fn a_node_that_waits_to_join_is_passed_over_and_no_cluster_at_all_is_told_at_once() {
     let cluster = FakeCluster::start(2).await;

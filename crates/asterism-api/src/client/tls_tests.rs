@@ -1,4 +1,4 @@
-//! Certificates that don't fit are told as such, at once, and name the replica.
+//! Certificate problems are reported as such, at once, with the replica's address.
 
 use asterism_pki::{Keys, Subject};
 use tonic::{

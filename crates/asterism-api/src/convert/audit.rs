@@ -5,7 +5,7 @@ use asterism_model::{AuditEntry, AuditResult, Caller, NetworkState};
 use super::{FieldError, parse};
 use crate::v1::{self, audit_entry::Result as Outcome};
 
-/// The entries that a request asks for, oldest first, and how many of the cluster's are no longer kept.
+/// The requested entries, oldest first, and the number of discarded entries.
 pub fn list_audit(state: &NetworkState, request: &v1::ListAuditRequest) -> (Vec<v1::AuditEntry>, u64) {
     let fits = |entry: &AuditEntry| request.user.is_empty() || entry.caller.name == request.user;
     let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };

@@ -18,7 +18,7 @@ pub fn event(event: &Event) -> v1::Event {
     v1::Event { sequence: event.sequence, at_ms: event.at.0, kind, fields, text: event.kind.to_string() }
 }
 
-/// Those of a member that has members itself stand among the others.
+/// Nested fields are flattened.
 fn add_fields(fields: &mut BTreeMap<String, String>, stored: &Value) {
     for (name, value) in stored.as_object().into_iter().flatten() {
         match value {

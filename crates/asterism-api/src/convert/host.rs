@@ -128,7 +128,7 @@ pub fn pool(state: &NetworkState, pool: &Pool) -> v1::Pool {
 /// The pools that a request asks for, by name.
 ///
 /// # Errors
-/// It names one that is not there, or no name at all.
+/// The name is unknown or malformed.
 pub fn list_pools<'a>(
     state: &'a NetworkState,
     request: &v1::ListPoolsRequest,
@@ -172,7 +172,7 @@ fn find_pool<'a>(state: &'a NetworkState, name: &Name) -> Result<&'a Pool, Refus
 /// The host of that name.
 ///
 /// # Errors
-/// The refusal that a write of it would meet: it tells the names that are there.
+/// There is no such host. The refusal lists the existing names, as for a write.
 pub fn find_host<'a>(state: &'a NetworkState, label: &HostRef) -> Result<&'a Host, Refusal> {
     let pool = find_pool(state, &label.pool)?.id;
     state.host_named(label).ok_or_else(|| Refusal::UnknownHost {

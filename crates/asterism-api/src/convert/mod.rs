@@ -1,8 +1,8 @@
-//! Between messages and the model's nouns.
+//! Converts between messages and the model's types.
 //!
-//! Into the model everything is checked, and an error names the field and what would be valid; no bytes make
-//! it panic. Out of the model nothing fails. What a message can't hold (live status, links) is left empty for
-//! the server to add.
+//! Conversions into the model check everything and never panic; an error names the field and the valid
+//! values. Conversions out of the model never fail. They leave live status and links empty for the server to
+//! add.
 
 mod audit;
 mod enums;

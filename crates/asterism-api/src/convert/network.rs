@@ -1,4 +1,4 @@
-//! Networks: what is asked for, and what is kept.
+//! Converts networks and requests for networks.
 
 use std::collections::BTreeMap;
 
@@ -174,7 +174,7 @@ fn host_name(state: &NetworkState, id: HostId) -> String {
 /// The networks that a request asks for, by name.
 ///
 /// # Errors
-/// It names one that is not there, or no name at all.
+/// The name is unknown or malformed.
 pub fn list_networks<'a>(
     state: &'a NetworkState,
     name: Option<&String>,
@@ -190,7 +190,7 @@ pub fn list_networks<'a>(
 /// The network of that name.
 ///
 /// # Errors
-/// The refusal that a write of it would meet: it tells the names that are there.
+/// There is no such network. The refusal lists the existing names, as for a write.
 pub fn find_network<'a>(state: &'a NetworkState, name: &Name) -> Result<&'a PrivateNetwork, Refusal> {
     state.network_named(name).ok_or_else(|| Refusal::UnknownNetwork {
         name: name.clone(),

@@ -1,11 +1,10 @@
-//! What a host is in its networks beside a leaf: what must go to others before it can be taken down
-//! unnoticed.
+//! A host's roles in its networks. They must move to other hosts before it can stop without an interruption.
 
 use asterism_model::{Host, NetworkState, PrivateNetwork, Rank, Topology};
 
 use crate::v1;
 
-/// Its offices in order of the networks' names, without what they wait for.
+/// A host's roles, ordered by network name, without `waiting_for`.
 pub fn offices(state: &NetworkState, host: &Host) -> Vec<v1::Office> {
     let networks = state.networks().values().filter(|network| network.pools.contains_key(&host.pool));
     let mut offices: Vec<v1::Office> = networks.filter_map(|network| office(state, network, host)).collect();

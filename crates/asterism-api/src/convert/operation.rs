@@ -9,7 +9,7 @@ use super::{
 };
 use crate::v1::{self, write_request::Operation as Message};
 
-/// What a request asks for.
+/// The operation of a request.
 ///
 /// # Errors
 /// A field is malformed, or there is no operation.
@@ -72,9 +72,9 @@ pub fn operation_from_request(request: &v1::WriteRequest) -> Result<Operation, F
     }
 }
 
-/// An operation as a message; `None` for those that are not for operators: the controllers' own,
-/// `InitCluster` and `AdoptNetworks`, which are calls of their own, and those with a password, which only a
-/// controller can seal.
+/// Converts an operation for `Write`. `None` for the controllers' own operations, for `InitCluster` and
+/// `AdoptNetworks`, which have separate calls, and for operations with a password, which only a controller
+/// can encrypt.
 pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
     Some(match operation {
         Operation::OpenSession => Message::OpenSession(v1::OpenSession {}),

@@ -1,4 +1,4 @@
-//! What is set for the whole cluster.
+//! Converts the cluster's settings.
 
 use std::collections::BTreeMap;
 

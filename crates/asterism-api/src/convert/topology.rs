@@ -8,8 +8,8 @@ use asterism_model::{
 use super::host::standing;
 use crate::v1;
 
-/// A network's topology as the state has it. Without links, which the planner derives, and without health and
-/// what is waited for, which the leader sees: the server adds them.
+/// A network's topology from the state. The server adds the links, which the planner derives, and the health
+/// and waits, which the leader observes.
 pub fn topology(state: &NetworkState, network: &PrivateNetwork) -> v1::Topology {
     let choices = state.topologies().get(&network.id);
     let mut stars: Vec<v1::Star> =

@@ -1,4 +1,4 @@
-//! Pools behind a XAPI: what operators tell of one, and what is shown of it.
+//! Converts XCP-ng pools and their access data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,12 +11,12 @@ use crate::v1::{self, xapi_trust::By};
 
 /// Longest text that is replicated of an access, in bytes: a chain of some certificates.
 const MAX_PEM: usize = 64 << 10;
-/// The same of a user's name and of a password.
+/// The maximum length of a user name or a password.
 const MAX_TEXT: usize = 1024;
 /// Addresses and fingerprints of one pool; XAPI's pools have 64 hosts at most.
 const MAX_LISTED: usize = 128;
 
-/// What a request tells of a pool's access; what it leaves out is `None`, or empty.
+/// A pool's access data from a request; omitted fields are `None` or empty.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AccessRequest {
     pub addresses: BTreeSet<XapiAddress>,
@@ -25,11 +25,11 @@ pub struct AccessRequest {
     pub trust: Option<TrustRequest>,
 }
 
-/// By what an operator wants the pool's hosts to be known.
+/// How the operator wants the pool's certificates to be verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TrustRequest {
     Given(XapiTrust),
-    /// By what they show at the first contact.
+    /// Trust the certificates of the first contact.
     FirstUse,
 }
 
@@ -128,8 +128,8 @@ pub(super) fn trust_to_proto(trust: &XapiTrust) -> v1::XapiTrust {
     v1::XapiTrust { by: Some(by) }
 }
 
-/// What is kept of a pool's XAPI, without the leader's status and without the networks' labels, which the
-/// leader knows. The password is not among it, sealed or not.
+/// The stored data of an XCP-ng pool; the leader adds the status and the network labels. The password is
+/// never included, not even encrypted.
 pub(super) fn xapi_pool(state: &NetworkState, pool: &Pool) -> Option<v1::XapiPool> {
     let xapi = pool.xapi()?;
     let mut hosts: Vec<v1::XapiPoolHost> = state
@@ -173,7 +173,7 @@ fn transports(state: &NetworkState, pool: &Pool) -> Vec<v1::PoolTransport> {
     shown.collect()
 }
 
-/// What a host is in its pool's XAPI; `None` in a static pool.
+/// A host's data from its pool's XAPI; `None` in a static pool.
 pub(super) fn xapi_host(state: &NetworkState, host: &Host) -> Option<v1::XapiHost> {
     let xapi = host.xapi.as_ref()?;
     let inventory =

@@ -1,5 +1,5 @@
-//! A cluster without Raft, for tests of clients: replicas on loopback that share one real [`NetworkState`],
-//! and that fail on request. What they answer is what the model says; no host stands behind them.
+//! A cluster without Raft and hosts, for tests of clients. Its replicas listen on loopback, answer from one
+//! real [`NetworkState`], and fail on request.
 
 mod pool;
 mod service;
@@ -73,7 +73,7 @@ struct Shared {
 #[derive(Default)]
 struct Replicated {
     state: NetworkState,
-    /// What `Await` tells, in order; when it is empty, that everything is reached.
+    /// The messages of `Await`, in order; after them it reports that everything is reached.
     progress: VecDeque<v1::Progress>,
     verification: v1::Verification,
     forecast: v1::Forecast,
@@ -83,7 +83,7 @@ struct Replicated {
     adoption: v1::Adoption,
     /// What every pool's XAPI shows; without it, nothing answers.
     pool_check: Option<v1::PoolCheck>,
-    /// What was told of a pool's access last.
+    /// The pool access of the last request.
     access: Option<v1::XapiAccess>,
     /// With interfaces on every network.
     vms: Vec<v1::PoolVm>,
@@ -98,7 +98,7 @@ impl FakeCluster {
         Self::start_with(size, None).await
     }
 
-    /// With TLS at each replica, if told how.
+    /// Like [`Self::start`], optionally with TLS.
     pub async fn start_with(size: usize, tls: Option<ServerTlsConfig>) -> Self {
         let shared = Arc::new(Shared { replicated: Mutex::default(), index: watch::channel(0).0 });
         let mut replicas = Vec::new();
@@ -134,17 +134,17 @@ impl FakeCluster {
         self.shared.apply(None, operation).1
     }
 
-    /// The state, to look at.
+    /// A copy of the state.
     pub fn state(&self) -> NetworkState {
         self.shared.lock().state.clone()
     }
 
-    /// What `Verify` shall answer; else that nothing was looked at and all is well.
+    /// Sets the answer of `Verify`. The default has no networks and no problems.
     pub fn set_verification(&self, verification: v1::Verification) {
         self.shared.lock().verification = verification;
     }
 
-    /// What `WhatIf` shall answer, whatever is asked.
+    /// Sets the answer to every `WhatIf`.
     pub fn set_forecast(&self, forecast: v1::Forecast) {
         self.shared.lock().forecast = forecast;
     }
@@ -168,22 +168,22 @@ impl FakeCluster {
         self.shared.lock().vms = vms;
     }
 
-    /// What every pool's XAPI shall show; else there is none at any address.
+    /// Sets what every pool's XAPI shows. By default no XAPI answers.
     pub fn set_pool_check(&self, check: v1::PoolCheck) {
         self.shared.lock().pool_check = Some(check);
     }
 
-    /// What is found of Xen Orchestra's.
+    /// Sets the networks of Xen Orchestra's plugin that `Adopt` finds.
     pub fn set_adoption(&self, adoption: v1::Adoption) {
         self.shared.lock().adoption = adoption;
     }
 
-    /// What the last request told of a pool's access.
+    /// The pool access of the last request.
     pub fn access(&self) -> Option<v1::XapiAccess> {
         self.shared.lock().access.clone()
     }
 
-    /// What `Await` shall tell before it tells that everything is reached.
+    /// Sets the messages that `Await` sends before it reports that everything is reached.
     pub fn set_progress(&self, progress: impl IntoIterator<Item = v1::Progress>) {
         self.shared.lock().progress = progress.into_iter().collect();
     }
@@ -231,7 +231,7 @@ impl FakeReplica {
         Self { address, script, server }
     }
 
-    /// Fails the next calls so, one after the other; then it answers again.
+    /// Applies one fault to each of the next calls. The replica then answers normally.
     pub fn fail(&self, faults: impl IntoIterator<Item = Fault>) {
         self.script().faults.extend(faults);
     }

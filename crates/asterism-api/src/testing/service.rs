@@ -22,7 +22,7 @@ pub(super) struct Replica {
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 impl Replica {
-    /// Takes the next fault of the script. What is left of it happens after the call's work is done.
+    /// Applies the next fault of the script, or returns it if it takes effect after the call's work.
     async fn admit(&self, method: &'static str) -> Result<Option<Fault>, Status> {
         let fault = {
             let mut script = self.script.lock().unwrap_or_else(PoisonError::into_inner);

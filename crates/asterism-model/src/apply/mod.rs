@@ -1,9 +1,8 @@
 //! The one verb: how a committed command changes the state.
 //!
-//! Total and deterministic: reads no clock, randomness, environment or hash order, and panics on no entry,
-//! since a panic here would stop every replica at the same entry for ever. A refused command changes nothing
-//! but time, its session and the audit trail. No policy: who becomes center is decided by the planner and
-//! only checked here.
+//! `apply` is total and deterministic. It reads no clock, randomness, environment or hash order. It never
+//! panics, since that would stop every replica at the same entry permanently. A refused command changes only
+//! the time, its session and the audit trail. The planner chooses centers; `apply` only checks the choice.
 
 mod adoption;
 mod audit;
@@ -171,7 +170,7 @@ impl NetworkState {
         Ok(Effect::Epoch(epoch))
     }
 
-    /// Changes nothing but the story.
+    /// Only adds an event.
     fn report_divergence(&mut self, node: NodeId, epoch: u64, index: u64) -> Applied {
         self.require_epoch(epoch)?;
         self.record(EventKind::ReplicaDiverged { node, index });
@@ -226,7 +225,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// No change of intent: what is sealed stays the same.
+    /// The intent does not change: the plain texts stay the same.
     fn reseal_secrets(&mut self, key_id: &str, resealed: &[ResealedSecret]) -> Applied {
         for secret in self.secrets_mut() {
             if let Some(ResealedSecret { after, .. }) = resealed.iter().find(|one| one.before == *secret) {

@@ -54,7 +54,7 @@ impl NetworkState {
             .filter(|topology| topology.stars.contains_key(&found))
             .ok_or_else(|| Refusal::NoStar { network: network.clone(), pool: pool.clone() })?;
         let is_there = topology.pool_center.as_ref().is_some_and(|choice| choice.holder == found);
-        // Asked for again, it goes on where it is.
+        // A repeated request does not restart the move.
         let under_way = topology.next_pool.filter(|next| next.pool == found);
         let is_announced = under_way.is_some_and(|next| next.is_announced);
         let is_drained = under_way.is_some_and(|next| next.is_drained);
@@ -63,7 +63,7 @@ impl NetworkState {
         self.set_topology(id, |topology| topology.next_pool = next)
     }
 
-    /// Changes what is under way in a topology that is there.
+    /// Changes the moves of an existing topology.
     fn set_topology(&mut self, id: NetworkId, change: impl FnOnce(&mut Topology)) -> Applied {
         let Some(before) = self.topologies.get(&id).cloned() else { return Ok(Effect::Done) };
         let mut after = before.clone();

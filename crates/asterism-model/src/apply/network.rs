@@ -380,7 +380,7 @@ impl NetworkState {
     }
 }
 
-/// What is left of a transport's MTU for a VM's IP packets.
+/// The part of a transport's MTU that remains for a VM's IP packets.
 fn inner_mtu(transport: Transport, network: &PrivateNetwork) -> u16 {
     transport.mtu.saturating_sub(network.overhead(transport.address))
 }

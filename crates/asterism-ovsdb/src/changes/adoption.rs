@@ -1,5 +1,4 @@
-//! Rows that Xen Orchestra's plugin made become ours, and ours become the plugin's. The rows stay: traffic
-//! goes on.
+//! Adopts rows of Xen Orchestra's plugin, and releases them. The rows change in place, so traffic continues.
 
 use asterism_model::{
     BridgeClaim, BridgeRelease, PortClaim, PortRelease, PortRemoval,
@@ -79,7 +78,7 @@ impl Builder<'_> {
             marking.push(json!(["other_config", "delete", ["set", plugin_keys()]]));
         }
         self.write(format!("marking {what}"), mutate(Table::Port, this(claim.port), marking.into()));
-        // Its options are left as they are: the switch would build the tunnel anew.
+        // The options stay unchanged; otherwise the switch would rebuild the tunnel.
         let row = json!({ "bfd": map_json(claim.tunnel.to_bfd()) });
         let what = format!("interface {}", seen.interface_name);
         self.write(format!("changing {what}"), update(Table::Interface, this(seen.interface), row));
@@ -147,7 +146,7 @@ impl Builder<'_> {
             row["bond_downdelay"] = json!(0);
         }
         self.write(format!("changing {what}"), update(Table::Port, this(port.port), row));
-        // The plugin has no BFD. It knows a tunnel by its other end, whatever else stands in the options.
+        // The plugin has no BFD. It identifies a tunnel by its remote end, and ignores the other options.
         let what = format!("interface {}", port.tunnel.name);
         let row = json!({ "bfd": ["map", []] });
         self.write(format!("changing {what}"), update(Table::Interface, this(port.interface), row));

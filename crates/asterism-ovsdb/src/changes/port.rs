@@ -24,8 +24,8 @@ use crate::{
 };
 
 impl Builder<'_> {
-    /// Port rows go when nothing refers to them (the table is no root of the schema), their interfaces with
-    /// them.
+    /// OVSDB deletes unreferenced port rows and their interfaces, since the table is not a root of the
+    /// schema.
     pub(super) fn remove_port(&mut self, removal: &PortRemoval) -> Result<(), ChangeRefusal> {
         let what = format!("port {}", removal.name);
         self.ours(Table::Port, removal.port, &what)?;
@@ -51,7 +51,7 @@ impl Builder<'_> {
         let row = self.replica.row(Table::Bridge, addition.bridge);
         let row = row.ok_or_else(|| ChangeRefusal::Gone { what: what.clone() })?;
         match carried(row) {
-            // Its name is what tells the network.
+            // The name identifies the network.
             Some((network, BridgeOwner::Pool)) if network == addition.network => {
                 self.check_name(Table::Bridge, addition.bridge, &addition.bridge_name);
             }
@@ -129,7 +129,7 @@ impl Builder<'_> {
             self.write(format!("changing {what}"), update(Table::Port, this(change.port), row.into()));
         }
         if matches!(change.mode, Some(BondMode::Ready | BondMode::Open)) {
-            // It is there from birth, unless somebody took it away; other keys are not ours to take.
+            // The key is set at creation, but may have been removed by hand. Other keys must stay.
             self.configure(change.port, FALLBACK_KEY, Some("true"), format!("opening {what}"));
         }
         let row = self.replica.row(Table::Port, change.port);
@@ -145,9 +145,9 @@ impl Builder<'_> {
         Ok(())
     }
 
-    /// A plain port that becomes a bond, and a bond that loses the member that it forwards over, go on with
-    /// one that works. Left alone, the switch takes any of them, new ones too, whose BFD is not up yet, and
-    /// says so to all others. Once it has chosen, the picture asks for the end of this.
+    /// Selects a working member when a plain port becomes a bond, or a bond loses its active member. The
+    /// switch would pick any member, even a new one whose BFD is not up, and announce that to the other
+    /// switches. After the switch has chosen, the picture requests the removal of this setting.
     fn keep_active(&mut self, change: &PortChange, members: &[RowUuid], what: &str) {
         if change.add_tunnels.is_empty() || !self.knows(Table::Port, "other_config") {
             return;
@@ -176,8 +176,8 @@ impl Builder<'_> {
         self.write(what, mutate(Table::Port, this(port), mutations.into()));
     }
 
-    /// Members that come are inserted before those that go are deleted: mutations are carried out one by one,
-    /// and a port has an interface at any time (schema: `Port.interfaces`, at least one).
+    /// Inserts new members before it deletes old ones. Mutations are applied one by one, and a port always
+    /// needs an interface (schema: `Port.interfaces`).
     fn change_members(&mut self, change: &PortChange, what: &str) -> Result<(), ChangeRefusal> {
         let mut mutations = Vec::new();
         if !change.add_tunnels.is_empty() {
@@ -219,8 +219,8 @@ impl Builder<'_> {
         if port.tunnels.len() > 1 {
             self.require(Table::Port, "bond_mode")?;
         }
-        // Of ports with one interface too (the switch ignores it there), so that a port grows into a bond by
-        // its `interfaces` alone, and opens by columns that take effect at one time.
+        // Also set on ports with one interface, where the switch ignores it. A port then becomes a bond by a
+        // change of `interfaces` alone, and opens by columns that take effect together.
         if BOND_COLUMNS.into_iter().all(|column| self.knows(Table::Port, column)) {
             row["other_config"] = map_json([(FALLBACK_KEY, true.to_string())]);
             for (column, value) in bond_columns(BondMode::Backup) {
@@ -282,9 +282,9 @@ impl Builder<'_> {
 /// The mode of a bond that sends and takes by one member (schema: `Port.bond_mode`).
 pub(super) const BACKUP: &str = "active-backup";
 
-/// How long a member of a bond with LACP must be unfit before the bond leaves it, in milliseconds. A switch
-/// that begins with LACP calls all members unfit once, until it has looked at them (seen on Open vSwitch 3.1
-/// for up to 10 ms), and a bond that believed it would turn to any of them.
+/// How long a member of a bond with LACP must be down before the bond leaves it, in milliseconds. A switch
+/// that enables LACP briefly marks all members as down (up to 10 ms on Open vSwitch 3.1). Without the delay,
+/// the bond would switch to an arbitrary member.
 const DOWNDELAY_MS: u32 = 100;
 
 /// The columns of a port that make a bond's mode, but for the key of `other_config`.

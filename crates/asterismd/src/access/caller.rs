@@ -1,4 +1,4 @@
-//! On whose behalf a request comes: put there by the gate, and told by a node that passes it on.
+//! The caller of a request. The gate attaches it, and a forwarding node sends it in a header.
 
 use asterism_api::ApiError;
 use asterism_model::Caller;
@@ -8,10 +8,10 @@ use tonic::{
     metadata::{MetadataMap, MetadataValue},
 };
 
-/// The caller in JSON. Believed of nodes alone.
+/// The header with the caller in JSON. It is trusted only from nodes.
 const TOLD: &str = "asterism-caller-bin";
 
-/// Who asks. The gate lets nobody without a name reach a service's changes.
+/// The caller that the gate has identified. Every change needs one.
 ///
 /// # Errors
 /// `NotPermitted`: it is a node's own call.
@@ -29,7 +29,7 @@ pub fn tell(metadata: &mut MetadataMap, caller: &Caller) {
 /// Whom a node names.
 ///
 /// # Errors
-/// It can't be read: the node is of a version that tells more.
+/// The header can't be parsed, for example because the node runs a newer version.
 pub fn told(headers: &HeaderMap) -> Result<Option<Caller>, ApiError> {
     let Some(value) = headers.get(TOLD) else { return Ok(None) };
     let metadata = MetadataMap::from_headers([(TOLD_NAME, value.clone())].into_iter().collect());
@@ -41,7 +41,7 @@ pub fn told(headers: &HeaderMap) -> Result<Option<Caller>, ApiError> {
     }
 }
 
-/// [`TOLD`], as headers have it.
+/// [`HEADER`] as an HTTP header name.
 const TOLD_NAME: tonic::codegen::http::HeaderName = tonic::codegen::http::HeaderName::from_static(TOLD);
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
-//! Calls that a caller's role did not allow, on their way to the audit trail.
+//! Records denied calls in the audit trail.
 //!
-//! Whoever has a certificate could make them without end, so they are thinned out: of each caller and method
-//! one a minute, and few at once. What is left out stands in this replica's log.
+//! Any holder of a certificate can cause unlimited denials. So the trail gets one per minute for each caller
+//! and method, and the queue is short. This replica's log has all of them.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::{
 
 /// Denials that may wait for the log.
 const QUEUE: usize = 16;
-/// How long the same caller's same call is not told again.
+/// The minimum interval between two entries for the same caller and method.
 const QUIET: Duration = Duration::from_secs(60);
 /// Callers and methods that are remembered.
 const REMEMBERED: usize = 1024;
@@ -33,7 +33,7 @@ pub struct Denied {
 }
 
 impl Denied {
-    /// The way to the trail; ends with the last handle.
+    /// Starts the recording task, which ends with the last handle.
     pub fn start(consensus: Consensus, peers: PeerClients) -> Self {
         let (queue, notes) = mpsc::channel(QUEUE);
         tokio::spawn(keep(notes, consensus, peers));

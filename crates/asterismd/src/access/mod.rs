@@ -1,9 +1,9 @@
-//! Who may call what: every call on the port passes this gate, before any service sees it.
+//! Access control: every call on the port passes this gate before it reaches a service.
 //!
-//! The TLS handshake shows that a certificate is of the cluster's authority; the gate reads from it who
-//! calls, holds that against [`table`], the one place that says what each call needs, and puts the [`Caller`]
-//! where services find it. A node is believed when it passes on somebody else's request and says whose it is
-//! ([`caller`]). What is refused to somebody known goes to the audit trail (`denied`).
+//! The TLS handshake proves that the cluster's CA has signed the certificate. The gate reads the caller from
+//! it, checks the call against the [`table`], and attaches the [`Caller`] and the table's routing rule to the
+//! request. A node that forwards a request names the original [`caller`]. Denied calls of known callers go to
+//! the audit trail (`denied`).
 
 pub mod caller;
 mod denied;
@@ -38,7 +38,7 @@ pub use seen::SeenCallers;
 use seen::{Seen, SeenCertificates};
 use table::Need;
 
-/// What the gate decides by.
+/// The layer that checks each call.
 #[derive(Clone)]
 pub struct Gate {
     inner: Arc<Inner>,
@@ -52,7 +52,7 @@ struct Inner {
     denied: Denied,
 }
 
-/// Who calls, when it was let in: a node in its own name, or somebody.
+/// The sender of a request: a node on its own behalf, or a person.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Party {
     Node(NodeId),

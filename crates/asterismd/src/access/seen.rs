@@ -9,13 +9,13 @@ use asterism_api::ApiError;
 use asterism_pki::{Certificate, Holder};
 use tonic::transport::CertificateDer;
 
-/// Longest name of a caller that is kept, in characters: it stands in each entry of the audit trail.
+/// The maximum length of a caller's name, in characters. Each audit entry stores the name.
 const NAME: usize = 64;
 
 /// A connection's certificates, as TLS has them.
 type Chain = Vec<CertificateDer<'static>>;
 
-/// What is known of a client's certificate.
+/// The parsed data of a client's certificate.
 #[derive(Debug)]
 pub struct Seen {
     pub holder: Holder,
@@ -64,7 +64,7 @@ impl SeenCallers {
     }
 }
 
-/// What was read of a connection, as long as it is open.
+/// The parsed certificate of an open connection.
 type Known = (Weak<Chain>, Arc<Seen>);
 
 /// By the place in memory that all requests of a connection share. While the weak reference is kept, no other

@@ -9,7 +9,7 @@ use asterism_model::AccessRole::{self, Admin, Operator, Viewer};
 /// Who may make a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
-    /// Whoever has this role or a greater one.
+    /// Callers with this role or a higher one.
     Role(AccessRole),
     /// Replicas, in their own name.
     Node,
@@ -31,7 +31,7 @@ pub enum AnsweredBy {
     NamedNode,
 }
 
-/// The service of replicas among themselves. It checks besides that each is the node that it says.
+/// The service between replicas. It also checks that each sender is the node that it claims to be.
 const RAFT: &str = "/asterism.raft.v1.Raft/";
 const ADMIN: &str = "/asterism.admin.v1.Admin/";
 
@@ -48,7 +48,7 @@ type Row = (&'static str, Effect, Need, AnsweredBy);
 const CALLS: &[Row] = &[
     // Replicas ask one another how they are.
     ("GetClusterStatus", Reads, Need::NodeOr(Viewer), Receiver),
-    // What it commits changes nothing, so that monitoring may ask.
+    // Its entry changes nothing, so monitoring may call it.
     ("Probe", Reads, Need::Role(Viewer), Leader),
     ("GetMetrics", Reads, Need::Role(Viewer), NamedNode),
     ("ListPools", Reads, Need::Role(Viewer), LeaderUnlessStale),
@@ -63,7 +63,7 @@ const CALLS: &[Row] = &[
     ("WhatIf", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("WatchEvents", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("Await", Reads, Need::Role(Viewer), Leader),
-    // It tells who works on the cluster, and from where.
+    // The trail reveals who works on the cluster, and from where.
     ("ListAudit", Reads, Need::Role(Operator), LeaderUnlessStale),
     ("Write", Changes, Need::Role(Operator), Leader),
     ("AddXapiPool", Changes, Need::Role(Operator), Leader),
@@ -86,7 +86,7 @@ const CALLS: &[Row] = &[
     ("ReportDenied", Changes, Need::Node, Receiver),
 ];
 
-/// Services that say no more than that the replica is there, and what it can be asked.
+/// Services that reveal only that the replica runs, and which methods it has.
 const OPEN: [&str; 2] = ["/grpc.health.v1.Health/", "/grpc.reflection.v1.ServerReflection/"];
 
 /// What the call to this path needs.

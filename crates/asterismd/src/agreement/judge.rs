@@ -1,19 +1,19 @@
-//! Who differs from whom. Pure.
+//! Finds the replicas whose digests differ. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::NodeId;
 
-/// What a replica tells of itself; nothing of one that does not answer.
+/// A replica's digests; empty if it does not answer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Told {
-    /// Of the program. Two versions may write one state in two ways.
+    /// The program's version. Two versions may encode the same state differently.
     pub version: String,
     /// By index.
     pub digests: BTreeMap<u64, String>,
 }
 
-/// What came of a comparison.
+/// The result of a comparison.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Agreement {
     /// No two replicas have a digest of the same entry.
@@ -26,8 +26,8 @@ pub enum Agreement {
     Differ { index: u64, odd: Vec<NodeId> },
 }
 
-/// Compares at the last entry for which a majority told a digest; failing that, at the last for which two
-/// did. `told` has every member of the cluster.
+/// Compares at the last entry for which a majority reported a digest, or else at the last for which two
+/// replicas did. The map has every member of the cluster.
 pub fn judge(own: NodeId, told: &BTreeMap<NodeId, Told>) -> Agreement {
     let majority = told.len() / 2 + 1;
     let indexes: BTreeSet<u64> = told.values().flat_map(|told| told.digests.keys().copied()).collect();
@@ -37,7 +37,7 @@ pub fn judge(own: NodeId, told: &BTreeMap<NodeId, Told>) -> Agreement {
         let digests: BTreeSet<&String> = at(*index).filter_map(|(_, told)| told.digests.get(index)).collect();
         digests.len() > 1
     };
-    // What differed once stays so: an old difference that is still told counts as much as a new one.
+    // A difference is permanent, so an old one counts as much as a new one.
     let found = indexes.iter().rev().copied().find(differs);
     let Some(index) = found.or_else(|| last_with(majority.max(2))).or_else(|| last_with(2)) else {
         return Agreement::Unknown;

@@ -1,12 +1,10 @@
-//! Whether the replicas agree: digests of their states after the same entries are compared as long as they
-//! run.
+//! Continuously compares the digests of the replicas' states at the same log index.
 //!
-//! Equal history has to give equal state; where it does not (memory that flips bits, a disk that lies, a
-//! program that is wrong), a replica must not go on to answer, least of all lead. [`Digests`] remembers this
-//! replica's, [`judge`] compares them with the others', and the task carries the verdict out: a replica that
-//! finds itself in the minority leaves a note in its data directory and ends the process; one that sees
-//! another in the minority tells of it. Where there is no majority, or versions differ, nobody ends: that is
-//! for people.
+//! The same log must give the same state. If it does not, because of faulty memory, a faulty disk or a bug,
+//! the replica must not answer or lead. [`Digests`] keeps this replica's digests, and [`judge`] compares them
+//! with the others'. A replica in the minority writes a marker file to its data directory and exits; the
+//! others report it. If there is no majority, or versions differ, no replica exits, and an operator must
+//! decide.
 
 mod judge;
 mod note;
@@ -30,7 +28,7 @@ use crate::{
     status::{Digests, Statuses},
 };
 
-/// Between two looks at this replica's own state.
+/// The interval for checking this replica's own state.
 const LOOK: Duration = Duration::from_secs(1);
 /// The same just after the start, until the clocks were compared: who leads after a cold start needs the
 /// time.
@@ -39,7 +37,7 @@ const FIRST_LOOKS: Tick = Tick(3000);
 /// Between two comparisons. The first one comes as soon as there is something to compare.
 const COMPARE: Duration = Duration::from_secs(10);
 
-/// What the last comparison said, for metrics.
+/// The result of the last comparison, for metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Compared {
     /// At the last entry at which replicas could be compared; 0 before.
@@ -48,8 +46,7 @@ pub struct Compared {
     pub odd: Vec<NodeId>,
 }
 
-/// Compares until this replica turns out to be the odd one: then it returns the sentence with which the
-/// process ends.
+/// Compares until this replica differs from the majority, and then returns the exit message.
 pub async fn run(
     consensus: Consensus,
     statuses: Statuses,
@@ -94,8 +91,7 @@ pub async fn run(
     }
 }
 
-/// Every replica's digests that can be had, this one's among them. A node that is no member yet has nobody to
-/// differ from.
+/// The digests of all members, including this one. Empty on a node that is not a member yet.
 async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, Told> {
     let told = statuses.ask_members().await.into_iter().map(|(peer, answer)| {
         if let Err(why) = &answer {
@@ -106,7 +102,7 @@ async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, Told> {
     told.collect()
 }
 
-/// Writes it into the cluster's story, if this replica leads.
+/// Records the divergence as an event, if this replica leads.
 async fn tell(consensus: &Consensus, node: NodeId, index: u64) -> bool {
     if !consensus.replica.watch_leadership().borrow().is_leader {
         return false;

@@ -1,5 +1,4 @@
-//! The note that a replica leaves in its data directory when its state turned out to be wrong: it must not
-//! come back with it.
+//! The marker file that keeps a replica from restarting with a diverged state.
 
 use std::{fs, path::Path};
 

@@ -19,11 +19,11 @@ pub(super) struct RawLimits {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     pub connections: ConnectionLimits,
-    /// That one connection may have under way; more are refused.
+    /// Concurrent requests per connection; further requests are refused.
     pub requests: usize,
-    /// Of one request to the admin service.
+    /// The maximum size of a request to the admin service.
     pub request_bytes: usize,
-    /// Of one caller, over a burst of two seconds' worth.
+    /// Per caller; a burst may use the allowance of two seconds.
     pub writes_per_second: u64,
 }
 

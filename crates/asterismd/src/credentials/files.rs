@@ -22,10 +22,10 @@ pub struct CredentialFiles {
     pub secrets: Option<PathBuf>,
 }
 
-/// Those under `[ovsdb.tls]`.
+/// The files under `[ovsdb.tls]`.
 #[derive(Debug, Clone)]
 pub struct HostFiles {
-    /// Who signed the certificates of hosts with `ssl:` endpoints.
+    /// The CA of hosts with `ssl:` endpoints.
     pub ca: Option<PathBuf>,
     pub certificate: PathBuf,
     pub key: PathBuf,
@@ -109,8 +109,7 @@ impl CredentialTexts {
         Some(OvsdbTls { trust, identity: Some(hosts.identity()), required_name: None })
     }
 
-    /// Who this node is to hosts of pools behind a XAPI, whose pools are given the authority that vouches for
-    /// it.
+    /// This node's client certificate for hosts of XCP-ng pools. Its CA is installed in these pools.
     ///
     /// # Errors
     /// Certificate and authority don't belong together.

@@ -1,4 +1,4 @@
-//! Each host: our session to it, what is written there, its tunnels, and what its BFD costs.
+//! Metrics of each host: session, writes, tunnels and BFD load.
 
 use asterism_model::{BfdState, ObservedHost};
 use asterism_planner::{LaneStatus, Phase, Targets};

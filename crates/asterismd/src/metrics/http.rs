@@ -1,7 +1,7 @@
 //! The listener that Prometheus and load balancers ask: `/metrics`, `/healthz`, `/readyz`.
 //!
-//! Plain HTTP and no certificates, so it tells nothing that is secret and takes nothing but GET. It is off
-//! unless the configuration names an address.
+//! The endpoint uses plain HTTP without authentication, so it serves no secrets and accepts only GET. It is
+//! off unless the configuration names an address.
 
 use std::{convert::Infallible, net::SocketAddr, sync::Arc, time::Duration};
 

@@ -1,9 +1,8 @@
-//! What Prometheus reads of a replica: counts that were kept, and the present as it is when it is asked for.
+//! A replica's Prometheus metrics.
 //!
-//! [`Counters`] go along with those who do things and count as they happen. All else (who leads, how hosts
-//! are) is taken from the replica, the replicated state and the leader's view at each scrape, so that it
-//! can't be out of date. Never decides anything. Names follow Prometheus' conventions: base units, `_total`
-//! on what only grows.
+//! [`Counters`] are incremented where the work happens. Everything else is read at each scrape from the
+//! replica, the replicated state and the leader's view, so it is never outdated. Names follow Prometheus'
+//! conventions: base units, and `_total` for counters.
 
 mod hosts;
 mod http;
@@ -35,9 +34,9 @@ pub struct Metrics {
     pub view: LeaderWatch,
     pub counters: Counters,
     pub vitals: Vitals,
-    /// A leader that no majority has answered for longer leads nobody.
+    /// A leader is not ready if no majority has answered it for longer than this.
     pub failover: Duration,
-    /// What the last comparison of replicas said.
+    /// The result of the last comparison of the replicas.
     pub compared: watch::Receiver<Compared>,
 }
 

@@ -1,4 +1,4 @@
-//! Each private network: its hosts, its links, and how many of them are as they should be.
+//! Metrics of each network: its hosts and links, and how many of them work.
 
 use asterism_api::v1::NetworkStatus;
 use asterism_model::NetworkState;

@@ -1,4 +1,4 @@
-//! Pools behind a XAPI: the session, how stale its word is, the calls made there.
+//! Metrics of XCP-ng pools: session, age of the last events, and calls.
 
 use asterism_model::NetworkState;
 use asterism_planner::pools::PoolSession;

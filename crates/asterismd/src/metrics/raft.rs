@@ -1,4 +1,4 @@
-//! Consensus: who leads, how far each is, what the disk takes.
+//! Metrics of consensus: leadership, replication progress and disk.
 
 use asterism_model::stored;
 use asterism_raft::{Meters, Role, Status, View};
@@ -88,7 +88,7 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
     );
 }
 
-/// What comparing the replicas' states came to.
+/// The result of the last comparison of the replicas' states.
 pub(super) fn agreement(sheet: &mut Sheet, compared: &Compared) {
     sheet.gauge(
         "asterism_replicas_diverged",

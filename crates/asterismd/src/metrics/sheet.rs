@@ -11,7 +11,7 @@ use prometheus_client::{
 type Labels = Vec<(&'static str, String)>;
 type Value = Gauge<f64, AtomicU64>;
 
-/// What is known of a metric whether it has a value or not.
+/// The description of a metric, with or without values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Definition {
     /// Without the suffixes of counters' and histograms' samples.
@@ -56,7 +56,7 @@ impl Sheet {
         self.add(name, help, "gauge", &labels, family);
     }
 
-    /// What is counted as it happens; `labels` are those of its family.
+    /// Adds a metric that is updated continuously; `labels` are the labels of its family.
     pub fn kept<M: Metric + TypedMetric>(
         &mut self,
         name: &'static str,

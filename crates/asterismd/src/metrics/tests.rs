@@ -1,4 +1,4 @@
-//! A scrape of a replica without hosts, and the texts that name metrics held against it.
+//! Compares the files that name metrics with a scrape of a replica without hosts.
 
 use std::{collections::BTreeSet, fs, net::SocketAddr, path::Path, sync::Arc};
 

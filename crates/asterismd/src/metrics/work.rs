@@ -1,4 +1,4 @@
-//! The leader's work: what it chose, what stands in its way, how long operators' changes take.
+//! Metrics of the leader: plans, obstacles, and the duration of operators' changes.
 
 use std::collections::BTreeMap;
 

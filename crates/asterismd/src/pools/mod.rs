@@ -1,9 +1,8 @@
-//! Pools behind a XAPI, as this replica gets at them: with which password, which certificate, and how it is
-//! told what goes wrong there.
+//! This replica's access to XCP-ng pools: passwords, certificates and error messages.
 //!
-//! [`PoolAccess`] makes the edge's configuration of what is replicated and of this node's own files.
-//! [`survey`] looks at a pool once, [`preflight`] judges what it saw, `problem` tells operators why there is
-//! nothing to see. What is done in a pool while this replica leads is [`crate::leader`]'s.
+//! [`PoolAccess`] builds the XAPI client's configuration from the state and this node's files. [`survey`]
+//! examines a pool once, [`preflight`] evaluates the result, and `problem` explains failures to operators.
+//! [`crate::leader`] changes the pools.
 
 mod ports;
 pub mod preflight;
@@ -32,7 +31,7 @@ pub use ports::{Port, probe};
 pub use problem::{api_error, no_cluster_key};
 pub use survey::{survey, survey_to_proto};
 
-/// What this node has of its own for pools behind a XAPI.
+/// This node's keys and certificate for XCP-ng pools.
 #[derive(Debug, Clone)]
 pub struct PoolAccess {
     pub node: NodeId,
@@ -44,11 +43,11 @@ pub struct PoolAccess {
 struct Own {
     /// Open the pools' passwords; the same on all replicas.
     keys: Option<Keyring>,
-    /// What hosts are shown; without it their databases can't be opened.
+    /// The client certificate for hosts, which their OVSDBs require.
     identity: Option<HostIdentity>,
 }
 
-/// Who this node is to hosts that ask for a certificate.
+/// This node's client certificate for hosts.
 #[derive(Clone)]
 pub struct HostIdentity {
     pub identity: Identity,
@@ -71,7 +70,7 @@ pub enum IdentityError {
 
 impl HostIdentity {
     /// # Errors
-    /// The authority did not sign the certificate: hosts that believe it would turn us away.
+    /// The CA did not sign the certificate, so hosts that trust the CA would refuse it.
     pub fn new(identity: Identity, authorities_pem: &[u8]) -> Result<Self, IdentityError> {
         let malformed = IdentityError::Malformed;
         let certificate = X509::from_pem(&identity.certificate_pem).map_err(malformed)?;
@@ -118,12 +117,12 @@ impl PoolAccess {
         self.own.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What opens and seals secrets of the replicated state.
+    /// The cluster keys.
     pub fn keys(&self) -> Option<Keyring> {
         self.own().keys.clone()
     }
 
-    /// Who this node is to hosts that ask.
+    /// This node's client certificate for hosts.
     pub fn identity(&self) -> Option<HostIdentity> {
         self.own().identity.clone()
     }
@@ -133,8 +132,8 @@ impl PoolAccess {
         *self.own() = Own { keys, identity };
     }
 
-    /// How to reach a pool that is stored. Its hosts of today are among the addresses: any of them may be the
-    /// master tomorrow.
+    /// The client configuration for a stored pool. The addresses include all current hosts, since any of them
+    /// may become the master.
     ///
     /// # Errors
     /// Its password can't be opened.
@@ -182,7 +181,7 @@ fn rest_of_refusal(now: Timestamp, refused_at: Timestamp, pause: Duration) -> Op
     pause.checked_sub(since).filter(|rest| !rest.is_zero())
 }
 
-/// By what the edge is to believe at a first contact.
+/// The trust for the first contact.
 pub fn trust_at_first(trust: &TrustRequest) -> Trust {
     match trust {
         TrustRequest::Given(trust) => Trust::from(trust),
@@ -190,7 +189,7 @@ pub fn trust_at_first(trust: &TrustRequest) -> Trust {
     }
 }
 
-/// By what a pool's hosts are known once they were seen.
+/// The trust to store after the first contact.
 pub fn trust_to_keep(
     trust: TrustRequest,
     seen: impl IntoIterator<Item = CertificateFingerprint>,
@@ -201,7 +200,7 @@ pub fn trust_to_keep(
     }
 }
 
-/// By what a host of a pool behind a XAPI is known: its own certificate, else what its pool is known by.
+/// How a host of an XCP-ng pool is verified: by its own certificate, or else by its pool's trust.
 pub fn trust_of_host<'a>(state: &'a NetworkState, host: &'a Host) -> Option<HostTrust<'a>> {
     let xapi = host.xapi.as_ref()?;
     if let Some(fingerprint) = xapi.fingerprint {
@@ -218,7 +217,7 @@ pub fn trust_of_host<'a>(state: &'a NetworkState, host: &'a Host) -> Option<Host
 pub enum HostTrust<'a> {
     Certificate(CertificateFingerprint),
     Authority(&'a str),
-    /// Its pool does not tell its certificate.
+    /// The pool does not report the host's certificate.
     Untold,
 }
 

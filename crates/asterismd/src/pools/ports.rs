@@ -14,13 +14,13 @@ use tokio::{net::TcpStream, time::timeout};
 /// For one host's TCP handshake; all are tried at once.
 const DIAL: Duration = Duration::from_secs(3);
 
-/// What became of dialling a port.
+/// The result of connecting to a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Port {
     Open,
     /// Nobody listens there.
     Refused,
-    /// No answer, or none that says that somebody could listen: a firewall, or no way there.
+    /// The host did not answer: a firewall blocks the port, or there is no route.
     Silent(String),
 }
 

@@ -1,5 +1,4 @@
-//! Why a pool's XAPI can't be used, for the operator who asked: a reason for programs, the field that would
-//! have to be another, and a sentence that says what to do.
+//! Explains why a pool's XAPI can't be used: a reason for programs, the field to change, and advice.
 
 use asterism_api::{ApiError, FieldError, Reason};
 use asterism_model::chain;
@@ -8,7 +7,7 @@ use asterism_xapi::XapiError;
 /// How an operator sees a host's certificate at the host.
 const COMPARE: &str = "openssl x509 -in /etc/xensource/xapi-ssl.pem -noout -fingerprint -sha256";
 
-/// Nothing can be sealed here.
+/// The error if this replica has no cluster key.
 pub fn no_cluster_key() -> ApiError {
     ApiError::Pool {
         reason: Reason::NoClusterKey,
@@ -19,7 +18,7 @@ pub fn no_cluster_key() -> ApiError {
     }
 }
 
-/// What the edge met, in the API's words.
+/// Converts an error of the XAPI client for the API.
 pub fn api_error(error: &XapiError) -> ApiError {
     if let XapiError::Trust(_) = error {
         return FieldError::new("access.trust", chain(error)).into();
@@ -34,8 +33,8 @@ pub fn api_error(error: &XapiError) -> ApiError {
     }
 }
 
-/// Of a search at many addresses, what an operator can do something about: an address that does not answer
-/// says least.
+/// The most useful error of a search at several addresses. An address that does not answer is the least
+/// useful.
 fn most_telling(error: &XapiError) -> &XapiError {
     let XapiError::NoMaster { attempts } = error else { return error };
     let tells = |attempt: &&XapiError| {

@@ -1,4 +1,4 @@
-//! One look at a pool, with an end, and in the API's words.
+//! Examines a pool once, within a deadline, and converts the result for the API.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::api_error;
 
 /// For all of a survey.
 const DEADLINE: Duration = Duration::from_secs(60);
-/// For one address: an operator waits, and is to be told which one is silent.
+/// The deadline for one address. An operator waits, and needs to know which address is silent.
 const LOGIN: Duration = Duration::from_secs(20);
 
 /// Looks at a pool.

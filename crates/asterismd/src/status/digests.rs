@@ -1,4 +1,4 @@
-//! This replica's digests of late: after every entry that is marked, and where the log came to rest.
+//! This replica's recent digests: after each marked entry, and whenever the log is idle.
 
 use std::{
     collections::BTreeMap,
@@ -9,22 +9,21 @@ use asterism_model::stored;
 use asterism_raft::{Replica, View};
 use tokio::sync;
 
-/// How many are kept: replicas that apply at different speeds meet at one of them.
+/// Enough digests that replicas which apply at different speeds have one index in common.
 const KEPT: usize = 32;
 
 /// Clones are the same memory.
 #[derive(Debug, Clone, Default)]
 pub struct Digests {
     known: Arc<Mutex<BTreeMap<u64, String>>>,
-    /// The last index that was looked at, to see whether the log rests.
+    /// The index at the last check, to detect an idle log.
     last: Arc<Mutex<u64>>,
-    /// The state that was asked about last. Held while its digest is taken: whoever asks meanwhile waits for
-    /// that one.
+    /// The last requested digest. Locked during the computation, so that concurrent callers share the result.
     newest: Arc<sync::Mutex<Option<(u64, String)>>>,
 }
 
 impl Digests {
-    /// Takes the state's digest if it is worth it: at a mark, or if nothing was applied since the last look.
+    /// Computes the digest at a marked entry, or if nothing was applied since the last check.
     pub async fn look(&self, replica: &Replica) {
         let here = replica.read_stale();
         let rests = {

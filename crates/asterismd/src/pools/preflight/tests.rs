@@ -1,4 +1,4 @@
-//! A sound pool, and what is found when something about it is not.
+//! A healthy pool, and the findings for each defect.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! One host: whether it lives and how that is known, what the leader does about it, what it is in each of its
-//! networks.
+//! Explains one host: its health with the evidence, the leader's work on it, and its role in each network.
 
 use asterism_api::{convert, v1};
 use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool::Standing};
@@ -47,7 +46,7 @@ impl Reader {
     }
 }
 
-/// What an operator asked of the host, where that keeps it from an office.
+/// The operator's request that keeps the host from having roles, if any.
 fn standing(host: &Host) -> Option<&'static str> {
     match host.standing {
         Standing::Enabled => None,
@@ -80,7 +79,7 @@ fn place_in(
     finding("place", format!("network {}: {}", network.name, words.join("; ")), because.unwrap_or_default())
 }
 
-/// What is under way about an office of the host's, and what that waits for.
+/// Changes of the host's roles that are in progress, and what they wait for.
 fn office_findings(
     state: &NetworkState,
     leading: Option<&LeadingView>,

@@ -29,9 +29,9 @@ pub(super) fn mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Opt
     Some(statement("mtu", text))
 }
 
-/// Of a plain network that has more than fits where IPsec takes its share: between hosts that an encrypted
-/// network of its kind joins, its tunnels are encrypted too. What is too big is lost there, or its sender
-/// told so, by the kernel.
+/// For a plain network whose MTU leaves no room for IPsec. Its tunnels are encrypted too between hosts that
+/// share an encrypted network with the same encapsulation. The kernel drops larger packets there, or notifies
+/// their sender.
 pub(super) fn squeezed_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
     let room = room_beside_encrypted(state, network)?;
     let text = format!(

@@ -1,5 +1,5 @@
-//! One network: who is center and standby and why, what was seen of the one before, what moves and what it
-//! waits for.
+//! Explains one network: its centers and standbys with their causes, the evidence about previous centers, and
+//! the moves in progress.
 
 use asterism_api::v1;
 use asterism_model::{
@@ -104,7 +104,7 @@ fn left_out(
     hosts.map(told).collect()
 }
 
-/// How an encrypted network travels, and who is kept out of it.
+/// How a network is encrypted, and which hosts are left out.
 fn encryption_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
     let left_out = left_out(state, network, |why| matches!(why, LeftOut::NotEncrypting(_)));
     let text = format!(
@@ -116,7 +116,7 @@ fn encryption_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<
     network.is_encrypted.then(|| finding("encryption", text, left_out.into_iter().chain(squeezed).collect()))
 }
 
-/// Where candidates are looked at.
+/// The context in which candidates are described.
 struct Place<'a> {
     state: &'a NetworkState,
     leading: Option<&'a LeadingView>,
@@ -179,7 +179,7 @@ fn move_findings(state: &NetworkState, star: &Star) -> Vec<v1::Finding> {
     next.into_iter().chain(drain).collect()
 }
 
-/// How fast its hosts find a dead tunnel, and who of them is slowed by a budget.
+/// How fast the hosts detect a dead tunnel, and which hosts the BFD budget slows down.
 fn bfd_finding(state: &NetworkState, explained: &Explanation<'_>) -> v1::Finding {
     let detection = explained.network.detection;
     let wanted = budget::wanted_ms(detection);
@@ -213,7 +213,7 @@ fn why(cause: Cause) -> &'static str {
     }
 }
 
-/// Why somebody else is about to hold an office.
+/// Why a role is moving.
 fn why_next(cause: Cause) -> &'static str {
     match cause {
         Cause::First => "there is none",
@@ -226,7 +226,7 @@ fn why_next(cause: Cause) -> &'static str {
     }
 }
 
-/// What decides between able hosts: how much each bears.
+/// A host's number of roles, which decides between available hosts.
 fn offices(candidate: &Candidate) -> String {
     let stars = match candidate.stars {
         1 => "center of 1 star".to_owned(),

@@ -26,7 +26,7 @@ pub struct Context {
 
 impl Context {
     pub fn connect(connection: &ConnectionArgs) -> Result<Self> {
-        let client = connection.client()?.telling_delays(output::notice);
+        let client = connection.client()?.on_delay(output::notice);
         Ok(Self { client, certificate: connection.own_certificate() })
     }
 

@@ -36,7 +36,7 @@ pub enum ApiError {
     /// The leader takes nothing from this replica, which may have been removed; nothing was proposed. Another
     /// one is to be asked.
     #[error("the leader refuses this replica: {0}")]
-    Unheard(String),
+    ForwardingDenied(String),
     /// The leader can't reach a majority; nothing happened.
     #[error("no quorum: {0}")]
     NoQuorum(String),
@@ -93,7 +93,7 @@ impl ApiError {
             Self::Invalid(_) => Code::InvalidArgument,
             Self::NotFound(_) => Code::NotFound,
             Self::NotLeader { .. }
-            | Self::Unheard(_)
+            | Self::ForwardingDenied(_)
             | Self::NoQuorum(_)
             | Self::Busy(_)
             | Self::LabelsUnknown { .. }
@@ -113,7 +113,7 @@ impl ApiError {
             Self::Refused(refusal) => return refusal_detail(refusal),
             Self::Invalid(error) => (Reason::Invalid, error.field.as_str()),
             Self::NotFound(_) => (Reason::NotFound, ""),
-            Self::NotLeader { .. } | Self::Unheard(_) => (Reason::NotLeader, ""),
+            Self::NotLeader { .. } | Self::ForwardingDenied(_) => (Reason::NotLeader, ""),
             Self::NoQuorum(_) => (Reason::NoQuorum, ""),
             Self::Busy(_) => (Reason::Busy, ""),
             Self::RateLimited(_) => (Reason::RateLimited, ""),
@@ -132,7 +132,7 @@ impl ApiError {
             Self::Refused(_)
             | Self::Invalid(_)
             | Self::NotFound(_)
-            | Self::Unheard(_)
+            | Self::ForwardingDenied(_)
             | Self::NoQuorum(_)
             | Self::Busy(_)
             | Self::LabelsUnknown { .. }

@@ -86,11 +86,11 @@ impl std::error::Error for Failure {}
 
 /// A status without a detail was not made by a replica: tonic's, for a connection that broke, or a proxy's.
 fn class_of(status: &Status, detail: Option<&ErrorDetail>) -> Class {
-    let is_told = detail.is_some();
+    let is_from_replica = detail.is_some();
     match status.code() {
         Code::NotFound => Class::NotFound,
         Code::Unavailable => Class::Unavailable,
-        Code::Unknown | Code::Cancelled | Code::Internal if !is_told => Class::Unavailable,
+        Code::Unknown | Code::Cancelled | Code::Internal if !is_from_replica => Class::Unavailable,
         Code::DeadlineExceeded | Code::Cancelled | Code::Aborted | Code::Unknown => Class::OutcomeUnknown,
         Code::PermissionDenied | Code::Unauthenticated => Class::NotPermitted,
         Code::InvalidArgument

@@ -1,4 +1,4 @@
-//! Turns a [`HostDiff`] into one guarded transaction.
+//! Turns a [`HostDiff`] into one fenced transaction.
 //!
 //! Pure. The order is: the fence condition, a `wait` for each row that the diff relies on, the new fence,
 //! removals, additions, changes in place. In OVSDB, a `mutate` of a deleted row is not an error, and a port
@@ -26,7 +26,7 @@ use asterism_model::{Fence, HostDiff, NetworkId, RowUuid, Stamp, target::NETWORK
 use serde_json::{Value, json};
 
 use crate::{
-    fencing::{guard, raise, this},
+    fencing::{fence_condition, raise, this},
     observe::is_ours,
     replica::Replica,
     row::Row,
@@ -53,7 +53,7 @@ pub enum ChangeRefusal {
     NoSecret { tunnel: String },
 }
 
-/// The transaction that carries out `diff`, guarded on `stored`, leaving `stamp` behind.
+/// The transaction that applies `diff` and stores `stamp`, if the host's fence is `stored`.
 ///
 /// `replica` must not be older than the picture that the diff was made from.
 pub fn transaction(
@@ -68,7 +68,7 @@ pub fn transaction(
     let (checks, writes, claimed) = (Vec::new(), Vec::new(), BTreeSet::new());
     let mut builder = Builder { replica, schema, root, secrets, claimed, checks, writes, named: 0 };
     builder.add_diff(diff)?;
-    let mut transaction = Transaction::guarded_by(guard(root, stored));
+    let mut transaction = Transaction::fenced_by(fence_condition(root, stored));
     for (purpose, check) in builder.checks {
         transaction.push(purpose, check);
     }

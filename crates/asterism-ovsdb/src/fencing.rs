@@ -1,9 +1,9 @@
 //! The fence in OVSDB: who may write, and how a host is claimed.
 //!
 //! Pure. The stored fence stands in `Open_vSwitch.external_ids` under [`FENCE_KEY`]. Every transaction begins
-//! with a guard on its exact text. Maps cannot be compared with `<` in OVSDB, so "only if mine is greater" is
+//! with a check of its exact text. Maps cannot be compared with `<` in OVSDB, so "only if mine is greater" is
 //! read, compare, compare-and-set. Beside it, under [`STATE_KEY`], stands the version of the state that was
-//! written from; nothing is guarded on that.
+//! written from; no condition checks that.
 
 use asterism_model::{Fence, RowUuid, Stamp, StoredFence, fence::FENCE_KEY, state_version::STATE_KEY};
 use serde_json::{Value, json};
@@ -44,7 +44,7 @@ pub enum Claim {
     Needed(Transaction),
 }
 
-/// The fence to guard a write on, if the host's is one that `ours` may follow: claimed for our epoch, at no
+/// The fence that a write checks, if the host's is one that `ours` may follow: claimed for our epoch, at no
 /// later revision.
 pub fn admit(stored: &StoredFence, ours: Fence) -> Result<Fence, FenceRefusal> {
     match stored {
@@ -72,14 +72,14 @@ pub fn claim(root: RowUuid, stored: &StoredFence, stamp: impl Into<Stamp>) -> Re
             // ours. Otherwise nothing is committed.
             let mut transaction = Transaction::default();
             transaction.push("writing the fence", write(root, &[STATE_KEY], stamp));
-            transaction.push_guard(guard(root, ours));
+            transaction.push_fence_condition(fence_condition(root, ours));
             Ok(Claim::Needed(transaction))
         }
         StoredFence::Malformed(text) => Err(FenceRefusal::Malformed { text: text.clone() }),
         StoredFence::Present(stored) if *stored == ours => Ok(Claim::Held),
         StoredFence::Present(stored) => {
             follow(*stored, ours)?;
-            let mut transaction = Transaction::guarded_by(guard(root, *stored));
+            let mut transaction = Transaction::fenced_by(fence_condition(root, *stored));
             raise(&mut transaction, root, *stored, stamp);
             Ok(Claim::Needed(transaction))
         }
@@ -95,7 +95,7 @@ fn follow(stored: Fence, ours: Fence) -> Result<(), FenceRefusal> {
 }
 
 /// Holds only while the host stores exactly this fence.
-pub fn guard(root: RowUuid, stored: Fence) -> Value {
+pub fn fence_condition(root: RowUuid, stored: Fence) -> Value {
     let conditions = json!([["external_ids", "includes", map_json([(FENCE_KEY, stored.to_string())])]]);
     wait(Table::OpenVswitch, conditions, json!({ "_uuid": uuid_json(root) }))
 }

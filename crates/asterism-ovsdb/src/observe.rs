@@ -45,7 +45,7 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         lags: row.integer("cur_cfg") < row.integer("next_cfg"),
         // Active-backup bonds of tunnels with BFD.
         can_bond: schema.has(Table::Port, "bond_mode") && is_at_least(ovs_version, OvsVersion(2, 5)),
-        guard: guard(row, schema, ovs_version),
+        guard: ipsec_guard(row, schema, ovs_version),
         certificate: certificate(row),
         ipsec_daemon: ipsec_daemon(row),
         encrypted_by_others: encrypted_by_others(replica),
@@ -72,7 +72,7 @@ pub fn stored_fence(root: &Row) -> StoredFence {
 
 /// Whether the host says that its guard is in force. Open vSwitch has protected ports since 2.7, and marks
 /// packets since 2.8; without either, encrypted networks could leak, or their carriers close a ring.
-fn guard(root: &Row, schema: &Schema, ovs_version: Option<&str>) -> Guard {
+fn ipsec_guard(root: &Row, schema: &Schema, ovs_version: Option<&str>) -> Guard {
     let is_told = root.get("external_ids", GUARD_KEY).is_some();
     let can_guard = schema.has(Table::Port, "protected") && is_at_least(ovs_version, OvsVersion(2, 8));
     match (is_told && can_guard, certificate(root)) {

@@ -104,7 +104,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
                 read = self.reader.read(&mut chunk), if may_read => match read {
                     Ok(0) => return Err(RpcEnd::Closed),
                     Ok(length) => {
-                        self.hear();
+                        self.record_activity();
                         self.codec.feed(&chunk[..length]);
                         self.take_messages()?;
                     }
@@ -132,7 +132,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
     }
 
     /// Any byte counts as a sign of life, because the answer to a probe may be queued behind a large picture.
-    fn hear(&mut self) {
+    fn record_activity(&mut self) {
         let now = Instant::now();
         self.last_heard = now;
         self.probed = None;

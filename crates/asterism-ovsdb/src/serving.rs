@@ -224,7 +224,7 @@ impl<'a> Serving<'a> {
         let answer = match verdict {
             Verdict::Committed => Answer::Done,
             Verdict::Failed(reason) => Answer::Refused(reason),
-            Verdict::GuardFailed => match self.prepare(&command) {
+            Verdict::FenceMismatch => match self.prepare(&command) {
                 // Another controller wrote the fence between our read and our claim. Ours may still be
                 // greater.
                 Ok(transaction) if command.is_claim() => {

@@ -18,7 +18,7 @@ pub struct Transaction {
 #[derive(Debug, Clone, PartialEq)]
 enum Purpose {
     /// To refuse everything unless the fence is what we think.
-    Guard,
+    Fence,
     /// In words that "… failed" completes, or "… does not hold" for a `wait`.
     Other(String),
 }
@@ -28,8 +28,8 @@ enum Purpose {
 pub enum Verdict {
     /// All of it happened.
     Committed,
-    /// The guard did not hold. Nothing happened.
-    GuardFailed,
+    /// The fence condition did not hold. Nothing happened.
+    FenceMismatch,
     /// Something else failed, named here. Nothing happened.
     Failed(String),
     /// The answer is malformed, so the outcome is unknown.
@@ -37,17 +37,17 @@ pub enum Verdict {
 }
 
 impl Transaction {
-    /// Begins with this guard, a `wait`.
-    pub fn guarded_by(guard: Value) -> Self {
+    /// Begins with the fence condition, a `wait`.
+    pub fn fenced_by(fence_condition: Value) -> Self {
         let mut transaction = Self::default();
-        transaction.push_guard(guard);
+        transaction.push_fence_condition(fence_condition);
         transaction
     }
 
     /// Appends the `wait` that requires the expected fence.
-    pub fn push_guard(&mut self, guard: Value) {
-        self.operations.push(guard);
-        self.purposes.push(Purpose::Guard);
+    pub fn push_fence_condition(&mut self, fence_condition: Value) {
+        self.operations.push(fence_condition);
+        self.purposes.push(Purpose::Fence);
     }
 
     /// Appends an operation. `purpose` is completed by "… failed" or, for a `wait`, by "… does not hold".
@@ -92,9 +92,9 @@ impl Transaction {
         // `wait` has but this one error (RFC 7047 §5.2.6), and no other operation has it.
         let condition = error == "timed out";
         match (self.purposes.get(place), condition) {
-            (Some(Purpose::Guard), true) => Verdict::GuardFailed,
-            (Some(Purpose::Guard), false) => {
-                Verdict::Failed(format!("the guard failed: {}", words(error, details)))
+            (Some(Purpose::Fence), true) => Verdict::FenceMismatch,
+            (Some(Purpose::Fence), false) => {
+                Verdict::Failed(format!("the fence condition failed: {}", words(error, details)))
             }
             (Some(Purpose::Other(purpose)), true) => Verdict::Failed(format!("{purpose} does not hold")),
             (Some(Purpose::Other(purpose)), false) => {
@@ -144,16 +144,16 @@ mod tests {
     use super::*;
 
     fn verdict(result: Value) -> Verdict {
-        let mut transaction = Transaction::guarded_by(json!({}));
+        let mut transaction = Transaction::fenced_by(json!({}));
         transaction.push("that bridge b is there", json!({}));
         transaction.push("adding port p", json!({}));
         transaction.verdict(&result)
     }
 
     #[test]
-    fn a_failed_guard_is_told_from_another_failed_condition_by_its_place() {
+    fn the_fence_condition_is_identified_by_its_position() {
         let timed_out = json!({"error": "timed out", "details": "\"where\" clause test failed"});
-        assert_eq!(verdict(json!([timed_out, null, null, null])), Verdict::GuardFailed);
+        assert_eq!(verdict(json!([timed_out, null, null, null])), Verdict::FenceMismatch);
         assert_eq!(
             verdict(json!([{}, timed_out, null, null])),
             Verdict::Failed("that bridge b is there does not hold".to_owned())

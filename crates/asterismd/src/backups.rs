@@ -1,10 +1,10 @@
 //! Periodic snapshots of this replica's state, in the format of `asterctl snapshot save`.
 //!
 //! Every replica keeps its own, so that any disk that survives has them. A state that is in the newest file
-//! already is not written again. The newest file is never removed, however old. [`BackupStanding`] says
+//! already is not written again. The newest file is never removed, however old. [`BackupState`] says
 //! whether they are kept as they should be.
 
-mod standing;
+mod state;
 
 use std::{
     fs, io,
@@ -29,7 +29,7 @@ use crate::{
     clock::Clock,
     config::{DurationText, directory, duration},
 };
-pub use standing::{BackupStanding, check_writable};
+pub use state::{BackupState, check_writable};
 
 /// When files are written, and how long they are kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -110,7 +110,7 @@ impl Source {
 pub async fn run(
     plan: SnapshotPlan,
     source: Source,
-    standing: watch::Sender<BackupStanding>,
+    standing: watch::Sender<BackupState>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let Some(every) = plan.every else { return };

@@ -51,7 +51,7 @@ pub struct Credentials {
 
 /// The credentials in use, and why newer files are not loaded.
 #[derive(Clone)]
-pub struct Standing {
+pub struct CredentialState {
     pub credentials: Arc<Credentials>,
     pub problem: Option<String>,
 }
@@ -170,7 +170,7 @@ impl Credentials {
     }
 }
 
-impl Standing {
+impl CredentialState {
     /// Problems that need an operator. `now` is in seconds since the Unix epoch.
     pub fn alarms(&self, now: i64) -> Vec<String> {
         let mut alarms = self.credentials.warnings(now);
@@ -184,17 +184,17 @@ impl Standing {
 }
 
 /// Reloads the files while the node runs.
-pub struct Keeper {
+pub struct Reloader {
     pub node: NodeId,
     pub files: CredentialFiles,
     pub every: Duration,
     pub peers: Arc<TlsPeers>,
     pub clients: PeerClients,
     pub clock: Clock,
-    pub standing: watch::Sender<Standing>,
+    pub state: watch::Sender<CredentialState>,
 }
 
-impl Keeper {
+impl Reloader {
     /// Until it is stopped.
     pub async fn run(self, mut stopped: watch::Receiver<bool>) {
         let mut looks = interval(self.every);
@@ -205,14 +205,14 @@ impl Keeper {
                 _ = looks.tick() => {}
                 _ = stopped.wait_for(|stopped| *stopped) => return,
             }
-            let problem = self.look().await.err().map(|error| format!("{error:#}"));
+            let problem = self.reload().await.err().map(|error| format!("{error:#}"));
             // Files are replaced one by one, so a mismatch counts only if the next check finds it too.
             let is_lasting = problem == suspected;
             if is_lasting {
-                self.tell(problem.clone());
+                self.report_problem(problem.clone());
             }
             suspected = problem;
-            let ending = self.standing.borrow().credentials.ending(self.now());
+            let ending = self.state.borrow().credentials.ending(self.now());
             let is_due = warned.is_none_or(|warned| warned.elapsed() >= WARN_AGAIN);
             if !ending.is_empty() && is_due {
                 warn!(
@@ -225,12 +225,12 @@ impl Keeper {
     }
 
     /// Takes up what is new.
-    async fn look(&self) -> anyhow::Result<()> {
+    async fn reload(&self) -> anyhow::Result<()> {
         let files = self.files.clone();
         let texts =
             tokio::task::spawn_blocking(move || files.read()).await.context("reading was interrupted")??;
         let (are_certificates_same, are_keys_same, is_exposure_same) = {
-            let known = &self.standing.borrow().credentials.texts;
+            let known = &self.state.borrow().credentials.texts;
             let are_certificates_same = known.tls == texts.tls && known.hosts == texts.hosts;
             (are_certificates_same, known.keys == texts.keys, known.exposed == texts.exposed)
         };
@@ -242,7 +242,7 @@ impl Keeper {
             info!(keys = ?credentials.keys, "cluster keys reloaded");
         }
         if are_certificates_same {
-            self.standing.send_replace(Standing { credentials: Arc::new(credentials), problem: None });
+            self.state.send_replace(CredentialState { credentials: Arc::new(credentials), problem: None });
             return Ok(());
         }
         if let Some(problem) = validity::unusable(&credentials.certificates, self.now()) {
@@ -252,20 +252,20 @@ impl Keeper {
         self.peers.update_credentials(ca, certificate, key)?;
         self.clients.update_credentials(credentials.security());
         info!(days_left = (credentials.ends() - self.now()) / asterism_pki::DAY, "certificates reloaded");
-        self.standing.send_replace(Standing { credentials: Arc::new(credentials), problem: None });
+        self.state.send_replace(CredentialState { credentials: Arc::new(credentials), problem: None });
         Ok(())
     }
 
     /// Reports each problem once.
-    fn tell(&self, problem: Option<String>) {
-        self.standing.send_if_modified(|standing| {
-            if standing.problem == problem {
+    fn report_problem(&self, problem: Option<String>) {
+        self.state.send_if_modified(|state| {
+            if state.problem == problem {
                 return false;
             }
             if let Some(problem) = &problem {
                 warn!(problem, "certificates and keys not reloaded: the old ones stay in use");
             }
-            standing.problem = problem;
+            state.problem = problem;
             true
         });
     }

@@ -53,10 +53,10 @@ use tracing::{error, info, warn};
 pub use config::Config;
 
 use agreement::Compared;
-use backups::BackupStanding;
+use backups::BackupState;
 use clock::Clock;
 use counters::Counters;
-use credentials::{Keeper, Standing};
+use credentials::{CredentialState, Reloader};
 use ending::Exit;
 use leader::{LeaderThreads, LeaderView};
 use notify::Supervisor;
@@ -114,7 +114,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         warn!(problem, "problem with certificates or keys");
     }
     let clients = PeerClients::new(credentials.security());
-    let (standing, watch_standing) = watch::channel(Standing { credentials, problem: None });
+    let (loaded, watch_credentials) = watch::channel(CredentialState { credentials, problem: None });
     info!(node = %config.node, cluster = %config.cluster, version = env!("CARGO_PKG_VERSION"), listen = %config.listen,
         "replica started");
 
@@ -134,7 +134,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         traces: traces.clone(),
         view,
         stopped: stopped.clone(),
-        credentials: watch_standing.clone(),
+        credentials: watch_credentials.clone(),
         record_dir: config.record_dir.clone(),
     }));
     let members_keeper = members::Keeper {
@@ -144,7 +144,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         failover: config.failover(),
     };
     let tending = tokio::spawn(members::run(members_keeper, config.advertise.clone(), stopped.clone()));
-    let (kept, watch_kept) = watch::channel(BackupStanding::found(&config.snapshots));
+    let (kept, watch_kept) = watch::channel(BackupState::found(&config.snapshots));
     let moving = tokio::spawn(addresses::run(replica.clone(), config.advertise.clone(), stopped.clone()));
     let timekeeping = tokio::spawn(timekeeping::run(replica.clone(), clock.clone(), stopped.clone()));
     let saving = tokio::spawn(backups::run(
@@ -153,24 +153,24 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         kept,
         stopped.clone(),
     ));
-    let keeper = Keeper {
+    let reloader = Reloader {
         node: config.node,
         files: config.files.clone(),
         every: config.reload_every,
         peers,
         clients: clients.clone(),
         clock: clock.clone(),
-        standing,
+        state: loaded,
     };
-    let keeping = tokio::spawn(keeper.run(stopped.clone()));
+    let reloading = tokio::spawn(reloader.run(stopped.clone()));
     let (compared, _) = watch::channel(Compared::default());
-    let vitals = Vitals::new(&config, watch_standing.clone(), watch_kept);
+    let vitals = Vitals::new(&config, watch_credentials.clone(), watch_kept);
     let parts = server::Parts {
         replica: replica.clone(),
         clock,
         view: watch_view,
         clients,
-        credentials: watch_standing,
+        credentials: watch_credentials,
         counters,
         traces: traces.clone(),
         vitals,
@@ -221,7 +221,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         ("time", timekeeping),
         ("snapshots", saving),
         ("server", serving),
-        ("certificates", keeping),
+        ("certificates", reloading),
     ];
     for (what, task) in tasks {
         if timeout_at(deadline, task).await.is_err() {

@@ -29,7 +29,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::server::Connected;
 use tracing::{debug, warn};
 
-use crate::credentials::Standing;
+use crate::credentials::CredentialState;
 
 /// How long a client may take for its handshake.
 const HANDSHAKE: Duration = Duration::from_secs(10);
@@ -52,7 +52,7 @@ pub struct ConnectionLimits {
 pub fn accept(
     listener: TcpListener,
     limits: ConnectionLimits,
-    standing: watch::Receiver<Standing>,
+    standing: watch::Receiver<CredentialState>,
 ) -> ReceiverStream<io::Result<Connection>> {
     let (ready, connections) = mpsc::channel(QUEUE);
     let ledger = Ledger { limits, open: Arc::default(), told: Arc::default() };

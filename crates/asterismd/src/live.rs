@@ -22,7 +22,7 @@ use crate::{
 pub const READ_ONLY: &str = "read-only mode: the leader changes nothing";
 
 /// What a change of a role waits for in a network, if the host has the role or is about to get it.
-pub fn office_waits(
+pub fn role_waits(
     state: &NetworkState,
     leading: &LeadingView,
     network: NetworkId,

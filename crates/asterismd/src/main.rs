@@ -79,13 +79,13 @@ fn main() -> ExitCode {
     match start(&arguments) {
         Ok(code) => code,
         Err(error) => {
-            tell(&error);
+            print_error(&error);
             ExitCode::from(REFUSED)
         }
     }
 }
 
-fn tell(error: &anyhow::Error) {
+fn print_error(error: &anyhow::Error) {
     eprintln!("asterismd: {error:#}");
 }
 
@@ -112,7 +112,7 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     match runtime.block_on(asterismd::run(config)) {
         Ok(exit) => exit.leave(),
         Err(error) => {
-            tell(&error);
+            print_error(&error);
             ending::leave(REFUSED)
         }
     }
@@ -131,7 +131,7 @@ fn develop(dir: Option<&Path>, listen: &HostPort) -> anyhow::Result<ExitCode> {
         match dev.introduce().await {
             // Whoever does not read it can use the cluster all the same.
             Ok(text) => drop(io::stdout().write_all(text.as_bytes())),
-            Err(error) => tell(&error),
+            Err(error) => print_error(&error),
         }
     };
     let exit = runtime()?.block_on(async {

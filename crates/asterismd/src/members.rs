@@ -48,7 +48,7 @@ pub struct Keeper {
 pub async fn run(keeper: Keeper, advertise: String, mut stopped: watch::Receiver<bool>) {
     let mut ticks = interval(PACE);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut told = BTreeMap::new();
+    let mut logged = BTreeMap::new();
     let mut led_at = Instant::now();
     let mut is_waiting = false;
     loop {
@@ -69,9 +69,9 @@ pub async fn run(keeper: Keeper, advertise: String, mut stopped: watch::Receiver
         }
         keeper.keep_from_leading(led_at.elapsed());
         if status.role == Role::Leader {
-            keeper.tend(&status, &mut told).await;
+            keeper.tend(&status, &mut logged).await;
         } else {
-            told.clear();
+            logged.clear();
         }
     }
 }
@@ -86,7 +86,7 @@ pub fn waits_for(node: NodeId, advertise: &str) -> String {
 }
 
 /// The last message about each node, so that each message is logged once.
-pub(crate) type Told = BTreeMap<NodeId, String>;
+pub(crate) type LoggedProblems = BTreeMap<NodeId, String>;
 
 impl Keeper {
     fn keep_from_leading(&self, leaderless: Duration) {
@@ -95,19 +95,19 @@ impl Keeper {
         self.replica.allow_election(is_fit || leaderless > LEADERLESS);
     }
 
-    async fn tend(&self, status: &Status, told: &mut Told) {
+    async fn tend(&self, status: &Status, logged: &mut LoggedProblems) {
         let state = self.replica.read_stale().state;
         let membership = state.membership();
         if membership.drained().contains(&self.node) {
             // The next leader does the rest.
-            return self.give_away("is drained", told).await;
+            return self.give_away("is drained", logged).await;
         }
         if self.replica.refusal().is_some() {
-            return self.give_away("has lost data", told).await;
+            return self.give_away("has lost data", logged).await;
         }
         if let Some(error) = self.clock.error() {
             let why = format!("has a clock that is {} off the majority's", Gap(error.unsigned_abs()));
-            return self.give_away(&why, told).await;
+            return self.give_away(&why, logged).await;
         }
         if self.replica.is_changing() {
             if let Err(error) = self.replica.finish_change(STEP).await {
@@ -119,23 +119,23 @@ impl Keeper {
         let is_awaited = |node: &NodeId| {
             membership.invited().contains_key(node) || membership.renewing().contains_key(node)
         };
-        told.retain(|node, _| is_awaited(node) || is_member(status, *node));
-        self.renew_members(status, membership, told).await;
+        logged.retain(|node, _| is_awaited(node) || is_member(status, *node));
+        self.renew_members(status, membership, logged).await;
         for (node, invitation) in membership.invited() {
             let problem = self.bring_in(*node, invitation, status).await.err();
-            tell(told, *node, problem);
+            log_once(logged, *node, problem);
         }
         for node in leaving(membership, status) {
             let problem = self.take_out(node).await.err();
-            tell(told, node, problem);
+            log_once(logged, node, problem);
         }
     }
 
-    async fn give_away(&self, why: &str, told: &mut Told) {
+    async fn give_away(&self, why: &str, logged: &mut LoggedProblems) {
         match self.replica.transfer_leadership(None, STEP).await {
             Ok(peer) => info!(to = %peer, why, "leadership transferred"),
             Err(error) => {
-                tell(told, self.node, Some(format!("{why}, and still leads: {error}")));
+                log_once(logged, self.node, Some(format!("{why}, and still leads: {error}")));
             }
         }
     }
@@ -210,13 +210,13 @@ fn leaving(membership: &Membership, status: &Status) -> Vec<NodeId> {
     members.filter(|node| membership.retired().contains(node) && !replaced.contains(node)).collect()
 }
 
-pub(crate) fn tell(told: &mut Told, node: NodeId, problem: Option<String>) {
+pub(crate) fn log_once(logged: &mut LoggedProblems, node: NodeId, problem: Option<String>) {
     match problem {
-        None => drop(told.remove(&node)),
-        Some(problem) if told.get(&node) == Some(&problem) => {}
+        None => drop(logged.remove(&node)),
+        Some(problem) if logged.get(&node) == Some(&problem) => {}
         Some(problem) => {
             warn!(%node, problem, "member change waiting");
-            told.insert(node, problem);
+            logged.insert(node, problem);
         }
     }
 }

@@ -49,11 +49,11 @@ impl Supervisor {
 
     /// Reports that the port is bound.
     pub fn ready(&self, status: &str) {
-        self.tell(&format!("READY=1\nSTATUS={status}"));
+        self.send(&format!("READY=1\nSTATUS={status}"));
     }
 
     pub fn stopping(&self) {
-        self.tell("STOPPING=1");
+        self.send("STOPPING=1");
     }
 
     /// Feeds the watchdog until the task is aborted, if there is a watchdog.
@@ -63,7 +63,7 @@ impl Supervisor {
         let pause = patience / 3;
         loop {
             match replica.is_alive(pause).await {
-                true => self.tell("WATCHDOG=1"),
+                true => self.send("WATCHDOG=1"),
                 false => warn!("Raft does not answer: the watchdog is not notified"),
             }
             sleep(pause).await;
@@ -71,7 +71,7 @@ impl Supervisor {
     }
 
     /// A supervisor that does not listen is not waited for.
-    fn tell(&self, message: &str) {
+    fn send(&self, message: &str) {
         let Some(to) = &self.socket else { return };
         let (socket, address) = &**to;
         if let Err(error) = socket.send_to_addr(message.as_bytes(), address) {

@@ -12,17 +12,22 @@ use asterism_model::{Invitation, MemberChange, MemberRole, Membership, NodeId};
 use asterism_raft::{MemberStatus, Peer, Refused, Status};
 use tracing::{info, warn};
 
-use crate::members::{Electorate, Keeper, STEP, Told, is_member, tell};
+use crate::members::{Electorate, Keeper, LoggedProblems, STEP, is_member, log_once};
 
 /// One of two processes under one id that was refused longer ago may have been stopped.
-pub const LATELY: Duration = Duration::from_secs(10);
+pub const RECENT: Duration = Duration::from_secs(10);
 /// Within that time another process under the same id is heard of, if there is one.
-const RIVALS: Duration = Duration::from_secs(2);
+const DUPLICATE_WAIT: Duration = Duration::from_secs(2);
 
 impl Keeper {
     /// One step for each member that lost data, also while it is joining.
-    pub(crate) async fn renew_members(&self, status: &Status, membership: &Membership, told: &mut Told) {
-        for (node, refused) in self.replica.refused_members(LATELY) {
+    pub(crate) async fn renew_members(
+        &self,
+        status: &Status,
+        membership: &Membership,
+        logged: &mut LoggedProblems,
+    ) {
+        for (node, refused) in self.replica.refused_members(RECENT) {
             if membership.renewing().contains_key(&node) {
                 continue;
             }
@@ -30,11 +35,11 @@ impl Keeper {
             let invitation = member.map(invitation_of).or_else(|| membership.invited().get(&node).cloned());
             let Some(invitation) = invitation else { continue };
             let problem = self.begin_renewal(node, invitation, &refused).await.err();
-            tell(told, node, problem);
+            log_once(logged, node, problem);
         }
         for (node, invitation) in membership.renewing() {
             let problem = self.readmit(*node, invitation, status).await.err();
-            tell(told, *node, problem);
+            log_once(logged, *node, problem);
         }
     }
 
@@ -47,7 +52,7 @@ impl Keeper {
         if refused.has_rival {
             return Err(two_processes(node));
         }
-        if refused.lasting < RIVALS {
+        if refused.lasting < DUPLICATE_WAIT {
             return Ok(());
         }
         // A message from before its last start may have come late.

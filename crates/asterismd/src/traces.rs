@@ -33,7 +33,7 @@ use crate::clock;
 
 /// Only this many of the newest changes get spans for the leader's steps. Otherwise, after a burst of
 /// changes, each step would create hundreds of spans.
-const TOLD: usize = 16;
+const MAX_FOLLOWED: usize = 16;
 /// The deadline for each export to the collector, including the last one at exit.
 const DEADLINE: Duration = Duration::from_secs(3);
 /// A silent collector is asked for a sign of life this often: spans must not go to a machine that was reset.
@@ -269,8 +269,13 @@ impl Step {
 impl Drop for Step {
     fn drop(&mut self) {
         let Some(Begun { sending, name, revision, since, outcome }) = self.begun.take() else { return };
-        let roots: Vec<Context> =
-            sending.open().range(..=revision).rev().take(TOLD).map(|(_, root)| root.clone()).collect();
+        let roots: Vec<Context> = sending
+            .open()
+            .range(..=revision)
+            .rev()
+            .take(MAX_FOLLOWED)
+            .map(|(_, root)| root.clone())
+            .collect();
         for root in roots {
             let builder = sending.tracer.span_builder(name.clone()).with_start_time(since);
             let mut span = builder.start_with_context(&sending.tracer, &root);

@@ -8,7 +8,7 @@ use asterism_model::Timestamp;
 use nix::sys::statvfs::statvfs;
 use tokio::sync::watch;
 
-use crate::{Config, backups::BackupStanding, credentials::Standing};
+use crate::{Config, backups::BackupState, credentials::CredentialState};
 
 /// Clock ticks a second in `/proc/PID/stat` (proc_pid_stat(5)); Linux shows user space 100 on every machine
 /// that we run on.
@@ -21,9 +21,9 @@ pub struct Vitals {
     /// Free bytes below which the disk is an alarm.
     disk_min: u64,
     /// The credentials in use.
-    credentials: Option<watch::Receiver<Standing>>,
+    credentials: Option<watch::Receiver<CredentialState>>,
     /// `None` where none are to be kept.
-    backups: Option<watch::Receiver<BackupStanding>>,
+    backups: Option<watch::Receiver<BackupState>>,
 }
 
 /// The file system under `data_dir`, in bytes.
@@ -62,8 +62,8 @@ impl Disk {
 impl Vitals {
     pub fn new(
         config: &Config,
-        credentials: watch::Receiver<Standing>,
-        backups: watch::Receiver<BackupStanding>,
+        credentials: watch::Receiver<CredentialState>,
+        backups: watch::Receiver<BackupState>,
     ) -> Self {
         Self {
             data_dir: config.data_dir.clone(),
@@ -91,7 +91,7 @@ impl Vitals {
     }
 
     /// How the snapshots that it keeps by itself stand; `None` where it is to keep none.
-    pub fn backups(&self) -> Option<BackupStanding> {
+    pub fn backups(&self) -> Option<BackupState> {
         self.backups.as_ref().map(|backups| backups.borrow().clone())
     }
 

@@ -39,7 +39,7 @@ pub(super) enum Verdict {
     /// Ask the leader at this address.
     Ask(String),
     /// Ask the new leader, even if it was asked before it led.
-    AskAnew(String),
+    AskAgain(String),
     TryNext,
 }
 
@@ -62,9 +62,9 @@ impl Attempted {
         let failure = Failure::from_status(status);
         // The server refuses a request that is too large, or exceeds its limit of requests, before any
         // service sees it.
-        let is_at_the_door = matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted);
-        let is_told = is_at_the_door || !failure.reason.is_empty();
-        let reach = if is_told { Reach::Answered } else { Reach::NotAnswered };
+        let is_over_limit = matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted);
+        let is_from_replica = is_over_limit || !failure.reason.is_empty();
+        let reach = if is_from_replica { Reach::Answered } else { Reach::NotAnswered };
         Self { failure, reach }
     }
 
@@ -81,7 +81,7 @@ impl Attempted {
         if self.may_have_happened() && retry == Retry::Unsafe {
             return Verdict::Final(Failure { class: Class::OutcomeUnknown, ..self.failure.clone() });
         }
-        let is_told = self.reach == Reach::Answered;
+        let is_from_replica = self.reach == Reach::Answered;
         match (self.failure.class, &self.failure.leader) {
             // The pool is unavailable, not the replica. Every replica would ask the same leader.
             (Class::Unavailable, _) if self.failure.is(Reason::LabelsUnknown) => {
@@ -93,13 +93,15 @@ impl Attempted {
             (Class::OutcomeUnknown, _) if self.failure.is(Reason::UnknownSession) => {
                 Verdict::Final(self.failure.clone())
             }
-            (Class::OutcomeUnknown, Some(leader)) => Verdict::AskAnew(leader.clone()),
+            (Class::OutcomeUnknown, Some(leader)) => Verdict::AskAgain(leader.clone()),
             (Class::OutcomeUnknown, None) => Verdict::TryNext,
             // It may be a node that waits to join a cluster in which others answer. It has heard of no
             // change, either.
-            (Class::Refused, _) if is_told && self.failure.is(Reason::NotInitialised) => Verdict::TryNext,
+            (Class::Refused, _) if is_from_replica && self.failure.is(Reason::NotInitialised) => {
+                Verdict::TryNext
+            }
             // One replica's certificate may be bad and the next one's good; but what a replica says is final.
-            (Class::NotPermitted, _) if !is_told => Verdict::TryNext,
+            (Class::NotPermitted, _) if !is_from_replica => Verdict::TryNext,
             (Class::NotPermitted | Class::Refused | Class::NotFound | Class::Internal, _) => {
                 Verdict::Final(self.failure.clone())
             }
@@ -216,7 +218,7 @@ impl History {
     }
 
     /// What became of the last attempt at each address.
-    pub fn told(&self) -> String {
+    pub fn describe(&self) -> String {
         let told = self.last.iter().map(|(address, known)| format!("{address}: {}", known.failure));
         told.collect::<Vec<_>>().join("; ")
     }
@@ -252,7 +254,7 @@ impl History {
                 format!("no replica could do it within {timeout:?}")
             }
         };
-        Failure { reason, ..Failure::local(class, format_args!("{what} ({})", self.told())) }
+        Failure { reason, ..Failure::local(class, format_args!("{what} ({})", self.describe())) }
     }
 }
 
@@ -288,15 +290,16 @@ mod tests {
     #[test]
     fn silence_does_not_make_what_a_replica_said_forgotten() {
         let said = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
-        let told = |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };
+        let attempt =
+            |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };
         let history = |last| {
             let mut history = History::default();
-            history.add("a".into(), told("no quorum", Reach::Answered));
+            history.add("a".into(), attempt("no quorum", Reach::Answered));
             history.add("a".into(), last);
             history
         };
-        assert!(said(history(told("no answer", Reach::NotAnswered))).contains("no quorum"));
-        assert!(said(history(told("refused", Reach::NotSent))).contains("refused"), "it has gone since");
-        assert!(said(history(told("starting", Reach::Answered))).contains("starting"));
+        assert!(said(history(attempt("no answer", Reach::NotAnswered))).contains("no quorum"));
+        assert!(said(history(attempt("refused", Reach::NotSent))).contains("refused"), "it has gone since");
+        assert!(said(history(attempt("starting", Reach::Answered))).contains("starting"));
     }
 }

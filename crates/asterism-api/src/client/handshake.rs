@@ -54,14 +54,14 @@ pub(super) fn certificate_problem(error: &(dyn Error + 'static)) -> Option<Certi
     while let Some(error) = cause {
         let io = error.downcast_ref::<io::Error>();
         if let Some(io) = io.filter(|io| io.kind() == io::ErrorKind::InvalidData) {
-            return Some(in_words(&io.to_string()));
+            return Some(classify(&io.to_string()));
         }
         cause = error.source();
     }
     None
 }
 
-fn in_words(told: &str) -> CertificateProblem {
+fn classify(told: &str) -> CertificateProblem {
     match KNOWN.iter().find(|(sign, ..)| told.contains(sign)) {
         Some((_, text, is_own)) => CertificateProblem { text: (*text).to_owned(), is_own: *is_own },
         None => CertificateProblem { text: format!("TLS: {told}"), is_own: false },

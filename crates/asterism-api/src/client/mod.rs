@@ -111,11 +111,11 @@ impl Client {
         })
     }
 
-    /// Has `tell` called once for each call that takes longer than a second because no replica could do it
+    /// Has `notify` called once for each call that takes longer than a second because no replica could do it
     /// yet.
     #[must_use]
-    pub fn telling_delays(self, tell: fn(&str)) -> Self {
-        Self { on_delay: Some(tell), ..self }
+    pub fn on_delay(self, notify: fn(&str)) -> Self {
+        Self { on_delay: Some(notify), ..self }
     }
 
     /// Tries the replicas until one answers or refuses, or the call's deadline passes.
@@ -191,7 +191,7 @@ impl Client {
                 match failed.verdict(retry) {
                     Verdict::Final(failure) => return Err(failure),
                     Verdict::Ask(leader) if asked.contains(&leader) => self.preferred = Some(leader),
-                    Verdict::Ask(leader) | Verdict::AskAnew(leader) => {
+                    Verdict::Ask(leader) | Verdict::AskAgain(leader) => {
                         // Asked next, and before the others in the rounds to come.
                         self.preferred = Some(leader.clone());
                         round.retain(|other| *other != leader);
@@ -207,8 +207,11 @@ impl Client {
             if history.is_hopeless() {
                 return Err(history.conclude(retry, timeout));
             }
-            if let Some(tell) = on_delay.take_if(|_| start.elapsed() >= SILENCE) {
-                tell(&format!("no replica could do it yet, trying for {timeout:?} ({})", history.told()));
+            if let Some(notify) = on_delay.take_if(|_| start.elapsed() >= SILENCE) {
+                notify(&format!(
+                    "no replica could do it yet, trying for {timeout:?} ({})",
+                    history.describe()
+                ));
             }
             let pause = (start.elapsed() / PAUSE_SHARE).clamp(PAUSE_MIN, PAUSE_MAX);
             tokio::time::sleep(pause.min(deadline.saturating_duration_since(Instant::now()))).await;

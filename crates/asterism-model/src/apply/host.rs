@@ -126,11 +126,11 @@ impl NetworkState {
         Ok(())
     }
 
-    pub(super) fn enable_host(&mut self, host: &HostRef) -> Applied {
+    pub(super) fn undrain_host(&mut self, host: &HostRef) -> Applied {
         self.set_standing(host, Standing::Enabled)
     }
 
-    pub(super) fn disable_host(&mut self, host: &HostRef) -> Applied {
+    pub(super) fn drain_host(&mut self, host: &HostRef) -> Applied {
         self.set_standing(host, Standing::Disabled)
     }
 

@@ -98,15 +98,15 @@ impl NetworkState {
             }
             Operation::AddHost { pool, host } => self.add_host(pool, host),
             Operation::UpdateHost { host, change } => self.change_host(host, change),
-            Operation::EnableHost { host } => self.enable_host(host),
-            Operation::DisableHost { host } => self.disable_host(host),
+            Operation::EnableHost { host } => self.undrain_host(host),
+            Operation::DisableHost { host } => self.drain_host(host),
             Operation::RemoveHost { host, force } => self.remove_host(host, *force),
             Operation::ForgetHost { host, epoch } => self.forget_host(*host, *epoch),
             Operation::RecordUplinks { host, epoch, uplinks } => self.record_uplinks(*host, *epoch, *uplinks),
             Operation::RecordGuard { host, epoch, guard, certificate } => {
                 self.record_guard(*host, *epoch, *guard, certificate.as_ref())
             }
-            Operation::TurnTunnelKeys { secret, is_first } => Ok(self.turn_tunnel_keys(secret, *is_first)),
+            Operation::TurnTunnelKeys { secret, is_first } => Ok(self.rotate_tunnel_keys(secret, *is_first)),
             Operation::ReportDivergence { node, epoch, index } => {
                 self.report_divergence(*node, *epoch, *index)
             }
@@ -185,7 +185,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    fn turn_tunnel_keys(&mut self, secret: &SealedSecret, is_first: bool) -> Effect {
+    fn rotate_tunnel_keys(&mut self, secret: &SealedSecret, is_first: bool) -> Effect {
         let is_kept = is_first && self.tunnel_secret.is_some();
         if !is_kept && self.tunnel_secret.as_ref() != Some(secret) {
             self.tunnel_secret = Some(secret.clone());
@@ -219,7 +219,7 @@ impl NetworkState {
     fn raise_level(&mut self, level: FeatureLevel) -> Applied {
         if level > self.level {
             self.level = level;
-            self.note_carriers();
+            self.mark_pools_in_use();
             self.record(EventKind::LevelRaised { level });
         }
         Ok(Effect::Done)

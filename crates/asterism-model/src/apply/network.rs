@@ -60,7 +60,7 @@ impl NetworkState {
         self.last_network = id.0;
         self.bump();
         self.networks.insert(id, network);
-        self.note_carriers();
+        self.mark_pools_in_use();
         self.record(EventKind::NetworkCreated { network: spec.name.clone() });
         Ok(Effect::Network(id))
     }
@@ -117,7 +117,7 @@ impl NetworkState {
         self.check_fit(&network, self.hosts_in(&network))?;
         network.revision = self.bump();
         self.networks.insert(network.id, network);
-        self.note_carriers();
+        self.mark_pools_in_use();
         self.record(EventKind::NetworkUpdated { network: name.clone() });
         Ok(Effect::Done)
     }
@@ -132,7 +132,7 @@ impl NetworkState {
     }
 
     /// Notes which pools carry networks; see [`XapiPool::has_carried`](crate::XapiPool::has_carried).
-    pub(super) fn note_carriers(&mut self) {
+    pub(super) fn mark_pools_in_use(&mut self) {
         if self.level < FeatureLevel::POOLS_REMEMBER {
             return;
         }

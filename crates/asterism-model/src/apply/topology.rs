@@ -140,7 +140,13 @@ impl NetworkState {
         let stars_before = before.map_or(&no_stars, |topology| &topology.stars);
         let pools: BTreeSet<PoolId> = stars_before.keys().chain(after.stars.keys()).copied().collect();
         for pool in pools {
-            self.tell_star(&network, pool, stars_before.get(&pool), after.stars.get(&pool), &mut events);
+            self.record_star_events(
+                &network,
+                pool,
+                stars_before.get(&pool),
+                after.stars.get(&pool),
+                &mut events,
+            );
         }
         let from = before.and_then(|topology| topology.pool_center.as_ref()).map(|choice| choice.holder);
         let to = after.pool_center.as_ref();
@@ -165,7 +171,7 @@ impl NetworkState {
         }
     }
 
-    fn tell_star(
+    fn record_star_events(
         &self,
         network: &Name,
         pool: PoolId,

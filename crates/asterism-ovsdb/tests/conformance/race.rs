@@ -211,7 +211,7 @@ async fn a_fence_raised_at_the_last_moment_is_told_from_other_failures() {
         look.make(&HostDiff { add_ports: vec![addition(&look.picture(), 7, port(7, 4))], ..no_diff() });
     claimed(server.unix_endpoint(), &config()).await.claim(fence(2, 0)).await.unwrap();
     server.vsctl(&["del-br", "ast7"]);
-    assert_eq!(look.fails(&server, &made).await, Verdict::GuardFailed);
+    assert_eq!(look.fails(&server, &made).await, Verdict::FenceMismatch);
 }
 
 #[tokio::test]
@@ -224,5 +224,5 @@ async fn two_claims_from_an_absent_fence_cannot_both_be() {
     };
     let (first, second) = (needed(fence(1, 0)), needed(fence(2, 0)));
     assert_eq!(look.commit(&first).await, Verdict::Committed);
-    assert_eq!(look.fails(&server, &second).await, Verdict::GuardFailed);
+    assert_eq!(look.fails(&server, &second).await, Verdict::FenceMismatch);
 }

@@ -9,7 +9,7 @@ use tonic::{
 };
 
 /// The header with the caller in JSON. It is trusted only from nodes.
-const TOLD: &str = "asterism-caller-bin";
+const HEADER: &str = "asterism-caller-bin";
 
 /// The caller that the gate has identified. Every change needs one.
 ///
@@ -21,19 +21,19 @@ pub fn of<T>(request: &Request<T>) -> Result<Caller, ApiError> {
 }
 
 /// Names the caller in a request to another replica.
-pub fn tell(metadata: &mut MetadataMap, caller: &Caller) {
+pub fn attach(metadata: &mut MetadataMap, caller: &Caller) {
     let text = serde_json::to_vec(caller).expect("two texts and a word have a stored form");
-    metadata.insert_bin(TOLD, MetadataValue::from_bytes(&text));
+    metadata.insert_bin(HEADER, MetadataValue::from_bytes(&text));
 }
 
 /// Whom a node names.
 ///
 /// # Errors
 /// The header can't be parsed, for example because the node runs a newer version.
-pub fn told(headers: &HeaderMap) -> Result<Option<Caller>, ApiError> {
-    let Some(value) = headers.get(TOLD) else { return Ok(None) };
-    let metadata = MetadataMap::from_headers([(TOLD_NAME, value.clone())].into_iter().collect());
-    let bytes = metadata.get_bin(TOLD).and_then(|value| value.to_bytes().ok());
+pub fn from_headers(headers: &HeaderMap) -> Result<Option<Caller>, ApiError> {
+    let Some(value) = headers.get(HEADER) else { return Ok(None) };
+    let metadata = MetadataMap::from_headers([(HEADER_NAME, value.clone())].into_iter().collect());
+    let bytes = metadata.get_bin(HEADER).and_then(|value| value.to_bytes().ok());
     let caller = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
     match caller {
         Some(caller) => Ok(Some(caller)),
@@ -42,7 +42,7 @@ pub fn told(headers: &HeaderMap) -> Result<Option<Caller>, ApiError> {
 }
 
 /// [`HEADER`] as an HTTP header name.
-const TOLD_NAME: tonic::codegen::http::HeaderName = tonic::codegen::http::HeaderName::from_static(TOLD);
+const HEADER_NAME: tonic::codegen::http::HeaderName = tonic::codegen::http::HeaderName::from_static(HEADER);
 
 #[cfg(test)]
 mod tests {
@@ -54,16 +54,16 @@ mod tests {
     fn a_caller_survives_the_way_through_a_node() {
         let caller = Caller { name: "älice".into(), role: AccessRole::Operator, from: "fd00::1".into() };
         let mut metadata = MetadataMap::new();
-        tell(&mut metadata, &caller);
-        assert_eq!(told(&metadata.clone().into_headers()).unwrap(), Some(caller));
-        assert_eq!(told(&HeaderMap::new()).unwrap(), None);
+        attach(&mut metadata, &caller);
+        assert_eq!(from_headers(&metadata.clone().into_headers()).unwrap(), Some(caller));
+        assert_eq!(from_headers(&HeaderMap::new()).unwrap(), None);
     }
 
     #[test]
     fn what_is_no_caller_is_refused_and_not_passed_over() {
         for text in ["", "!", "e30", "bm9uZQ=="] {
-            let headers = [(TOLD_NAME, text.parse().unwrap())].into_iter().collect();
-            assert!(matches!(told(&headers), Err(ApiError::NotPermitted(_))), "{text}");
+            let headers = [(HEADER_NAME, text.parse().unwrap())].into_iter().collect();
+            assert!(matches!(from_headers(&headers), Err(ApiError::NotPermitted(_))), "{text}");
         }
     }
 }

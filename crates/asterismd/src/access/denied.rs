@@ -50,22 +50,22 @@ impl Denied {
 }
 
 async fn keep(mut notes: mpsc::Receiver<(Caller, String)>, consensus: Consensus, peers: PeerClients) {
-    let mut told: BTreeMap<(String, String), Instant> = BTreeMap::new();
+    let mut recorded: BTreeMap<(String, String), Instant> = BTreeMap::new();
     while let Some((caller, method)) = notes.recv().await {
         let now = Instant::now();
-        told.retain(|_, at| now.saturating_duration_since(*at) < QUIET);
+        recorded.retain(|_, at| now.saturating_duration_since(*at) < QUIET);
         let about = (caller.name.clone(), method.clone());
-        if told.contains_key(&about) || told.len() >= REMEMBERED {
+        if recorded.contains_key(&about) || recorded.len() >= REMEMBERED {
             continue;
         }
-        told.insert(about, now);
-        if let Err(error) = pass_on(&consensus, &peers, caller, method).await {
+        recorded.insert(about, now);
+        if let Err(error) = send_to_leader(&consensus, &peers, caller, method).await {
             debug!(%error, "denial not written to the audit trail");
         }
     }
 }
 
-async fn pass_on(
+async fn send_to_leader(
     consensus: &Consensus,
     peers: &PeerClients,
     caller: Caller,

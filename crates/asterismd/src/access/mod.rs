@@ -83,7 +83,7 @@ impl Inner {
                 "no client certificate; expected one that the cluster's CA has signed",
             ));
         };
-        let seen = self.seen.look(&certificates)?;
+        let seen = self.seen.get_or_parse(&certificates)?;
         self.check_validity(&seen)?;
         let from = connection.and_then(|connection| connection.get_ref().remote_addr()).map(|from| from.ip());
         let path = request.uri().path();
@@ -123,7 +123,7 @@ impl Inner {
                 let from = from.map(|from| from.to_canonical().to_string()).unwrap_or_default();
                 Ok(Party::Caller(Caller { name: name.clone(), role: *role, from }))
             }
-            Holder::Node(node) => match caller::told(request.headers())? {
+            Holder::Node(node) => match caller::from_headers(request.headers())? {
                 None => Ok(Party::Node(*node)),
                 Some(caller) => {
                     self.require_member(*node)?;

@@ -81,7 +81,7 @@ impl SeenCertificates {
 
     /// # Errors
     /// The certificate can't be read.
-    pub fn look(&self, chain: &Arc<Chain>) -> Result<Arc<Seen>, ApiError> {
+    pub fn get_or_parse(&self, chain: &Arc<Chain>) -> Result<Arc<Seen>, ApiError> {
         let place = Arc::as_ptr(chain) as usize;
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, seen)) = known.get(&place) {

@@ -110,7 +110,7 @@ impl Health {
         if node == self.consensus.node {
             return self.consensus.replica.refusal().unwrap_or_default();
         }
-        let refused = self.consensus.replica.refused_members(renewal::LATELY);
+        let refused = self.consensus.replica.refused_members(renewal::RECENT);
         refused.get(&node).map(|refused| renewal::describe(node, refused)).unwrap_or_default()
     }
 

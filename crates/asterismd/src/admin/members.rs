@@ -24,7 +24,7 @@ const HAND_OVER: Duration = Duration::from_secs(10);
 /// How long a removal may take, including earlier changes.
 const REMOVAL: Duration = Duration::from_secs(15);
 /// The interval for checking a removal.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Changes the membership, and transfers leadership.
 pub struct Members {
@@ -218,7 +218,9 @@ impl Members {
             }
             match self.consensus.replica.remove_member(node, DEADLINE).await {
                 Ok(()) => return Ok(()),
-                Err(MembershipError::Refused { .. }) if start.elapsed() < REMOVAL => sleep(LOOK).await,
+                Err(MembershipError::Refused { .. }) if start.elapsed() < REMOVAL => {
+                    sleep(POLL_INTERVAL).await
+                }
                 Err(error) => return Err(membership_failure(error)),
             }
         }
@@ -246,7 +248,10 @@ impl Members {
         self.propose_change(caller, MemberChange::Drain { node }).await
     }
 
-    pub async fn hand_over(&self, to: Option<u64>) -> Result<v1::TransferLeadershipResponse, ApiError> {
+    pub async fn transfer_leadership(
+        &self,
+        to: Option<u64>,
+    ) -> Result<v1::TransferLeadershipResponse, ApiError> {
         let to = to.map(NodeId);
         let status = self.consensus.status();
         let taken = match find(&status, self.consensus.node) {

@@ -38,7 +38,7 @@ use self::{
     router::Router, snapshot::Snapshots, upgrade::Upgrades, whatif::Forecaster, write::Writer,
 };
 use crate::{
-    Config, consensus::Consensus, credentials::Standing, leader::LeaderWatch, metrics::Metrics,
+    Config, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, metrics::Metrics,
     peers::PeerClients, status::Statuses, traces::Traces,
 };
 
@@ -56,7 +56,7 @@ pub struct Handles {
     pub statuses: Statuses,
     pub peers: PeerClients,
     pub view: LeaderWatch,
-    pub credentials: watch::Receiver<Standing>,
+    pub credentials: watch::Receiver<CredentialState>,
     pub metrics: Metrics,
     pub traces: Traces,
     pub stopped: watch::Receiver<bool>,

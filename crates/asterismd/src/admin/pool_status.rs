@@ -41,19 +41,19 @@ fn name_of(health: &PoolHealth, transport: &str) -> Option<NetworkLabel> {
 
 /// Whether the first attempt is still in progress.
 fn is_first_attempt(health: &PoolHealth) -> bool {
-    let state = health.watch.as_ref().and_then(|watch| watch.look());
+    let state = health.watch.as_ref().and_then(|watch| watch.current());
     matches!(state, Some((PoolSessionState::Connecting { last_error: None, .. }, _)))
 }
 
 fn connected(health: &PoolHealth) -> Option<ConnectedPool> {
-    match health.watch.as_ref()?.look()?.0 {
+    match health.watch.as_ref()?.current()?.0 {
         PoolSessionState::Connected(connected) => Some(connected),
         PoolSessionState::Connecting { .. } => None,
     }
 }
 
 fn refuses_account(health: &PoolHealth) -> bool {
-    let state = health.watch.as_ref().and_then(|watch| watch.look());
+    let state = health.watch.as_ref().and_then(|watch| watch.current());
     let Some((PoolSessionState::Connecting { last_error: Some(error), .. }, _)) = state else { return false };
     error.is_refusal()
 }
@@ -67,7 +67,7 @@ fn status(state: &NetworkState, pool: PoolId, health: &PoolHealth, clock: &Clock
         PoolSession::Down { since, why } => (v1::Session::Lost, *since, why.clone()),
     };
     let connected = connected(health);
-    let heard = health.watch.as_ref().and_then(|watch| watch.look()?.1);
+    let heard = health.watch.as_ref().and_then(|watch| watch.current()?.1);
     let lag = heard.filter(|_| connected.is_some()).map(|heard| clock.since(heard).as_millis());
     let troubles = health.troubles.iter().map(|(host, why)| match host {
         Some(host) => format!("{}: {why}", host_label(state, *host)),

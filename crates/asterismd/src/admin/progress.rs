@@ -25,7 +25,7 @@ use crate::{
 /// session to a host that answers is established within milliseconds.
 const CONNECTING: Duration = Duration::from_secs(5);
 /// How often a wait checks without news, since a host also becomes unreachable by time alone.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+const RECHECK: Duration = Duration::from_millis(500);
 
 /// Answers `Await`.
 #[derive(Clone)]
@@ -74,7 +74,7 @@ impl ProgressTracker {
                     sender.send(Err(ApiError::NotLeader { leader: None }.into())).await?;
                     return Ok(());
                 }
-                if !self.look_again(&mut view, &mut stopped, sender).await {
+                if !self.wait_for_news(&mut view, &mut stopped, sender).await {
                     return Ok(());
                 }
                 continue;
@@ -85,14 +85,14 @@ impl ProgressTracker {
                 sender.send(Ok(progress.clone())).await?;
                 shown = Some(progress);
             }
-            if is_reached || !self.look_again(&mut view, &mut stopped, sender).await {
+            if is_reached || !self.wait_for_news(&mut view, &mut stopped, sender).await {
                 return Ok(());
             }
         }
     }
 
     /// Waits for news; false if the client has disconnected.
-    async fn look_again<T>(
+    async fn wait_for_news<T>(
         &self,
         view: &mut LeaderWatch,
         stopped: &mut watch::Receiver<bool>,
@@ -100,7 +100,7 @@ impl ProgressTracker {
     ) -> bool {
         let is_stopping = tokio::select! {
             changed = view.changed() => changed.is_err(),
-            () = tokio::time::sleep(LOOK_AGAIN) => false,
+            () = tokio::time::sleep(RECHECK) => false,
             _ = stopped.wait_for(|stopped| *stopped) => true,
             () = sender.closed() => return false,
         };

@@ -22,9 +22,9 @@ const QUEUE: usize = 256;
 /// The pause between two checks. A view changes with each picture, and a check covers all tunnels.
 const PAUSE: Duration = Duration::from_millis(20);
 /// The interval for checks without a new view, since a host also becomes unreachable by time alone.
-const LOOK_AGAIN: Duration = Duration::from_millis(500);
+const RECHECK: Duration = Duration::from_millis(500);
 /// How long a change is measured.
-const PATIENCE: Duration = Duration::from_secs(600);
+const MAX_AGE: Duration = Duration::from_secs(600);
 
 /// Reports committed changes to the task.
 #[derive(Clone)]
@@ -109,7 +109,7 @@ impl ReceiptTimer {
             self.check(&mut open);
             sleep(PAUSE).await;
             // The next check shows whether it changed.
-            let _ = timeout(LOOK_AGAIN, view.changed()).await;
+            let _ = timeout(RECHECK, view.changed()).await;
         }
     }
 
@@ -140,7 +140,7 @@ impl ReceiptTimer {
                 change.trace.reached("verified");
                 return false;
             }
-            let is_overdue = change.since.elapsed() > PATIENCE;
+            let is_overdue = change.since.elapsed() > MAX_AGE;
             if is_overdue {
                 counters.overdue();
                 change.trace.fail("not applied on all hosts and up in time");

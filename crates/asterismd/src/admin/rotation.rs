@@ -8,7 +8,7 @@ use tracing::info;
 use super::propose::Proposer;
 use crate::{
     consensus::Consensus,
-    credentials::Standing,
+    credentials::CredentialState,
     pools::no_cluster_key,
     secrets::{Keyring, SecretError},
     status::{MemberReport, Statuses},
@@ -23,7 +23,7 @@ pub struct KeyRotation {
     consensus: Consensus,
     proposer: Proposer,
     statuses: Statuses,
-    credentials: watch::Receiver<Standing>,
+    credentials: watch::Receiver<CredentialState>,
 }
 
 impl KeyRotation {
@@ -31,7 +31,7 @@ impl KeyRotation {
         consensus: Consensus,
         proposer: Proposer,
         statuses: Statuses,
-        credentials: watch::Receiver<Standing>,
+        credentials: watch::Receiver<CredentialState>,
     ) -> Self {
         Self { consensus, proposer, statuses, credentials }
     }
@@ -65,7 +65,7 @@ impl KeyRotation {
 }
 
 /// The cluster keys that this replica has now.
-pub(super) fn cluster_keys(credentials: &watch::Receiver<Standing>) -> Result<Keyring, ApiError> {
+pub(super) fn cluster_keys(credentials: &watch::Receiver<CredentialState>) -> Result<Keyring, ApiError> {
     credentials.borrow().credentials.keys.clone().ok_or_else(no_cluster_key)
 }
 

@@ -193,7 +193,7 @@ pub(super) fn forwarded<T>(request: Request<T>) -> Request<T> {
         forwarded.metadata_mut().insert("grpc-timeout", timeout.clone());
     }
     if let Some(caller) = extensions.get::<Caller>() {
-        caller::tell(forwarded.metadata_mut(), caller);
+        caller::attach(forwarded.metadata_mut(), caller);
     }
     forwarded.metadata_mut().insert(FORWARDED, MetadataValue::from_static("1"));
     forwarded
@@ -204,7 +204,7 @@ pub(super) fn forwarded<T>(request: Request<T>) -> Request<T> {
 /// this replica, which was removed and still runs: the client itself had permission here and can ask others.
 fn translate_error(status: Status) -> Status {
     if status.code() == Code::PermissionDenied {
-        return ApiError::Unheard(status.message().to_owned()).into();
+        return ApiError::ForwardingDenied(status.message().to_owned()).into();
     }
     let mut cause = status.source();
     while let Some(error) = cause {

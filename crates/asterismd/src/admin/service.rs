@@ -46,7 +46,7 @@ impl v1::Admin for AdminService {
         &self,
         request: Request<v1::TransferLeadershipRequest>,
     ) -> Answer<v1::TransferLeadershipResponse> {
-        self.call(request, |request| self.members.hand_over(request.to)).await
+        self.call(request, |request| self.members.transfer_leadership(request.to)).await
     }
 
     async fn finalize_upgrade(

@@ -58,7 +58,7 @@ impl Forecaster {
         let evidence = shown.leading.as_ref().map(|leading| &leading.evidence);
         let found = whatif::whatif(state, evidence, &self.delays, &kill);
         let mut networks: Vec<v1::NetworkForecast> =
-            found.networks.iter().map(|network| told(state, network)).collect();
+            found.networks.iter().map(|network| to_proto(state, network)).collect();
         networks.sort_by(|a, b| a.network.cmp(&b.network));
         Ok(v1::Forecast {
             mark: Some(self.reader.mark(view)),
@@ -130,7 +130,7 @@ impl Forecaster {
     }
 }
 
-fn told(state: &NetworkState, forecast: &NetworkForecast) -> v1::NetworkForecast {
+fn to_proto(state: &NetworkState, forecast: &NetworkForecast) -> v1::NetworkForecast {
     let name = state.networks().get(&forecast.network).map(|network| network.name.to_string());
     v1::NetworkForecast {
         network: name.unwrap_or_else(|| forecast.network.to_string()),

@@ -6,7 +6,7 @@ use asterism_model::NodeId;
 
 /// A replica's digests; empty if it does not answer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Told {
+pub struct ReplicaDigests {
     /// The program's version. Two versions may encode the same state differently.
     pub version: String,
     /// By index.
@@ -28,13 +28,15 @@ pub enum Agreement {
 
 /// Compares at the last entry for which a majority reported a digest, or else at the last for which two
 /// replicas did. The map has every member of the cluster.
-pub fn judge(own: NodeId, told: &BTreeMap<NodeId, Told>) -> Agreement {
-    let majority = told.len() / 2 + 1;
-    let indexes: BTreeSet<u64> = told.values().flat_map(|told| told.digests.keys().copied()).collect();
-    let at = |index: u64| told.iter().filter(move |(_, told)| told.digests.contains_key(&index));
+pub fn judge(own: NodeId, reported: &BTreeMap<NodeId, ReplicaDigests>) -> Agreement {
+    let majority = reported.len() / 2 + 1;
+    let indexes: BTreeSet<u64> =
+        reported.values().flat_map(|reported| reported.digests.keys().copied()).collect();
+    let at = |index: u64| reported.iter().filter(move |(_, reported)| reported.digests.contains_key(&index));
     let last_with = |count: usize| indexes.iter().rev().copied().find(|index| at(*index).count() >= count);
     let differs = |index: &u64| {
-        let digests: BTreeSet<&String> = at(*index).filter_map(|(_, told)| told.digests.get(index)).collect();
+        let digests: BTreeSet<&String> =
+            at(*index).filter_map(|(_, reported)| reported.digests.get(index)).collect();
         digests.len() > 1
     };
     // A difference is permanent, so an old one counts as much as a new one.
@@ -46,8 +48,8 @@ pub fn judge(own: NodeId, told: &BTreeMap<NodeId, Told>) -> Agreement {
         return Agreement::Agreed { index };
     }
     let mut groups: BTreeMap<&String, Vec<NodeId>> = BTreeMap::new();
-    for (node, told) in at(index) {
-        if let Some(digest) = told.digests.get(&index) {
+    for (node, reported) in at(index) {
+        if let Some(digest) = reported.digests.get(&index) {
             groups.entry(digest).or_default().push(*node);
         }
     }
@@ -55,8 +57,9 @@ pub fn judge(own: NodeId, told: &BTreeMap<NodeId, Told>) -> Agreement {
         return Agreement::Differ { index, odd: at(index).map(|(node, _)| *node).collect() };
     };
     let odd: Vec<NodeId> = at(index).map(|(node, _)| *node).filter(|node| !right.contains(node)).collect();
-    let version = told.get(&own).map(|told| &told.version);
-    let is_one_version = right.iter().all(|node| told.get(node).map(|told| &told.version) == version);
+    let version = reported.get(&own).map(|reported| &reported.version);
+    let is_one_version =
+        right.iter().all(|node| reported.get(node).map(|reported| &reported.version) == version);
     if odd.contains(&own) && is_one_version {
         return Agreement::OddOneOut { index };
     }
@@ -69,17 +72,20 @@ mod tests {
 
     /// `1: 10=a 20=b` for each replica; `1 v2: ..` is one of another version.
     fn check(own: u64, replicas: &[&str], expected: Agreement) {
-        let told = replicas.iter().map(|text| {
+        let reported = replicas.iter().map(|text| {
             let (who, digests) = text.split_once(':').unwrap();
             let (node, version) = who.split_once(' ').unwrap_or((who, "v1"));
             let digests = digests.split_whitespace().map(|pair| {
                 let (index, digest) = pair.split_once('=').unwrap();
                 (index.parse().unwrap(), digest.to_owned())
             });
-            (NodeId(node.parse().unwrap()), Told { version: version.to_owned(), digests: digests.collect() })
+            (
+                NodeId(node.parse().unwrap()),
+                ReplicaDigests { version: version.to_owned(), digests: digests.collect() },
+            )
         });
-        let told: BTreeMap<NodeId, Told> = told.collect();
-        assert_eq!(judge(NodeId(own), &told), expected, "{replicas:?}");
+        let reported: BTreeMap<NodeId, ReplicaDigests> = reported.collect();
+        assert_eq!(judge(NodeId(own), &reported), expected, "{replicas:?}");
     }
 
     fn differ(index: u64, odd: &[u64]) -> Agreement {

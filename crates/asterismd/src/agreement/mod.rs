@@ -20,7 +20,7 @@ use tokio::{
 };
 use tracing::{debug, error, warn};
 
-pub use judge::{Agreement, Told, judge};
+pub use judge::{Agreement, ReplicaDigests, judge};
 pub use note::{check, leave};
 
 use crate::{
@@ -29,11 +29,11 @@ use crate::{
 };
 
 /// The interval for checking this replica's own state.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The same just after the start, until the clocks were compared: who leads after a cold start needs the
 /// time.
-const FIRST_LOOK: Duration = Duration::from_millis(100);
-const FIRST_LOOKS: Tick = Tick(3000);
+const STARTUP_INTERVAL: Duration = Duration::from_millis(100);
+const STARTUP_PERIOD: Tick = Tick(3000);
 /// Between two comparisons. The first one comes as soon as there is something to compare.
 const COMPARE: Duration = Duration::from_secs(10);
 
@@ -54,12 +54,12 @@ pub async fn run(
     compared: watch::Sender<Compared>,
     data_dir: PathBuf,
 ) -> String {
-    let mut told: BTreeMap<NodeId, u64> = BTreeMap::new();
+    let mut reported: BTreeMap<NodeId, u64> = BTreeMap::new();
     let mut next = Instant::now();
     loop {
-        let is_new = !consensus.clock.is_compared() && consensus.clock.tick() < FIRST_LOOKS;
-        sleep(if is_new { FIRST_LOOK } else { LOOK }).await;
-        digests.look(&consensus.replica).await;
+        let is_new = !consensus.clock.is_compared() && consensus.clock.tick() < STARTUP_PERIOD;
+        sleep(if is_new { STARTUP_INTERVAL } else { CHECK_INTERVAL }).await;
+        digests.update(&consensus.replica).await;
         if Instant::now() < next {
             continue;
         }
@@ -82,8 +82,9 @@ pub async fn run(
                 compared.send_replace(Compared { index, odd: odd.clone() });
                 warn!(index, ?odd, "states of replicas differ");
                 for node in odd {
-                    if told.get(&node) != Some(&index) && tell(&consensus, node, index).await {
-                        told.insert(node, index);
+                    if reported.get(&node) != Some(&index) && report_divergence(&consensus, node, index).await
+                    {
+                        reported.insert(node, index);
                     }
                 }
             }
@@ -92,18 +93,18 @@ pub async fn run(
 }
 
 /// The digests of all members, including this one. Empty on a node that is not a member yet.
-async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, Told> {
-    let told = statuses.ask_members().await.into_iter().map(|(peer, answer)| {
+async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, ReplicaDigests> {
+    let reported = statuses.ask_members().await.into_iter().map(|(peer, answer)| {
         if let Err(why) = &answer {
             debug!(node = %peer.node, why, "not compared");
         }
-        (peer.node, answer.map(Told::from).unwrap_or_default())
+        (peer.node, answer.map(ReplicaDigests::from).unwrap_or_default())
     });
-    told.collect()
+    reported.collect()
 }
 
 /// Records the divergence as an event, if this replica leads.
-async fn tell(consensus: &Consensus, node: NodeId, index: u64) -> bool {
+async fn report_divergence(consensus: &Consensus, node: NodeId, index: u64) -> bool {
     if !consensus.replica.watch_leadership().borrow().is_leader {
         return false;
     }
@@ -118,7 +119,7 @@ async fn tell(consensus: &Consensus, node: NodeId, index: u64) -> bool {
     }
 }
 
-impl From<v1::ReplicaStatus> for Told {
+impl From<v1::ReplicaStatus> for ReplicaDigests {
     fn from(status: v1::ReplicaStatus) -> Self {
         let digests = status.digests.into_iter().map(|digest| (digest.index, digest.digest));
         let version = format!("{}, level {}", status.version, status.feature_level);

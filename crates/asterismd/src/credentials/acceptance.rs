@@ -39,7 +39,7 @@ pub(super) fn client_verifier(roots: Arc<RootCertStore>) -> anyhow::Result<Arc<d
 /// Why one of them turns it down, and what to do.
 #[expect(clippy::wildcard_enum_match_arm, reason = "all others are told in the library's own words")]
 pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> Result<(), String> {
-    let refused = match look(tls, now) {
+    let refused = match verify(tls, now) {
         Ok(Ok(())) => return Ok(()),
         Ok(Err(refused)) => refused,
         Err(error) => return Err(format!("{error:#}")),
@@ -63,7 +63,7 @@ pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> R
     Err(format!("tls.cert: no other replica accepts it: {why}"))
 }
 
-fn look(tls: &TlsTexts, now: i64) -> anyhow::Result<Result<(), Error>> {
+fn verify(tls: &TlsTexts, now: i64) -> anyhow::Result<Result<(), Error>> {
     let roots = roots(&tls.ca)?;
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&tls.certificate).collect();
     let chain = chain.context("tls.cert: it can't be read")?;

@@ -142,7 +142,7 @@ impl Lanes {
         let trust = match trust {
             HostTrust::Certificate(fingerprint) => Trust::Pinned(fingerprint),
             HostTrust::Authority(pem) => Trust::Authority { pem: pem.as_bytes().to_owned() },
-            HostTrust::Untold => {
+            HostTrust::Unreported => {
                 return Err(
                     "its pool does not list its certificate: give the CA that signed the certificates of the pool's \
                     hosts (`asterctl pool update --xapi-ca`)"

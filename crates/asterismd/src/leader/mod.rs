@@ -32,7 +32,7 @@ pub use view::{LeaderView, LeaderWatch, LeadingView, PoolHealth};
 use crate::{
     clock::Clock,
     counters::Counters,
-    credentials::{Credentials, Standing},
+    credentials::{CredentialState, Credentials},
     pools::PoolAccess,
     traces::Traces,
     tunnel_keys::secrets_for,
@@ -68,7 +68,7 @@ pub struct Context {
     pub view: watch::Sender<Arc<LeaderView>>,
     pub stopped: watch::Receiver<bool>,
     /// For connections to hosts and pools.
-    pub credentials: watch::Receiver<Standing>,
+    pub credentials: watch::Receiver<CredentialState>,
     /// Where leaderships are recorded, if anywhere.
     pub record_dir: Option<PathBuf>,
 }
@@ -349,7 +349,7 @@ impl Leading<'_> {
         });
     }
 
-    fn tell_of_losses(&mut self, view: &LeaderView) {
+    fn log_lost_changes(&mut self, view: &LeaderView) {
         let Some(leading) = &view.leading else { return };
         let has_lost = !leading.lost_changes.is_empty();
         if has_lost && !std::mem::replace(&mut self.has_lost, has_lost) {
@@ -370,7 +370,7 @@ impl Leading<'_> {
             return Some(self.next_view);
         }
         let view = LeaderView::of(&self.reconciler, &self.pools);
-        self.tell_of_losses(&view);
+        self.log_lost_changes(&view);
         self.context.view.send_if_modified(|shown| {
             let changed = **shown != view;
             if changed {

@@ -41,7 +41,7 @@ pub struct PoolWatch(Weak<PoolSession>);
 impl PoolWatch {
     /// The session's state, and when the pool last answered the request for events; `None` after the session
     /// has ended.
-    pub fn look(&self) -> Option<(PoolSessionState, Option<Instant>)> {
+    pub fn current(&self) -> Option<(PoolSessionState, Option<Instant>)> {
         let session = self.0.upgrade()?;
         let state = session.state().borrow().clone();
         Some((state, session.last_heard()))

@@ -36,7 +36,7 @@ pub(super) fn fill(
     seen(
         "asterism_pool_event_age_seconds",
         "On the leader: since the pool last answered the question for events; some 30 s where nothing happens",
-        &|health| Some(clock.since(health.watch.as_ref()?.look()?.1?).as_secs_f64()),
+        &|health| Some(clock.since(health.watch.as_ref()?.current()?.1?).as_secs_f64()),
     );
     seen(
         "asterism_pool_obstacles",

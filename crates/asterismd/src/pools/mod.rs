@@ -208,7 +208,7 @@ pub fn trust_of_host<'a>(state: &'a NetworkState, host: &'a Host) -> Option<Host
     }
     match &state.pools().get(&host.pool)?.xapi()?.access.trust {
         XapiTrust::Authority(pem) => Some(HostTrust::Authority(pem)),
-        XapiTrust::Fingerprints(_) => Some(HostTrust::Untold),
+        XapiTrust::Fingerprints(_) => Some(HostTrust::Unreported),
     }
 }
 
@@ -218,7 +218,7 @@ pub enum HostTrust<'a> {
     Certificate(CertificateFingerprint),
     Authority(&'a str),
     /// The pool does not report the host's certificate.
-    Untold,
+    Unreported,
 }
 
 /// A host of a pool behind a XAPI has its database at its management address.

@@ -23,7 +23,7 @@ pub fn api_error(error: &XapiError) -> ApiError {
     if let XapiError::Trust(_) = error {
         return FieldError::new("access.trust", chain(error)).into();
     }
-    let told = most_telling(error);
+    let told = most_useful(error);
     let (reason, field, hint) = classify(told);
     let problem = chain(error);
     ApiError::Pool {
@@ -35,12 +35,12 @@ pub fn api_error(error: &XapiError) -> ApiError {
 
 /// The most useful error of a search at several addresses. An address that does not answer is the least
 /// useful.
-fn most_telling(error: &XapiError) -> &XapiError {
+fn most_useful(error: &XapiError) -> &XapiError {
     let XapiError::NoMaster { attempts } = error else { return error };
     let tells = |attempt: &&XapiError| {
         !matches!(attempt, XapiError::Unreachable { .. } | XapiError::LeftAlone { .. })
     };
-    attempts.iter().find(tells).or(attempts.first()).map_or(error, most_telling)
+    attempts.iter().find(tells).or(attempts.first()).map_or(error, most_useful)
 }
 
 fn classify(error: &XapiError) -> (Reason, &'static str, String) {

@@ -24,7 +24,7 @@ pub struct Digests {
 
 impl Digests {
     /// Computes the digest at a marked entry, or if nothing was applied since the last check.
-    pub async fn look(&self, replica: &Replica) {
+    pub async fn update(&self, replica: &Replica) {
         let here = replica.read_stale();
         let rests = {
             let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);

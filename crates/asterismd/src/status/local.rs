@@ -9,7 +9,7 @@ use super::Digests;
 use crate::{
     access::SeenCallers,
     clock::Clock,
-    credentials::Standing,
+    credentials::CredentialState,
     leader::LeaderWatch,
     live,
     secrets::Keyring,
@@ -21,7 +21,7 @@ pub struct LocalStatus {
     pub replica: Replica,
     pub clock: Clock,
     pub view: LeaderWatch,
-    pub credentials: watch::Receiver<Standing>,
+    pub credentials: watch::Receiver<CredentialState>,
     pub vitals: Vitals,
     pub callers: SeenCallers,
     pub digests: Digests,

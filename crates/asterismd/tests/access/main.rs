@@ -97,7 +97,7 @@ async fn a_node_speaks_with_replicas_and_for_others_and_never_for_itself() {
     }
     let named = |name: &str, role| Caller { name: name.into(), role, from: "10.0.0.9".into() };
     let tell = |caller: Caller| {
-        move |request: &mut tonic::Request<()>| caller::tell(request.metadata_mut(), &caller)
+        move |request: &mut tonic::Request<()>| caller::attach(request.metadata_mut(), &caller)
     };
     let viewer = ask(at, &ca, Some(&node), WRITE, tell(named("victor", AccessRole::Viewer))).await;
     assert!(is_denied(&viewer), "the role that a node tells counts: {viewer:?}");

@@ -25,13 +25,13 @@ impl XapiPools {
         }
         let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref().ok_or(ApiError::NotLeader { leader: None })?;
-        let asked = Asked::of(&view.state, &request)?;
+        let asked = Selection::of(&view.state, &request)?;
         let found = adoption::find(&asked.sight(&view.state, leading));
         let mut signs = asked.signs(&view.state, leading);
         if !found.is_empty() {
             signs.extend(self.plugins_at_work(&view.state, leading, &asked).await);
         }
-        let networks = found.iter().map(|found| told(&view.state, found)).collect();
+        let networks = found.iter().map(|found| to_proto(&view.state, found)).collect();
         let mut answer = v1::Adoption { networks, signs, receipt: None };
         if request.commit {
             let operation = asked.operation(&found, &answer.signs)?;
@@ -46,7 +46,7 @@ impl XapiPools {
         &self,
         state: &NetworkState,
         leading: &LeadingView,
-        asked: &Asked,
+        asked: &Selection,
     ) -> Vec<v1::PluginSign> {
         let pools = asked.pools.difference(&asked.is_off).filter_map(|id| {
             let pool = state.pools().get(id)?;
@@ -69,14 +69,14 @@ impl XapiPools {
 }
 
 /// The operator's request.
-struct Asked {
+struct Selection {
     pools: BTreeSet<PoolId>,
     is_off: BTreeSet<PoolId>,
     names: BTreeMap<XapiUuid, Name>,
     only: BTreeSet<String>,
 }
 
-impl Asked {
+impl Selection {
     fn of(state: &NetworkState, request: &v1::AdoptRequest) -> Result<Self, ApiError> {
         let pools = |field: &str, names: &[String]| -> Result<BTreeSet<PoolId>, ApiError> {
             names.iter().map(|name| find_pool(state, field, name)).collect()
@@ -170,7 +170,7 @@ fn find_pool(state: &NetworkState, field: &str, name: &str) -> Result<PoolId, Ap
     Ok(pool.id)
 }
 
-fn told(state: &NetworkState, found: &Found) -> v1::AdoptableNetwork {
+fn to_proto(state: &NetworkState, found: &Found) -> v1::AdoptableNetwork {
     let center = |pool: PoolId| {
         let pool = state.pools().get(&pool)?.name.clone();
         let host = found.spec.as_ref()?.pools.get(&pool)?.center.clone();

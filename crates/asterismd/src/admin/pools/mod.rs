@@ -15,7 +15,7 @@ use tracing::debug;
 use super::{rotation::cluster_keys, write::Writer};
 use crate::{
     consensus::Consensus,
-    credentials::Standing,
+    credentials::CredentialState,
     leader::LeaderWatch,
     pools::{
         self, PoolAccess,
@@ -31,7 +31,7 @@ pub struct XapiPools {
     writer: Writer,
     view: LeaderWatch,
     pools: PoolAccess,
-    credentials: watch::Receiver<Standing>,
+    credentials: watch::Receiver<CredentialState>,
 }
 
 impl XapiPools {
@@ -40,7 +40,7 @@ impl XapiPools {
         writer: Writer,
         view: LeaderWatch,
         pools: PoolAccess,
-        credentials: watch::Receiver<Standing>,
+        credentials: watch::Receiver<CredentialState>,
     ) -> Self {
         Self { consensus, writer, view, pools, credentials }
     }

@@ -93,7 +93,7 @@ impl Reader {
             for office in &mut message.offices {
                 let network = office.network.parse().ok().and_then(|name| state.network_named(&name));
                 if let (Some(leading), Some(network)) = (leading, network) {
-                    office.waiting_for = live::office_waits(state, leading, network.id, host).join("; ");
+                    office.waiting_for = live::role_waits(state, leading, network.id, host).join("; ");
                 }
             }
             message

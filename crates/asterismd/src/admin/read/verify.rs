@@ -32,7 +32,7 @@ impl Reader {
         let found = verify::verify(state, leading.for_verification(&self.timeouts, self.clock.tick()), only);
         let count = |severity: Severity| live::count(found.count(severity));
         let mut problems: Vec<v1::Problem> =
-            found.problems.iter().map(|problem| told(state, problem)).collect();
+            found.problems.iter().map(|problem| to_proto(state, problem)).collect();
         problems.sort_by(|a, b| {
             let key = |it: &v1::Problem| (it.severity, it.network.clone(), it.host.clone(), it.peer.clone());
             key(a).cmp(&key(b))
@@ -52,7 +52,7 @@ impl Reader {
     }
 }
 
-fn told(state: &NetworkState, problem: &Problem) -> v1::Problem {
+fn to_proto(state: &NetworkState, problem: &Problem) -> v1::Problem {
     let network = problem.network.map(|id| match state.networks().get(&id) {
         Some(network) => network.name.to_string(),
         None => id.to_string(),

@@ -75,12 +75,12 @@ fn place_in(
         (None, None) => "no place: its pool has no star-center".to_owned(),
     }];
     words.extend(way_up(state, leading, network.id, host.id, &uplinks));
-    let because = office.map(|office| office_findings(state, leading, network, host, office));
+    let because = office.map(|office| role_findings(state, leading, network, host, office));
     finding("place", format!("network {}: {}", network.name, words.join("; ")), because.unwrap_or_default())
 }
 
 /// Changes of the host's roles that are in progress, and what they wait for.
-fn office_findings(
+fn role_findings(
     state: &NetworkState,
     leading: Option<&LeadingView>,
     network: &PrivateNetwork,
@@ -90,7 +90,7 @@ fn office_findings(
     let coming = office.is_coming.then(|| statement("move", "becomes star-center"));
     let successor = office.successor.as_ref();
     let going = successor.map(|successor| statement("move", format!("hands its star over to {successor}")));
-    let waits = leading.map(|leading| live::office_waits(state, leading, network.id, host));
+    let waits = leading.map(|leading| live::role_waits(state, leading, network.id, host));
     let waits = waits.into_iter().flatten().map(|text| statement("planner", text));
     coming.into_iter().chain(going).chain(waits).collect()
 }

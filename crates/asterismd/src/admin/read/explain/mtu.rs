@@ -127,11 +127,11 @@ mod tests {
             r#"{"create_network":{"name":"other","encapsulation":"gre","mtu":null,"vni":null,"resilience":"dual",
                "pools":{"p":{"transport":"vm","preferred_host":null}},"preferred_pool":null}}"#,
         ]);
-        let told =
+        let finding_of =
             |id| squeezed_finding(&state, &state.networks()[&NetworkId(id)]).map(|finding| finding.text);
-        assert_eq!(told(1), None);
-        let plain = told(2).expect("1450 bytes do not fit");
+        assert_eq!(finding_of(1), None);
+        let plain = finding_of(2).expect("1450 bytes do not fit");
         assert!(plain.contains("`asterctl network update plain --mtu 1413`"), "{plain}");
-        assert_eq!(told(3), None);
+        assert_eq!(finding_of(3), None);
     }
 }

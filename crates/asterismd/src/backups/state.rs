@@ -15,7 +15,7 @@ const HANGS_AFTER_MS: u64 = 60_000;
 
 /// How the backups stand. Changed by the task that writes them, read by whoever reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct BackupStanding {
+pub struct BackupState {
     /// When the state was last in a file; `None` if it never was.
     pub last: Option<Timestamp>,
     /// Since when a backup is due and not there.
@@ -24,7 +24,7 @@ pub struct BackupStanding {
     problem: Option<String>,
 }
 
-impl BackupStanding {
+impl BackupState {
     /// Of a replica that starts: the newest file in the directory is its last backup.
     pub fn found(plan: &SnapshotPlan) -> Self {
         let files = fs::read_dir(&plan.dir).into_iter().flatten().flatten();
@@ -102,7 +102,7 @@ mod tests {
 
     #[test]
     fn a_backup_that_fails_is_overdue_until_one_succeeds() {
-        let mut standing = BackupStanding::default();
+        let mut standing = BackupState::default();
         assert_eq!(standing.overdue(Timestamp(1 << 40)), None, "nothing was due yet");
         standing.begin(Timestamp(1000));
         assert_eq!(standing.overdue(Timestamp(1000)), None);
@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_write_that_hangs_is_overdue() {
-        let mut standing = BackupStanding::default();
+        let mut standing = BackupState::default();
         standing.begin(Timestamp(1000));
         let late = standing.overdue(Timestamp(1001 + HANGS_AFTER_MS)).unwrap();
         assert!(late.contains("takes too long"), "{late}");

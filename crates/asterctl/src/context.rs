@@ -1,4 +1,4 @@
-//! What every command works with: a client, and the steps that all writes share.
+//! The client of a command, and the steps that all writes share.
 
 use anyhow::{Result, anyhow};
 use asterism_api::{Class, Client, Failure, Reason, client::Unary, convert::request_id_to_proto, v1};
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::{
     args::{RequestIdArg, Stage, WriteArgs},
     connection::ConnectionArgs,
-    exit::Problem,
+    exit::{Problem, usage},
     health::{Facts, OwnCertificate},
     output,
     view::receipt::ReceiptView,
@@ -26,7 +26,7 @@ pub struct Context {
 
 impl Context {
     pub fn connect(connection: &ConnectionArgs) -> Result<Self> {
-        let client = connection.client()?.telling_delays(output::notice);
+        let client = connection.client()?.on_delay(output::notice);
         Ok(Self { client, certificate: connection.own_certificate() })
     }
 
@@ -39,13 +39,13 @@ impl Context {
         Ok(Facts { own: self.certificate.clone(), ..facts })
     }
 
-    /// Makes a change once, waits for as long as was asked, and shows the receipt. `done` says in words what
-    /// was done.
+    /// Commits a change once, waits for the requested stage, and prints the receipt. `done` describes the
+    /// change.
     pub async fn write(&mut self, args: &WriteArgs, operation: &Operation, done: String) -> Result<()> {
         self.write_and_reach(args, operation, None, done).await
     }
 
-    /// The same, and waits for a planned move to end before the hosts are looked at.
+    /// Like [`Self::write`], but waits for `goal` before it waits for the hosts.
     pub async fn write_and_reach(
         &mut self,
         args: &WriteArgs,
@@ -57,7 +57,7 @@ impl Context {
         self.reach(args, &receipt, goal, done).await
     }
 
-    /// What follows a change that was committed: the wait that was asked for, and the receipt.
+    /// Waits until a committed change reaches `goal` and the requested stage, and prints the receipt.
     pub async fn reach(
         &mut self,
         args: &WriteArgs,
@@ -98,7 +98,23 @@ impl Context {
         settled(request_id, written).await
     }
 
-    /// A write that is a call of its own.
+    /// Commits the creation or the update of a network.
+    pub async fn commit_network(
+        &mut self,
+        args: &WriteArgs,
+        operation: v1::write_request::Operation,
+    ) -> Result<v1::Receipt> {
+        let request_id = self.request_id(args).await?;
+        let written = self.client.write_message(request_id, operation);
+        settled(request_id, written).await.map_err(|error| match error.downcast_ref::<Failure>() {
+            Some(failure) if failure.is(Reason::PoolIsStatic) => {
+                usage(format!("{failure}; expected --pool POOL:TRANSPORT, without `network=`"))
+            }
+            Some(_) | None => error,
+        })
+    }
+
+    /// Commits a change that has its own gRPC method.
     pub async fn commit_as<R: Unary>(
         &mut self,
         args: &WriteArgs,
@@ -123,7 +139,7 @@ async fn settled<T>(request_id: RequestId, change: impl Future<Output = Result<T
     let how = format!("run it again with --request-id {} to learn the outcome", RequestIdArg(request_id));
     let change = async {
         change.await.map_err(|failure| match failure.class {
-            // After its session is gone, the same identity tells no more.
+            // After the session has expired, a retry with the same id can't reveal the outcome.
             Class::OutcomeUnknown if !failure.is(Reason::UnknownSession) => failure.with_hint(&how).into(),
             Class::OutcomeUnknown
             | Class::Refused

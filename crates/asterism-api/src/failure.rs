@@ -1,21 +1,21 @@
-//! Why a call failed, as the client tells it.
+//! A failed call on the client.
 
 use std::fmt;
 
 use tonic::{Code, Status};
 
-use crate::{Reason, status, v1::ErrorDetail};
+use crate::{ApiError, Reason, status, v1::ErrorDetail};
 
-/// What a caller does differently; asterctl has an exit code for each.
+/// The kinds of failure that callers handle differently; asterctl has an exit code for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     /// The state or the service refused it; nothing changed. Ask for something else.
     Refused,
     /// A name is not there; nothing changed.
     NotFound,
-    /// Nobody could do it: no replica answers, none leads, or there is no quorum. Nothing changed; try again.
+    /// No replica answers, none leads, or there is no quorum. Nothing changed; try again.
     Unavailable,
-    /// No answer in time: a write may have happened. Look, or retry with the same request id.
+    /// No answer in time: a write may have happened. Check the state, or retry with the same request id.
     OutcomeUnknown,
     /// Certificates: the client's, the server's, or what the client's allows.
     NotPermitted,
@@ -38,7 +38,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// A failure that no replica told of.
+    /// A failure that the client detected itself.
     pub fn local(class: Class, message: impl fmt::Display) -> Self {
         Self {
             class,
@@ -54,7 +54,7 @@ impl Failure {
         self.reason == reason.as_str()
     }
 
-    /// The same with a hint at what to do.
+    /// Appends advice to the message.
     #[must_use]
     pub fn with_hint(self, hint: impl fmt::Display) -> Self {
         Self { message: format!("{}; {hint}", self.message), ..self }
@@ -70,6 +70,12 @@ impl Failure {
     }
 }
 
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Self {
+        Self::from_status(&error.into())
+    }
+}
+
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)
@@ -80,11 +86,11 @@ impl std::error::Error for Failure {}
 
 /// A status without a detail was not made by a replica: tonic's, for a connection that broke, or a proxy's.
 fn class_of(status: &Status, detail: Option<&ErrorDetail>) -> Class {
-    let is_told = detail.is_some();
+    let is_from_replica = detail.is_some();
     match status.code() {
         Code::NotFound => Class::NotFound,
         Code::Unavailable => Class::Unavailable,
-        Code::Unknown | Code::Cancelled | Code::Internal if !is_told => Class::Unavailable,
+        Code::Unknown | Code::Cancelled | Code::Internal if !is_from_replica => Class::Unavailable,
         Code::DeadlineExceeded | Code::Cancelled | Code::Aborted | Code::Unknown => Class::OutcomeUnknown,
         Code::PermissionDenied | Code::Unauthenticated => Class::NotPermitted,
         Code::InvalidArgument

@@ -5,6 +5,7 @@
 use std::{io, pin::Pin, sync::Arc, time::Duration};
 
 use asterism_model::OvsdbEndpoint;
+use asterism_pki::tls::TlsConnector;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpStream, UnixStream},
@@ -12,7 +13,7 @@ use tokio::{
 };
 use tokio_openssl::SslStream;
 
-use crate::tls::{TlsConfig, TlsConfigError, TlsConnector, TlsError};
+use crate::tls::{TlsConfig, TlsConfigError, TlsError};
 
 /// A connected stream of either kind.
 pub trait Stream: AsyncRead + AsyncWrite + Send {}
@@ -48,7 +49,7 @@ pub enum DialerError {
     },
 }
 
-/// Why a host was not reached. Cheap to clone, so that it can stand in a state that many watch.
+/// Why a host was not reached. Cheap to clone, because it is part of a watched state.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ConnectError {
     #[error("connecting to {endpoint} timed out after {after:?}")]
@@ -78,7 +79,8 @@ impl Dialer {
     ) -> Result<Self, DialerError> {
         let tls = match (&endpoint, tls) {
             (OvsdbEndpoint::Ssl(_), Some(config)) => Some(
-                TlsConnector::new(config)
+                config
+                    .connector()
                     .map_err(|source| DialerError::Tls { endpoint: endpoint.clone(), source })?,
             ),
             (OvsdbEndpoint::Ssl(_), None) => return Err(DialerError::TlsMissing { endpoint }),
@@ -87,7 +89,7 @@ impl Dialer {
         Ok(Self { endpoint, tls, deadline })
     }
 
-    /// The same way with other certificates.
+    /// A dialer for the same endpoint with other certificates.
     pub fn with_tls(&self, tls: Option<&TlsConfig>) -> Result<Self, DialerError> {
         Self::new(self.endpoint.clone(), tls, self.deadline)
     }
@@ -120,9 +122,9 @@ impl Dialer {
         ConnectError::Dial { endpoint: self.endpoint.clone(), source: Arc::new(error) }
     }
 
-    /// A session that is given up must leave nothing behind that the kernel would still deliver: a
-    /// transaction that arrives minutes after its caller looked again could not be told from someone else's.
-    /// So closing resets the connection (lingering for zero seconds) instead of flushing it.
+    /// Sets the linger time to zero, so that closing resets the connection instead of flushing it. Otherwise
+    /// the kernel might deliver a transaction of an abandoned session minutes later, and it would look like
+    /// another writer's.
     fn prepare(&self, stream: &TcpStream) -> Result<(), ConnectError> {
         stream
             .set_nodelay(true)
@@ -140,7 +142,7 @@ impl Dialer {
         let ssl = tls.session().map_err(|error| tls_error(TlsError::Library(error)))?;
         let mut stream = SslStream::new(ssl, stream).map_err(|error| tls_error(TlsError::Library(error)))?;
         match timeout(self.deadline, Pin::new(&mut stream).connect()).await {
-            Ok(Ok(())) => tls.verify(stream.ssl()).map_err(tls_error)?,
+            Ok(Ok(())) => tls.verify(stream.ssl()).map(drop).map_err(tls_error)?,
             Ok(Err(error)) => return Err(tls_error(tls.explain(stream.ssl(), error))),
             Err(_) => {
                 return Err(ConnectError::HandshakeTimedOut {

@@ -23,7 +23,7 @@ use crate::{
     config::XapiConfig,
     error::XapiError,
     pool_task::PoolTask,
-    tls::{TlsConnector, Trust, TrustError},
+    tls::{Trust, TrustError},
 };
 
 /// The capacity of the queue of calls that have not started.
@@ -156,7 +156,7 @@ fn check_trust(config: &XapiConfig) -> Result<(), TrustError> {
         if config.trust == Trust::Observe {
             return Err(TrustError::AnyCertificate);
         }
-        TlsConnector::new(&config.trust)?;
+        config.trust.connector()?;
     }
     Ok(())
 }

@@ -1,11 +1,10 @@
-//! Snapshots that each replica keeps by itself: files as `asterctl snapshot save` writes them, of its own
-//! state.
+//! Periodic snapshots of this replica's state, in the format of `asterctl snapshot save`.
 //!
 //! Every replica keeps its own, so that any disk that survives has them. A state that is in the newest file
-//! already is not written again. The newest file is never removed, however old. [`BackupStanding`] says
+//! already is not written again. The newest file is never removed, however old. [`BackupState`] says
 //! whether they are kept as they should be.
 
-mod standing;
+mod state;
 
 use std::{
     fs, io,
@@ -30,7 +29,7 @@ use crate::{
     clock::Clock,
     config::{DurationText, directory, duration},
 };
-pub use standing::{BackupStanding, check_writable};
+pub use state::{BackupState, check_writable};
 
 /// When files are written, and how long they are kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,7 +110,7 @@ impl Source {
 pub async fn run(
     plan: SnapshotPlan,
     source: Source,
-    standing: watch::Sender<BackupStanding>,
+    standing: watch::Sender<BackupState>,
     mut stopped: watch::Receiver<bool>,
 ) {
     let Some(every) = plan.every else { return };
@@ -160,7 +159,7 @@ struct Kept {
     file: PathBuf,
 }
 
-/// Writes a file whole or not at all, and removes those that are too many or too old.
+/// Writes a file atomically, and removes surplus and expired files.
 fn keep(plan: &SnapshotPlan, backup: &Backup, now: Timestamp) -> anyhow::Result<PathBuf> {
     let shown = plan.dir.display();
     fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: making {shown}"))?;
@@ -214,7 +213,7 @@ pub fn stamp(time: Timestamp) -> String {
     humantime::format_rfc3339_millis(time).to_string().replace(['-', ':'], "")
 }
 
-/// Of a file that this module wrote.
+/// The time of a snapshot file that this module wrote.
 fn taken_at(name: &str) -> Option<Timestamp> {
     let text = name.strip_suffix(".snapshot")?;
     let (day, time) = text.split_once('T')?;

@@ -1,7 +1,8 @@
-//! What this node shows and whom it trusts: read from files, and read again while it runs.
+//! This node's certificates, keys and trusted CAs, which are reloaded from their files while it runs.
 //!
-//! Owns the way from files to what the port, the other replicas, hosts and pools are met with. What does not
-//! fit together is not taken: the old stays in use, and [`Standing`] says why. Warns before something ends.
+//! The port and the connections to replicas, hosts and pools use them. Inconsistent files are not loaded: the
+//! old credentials stay in use, and [`CredentialState`] says why. A warning is logged before a certificate
+//! expires.
 
 mod acceptance;
 mod files;
@@ -26,11 +27,11 @@ use tokio_rustls::rustls::{
 };
 use tracing::{info, warn};
 
-use crate::{admin::AdminForwarder, clock::Clock, pools::HostIdentity, secrets::Keyring};
+use crate::{clock::Clock, peers::PeerClients, pools::HostIdentity, secrets::Keyring};
 
 pub use files::{CredentialFiles, CredentialTexts, HostFiles, TlsTexts};
 
-/// How often a certificate that ends soon is warned about.
+/// The interval between warnings about an expiring certificate.
 const WARN_AGAIN: Duration = Duration::from_secs(24 * 3600);
 
 /// What is made of them.
@@ -38,28 +39,28 @@ pub struct Credentials {
     texts: CredentialTexts,
     /// For the port.
     pub server: Arc<ServerConfig>,
-    /// For sessions with hosts that stand in the configuration of nobody but us.
+    /// For sessions with hosts of static pools.
     pub static_hosts: Option<OvsdbTls>,
     /// For hosts of pools behind a XAPI.
     pub identity: Option<HostIdentity>,
     /// For secrets in the replicated state.
     pub keys: Option<Keyring>,
-    /// What has an end, by the key that names it.
+    /// The certificates, by configuration key.
     certificates: Vec<(&'static str, Certificate)>,
 }
 
-/// What is in use, and why nothing newer is.
+/// The credentials in use, and why newer files are not loaded.
 #[derive(Clone)]
-pub struct Standing {
+pub struct CredentialState {
     pub credentials: Arc<Credentials>,
     pub problem: Option<String>,
 }
 
 impl Credentials {
-    /// Puts together what was read, for this node.
+    /// Validates and combines this node's files.
     ///
     /// # Errors
-    /// What does not fit, by its key.
+    /// A file is invalid; the error names its configuration key.
     pub fn new(node: NodeId, texts: CredentialTexts) -> anyhow::Result<Self> {
         let own = Certificate::from_pem("tls.cert", &texts.tls.certificate)?;
         if own.holder() != Holder::Node(node) {
@@ -117,19 +118,18 @@ impl Credentials {
         TlsPeers::new(&self.texts.tls.ca, &self.texts.tls.certificate, &self.texts.tls.key)
     }
 
-    /// For calls to other replicas on somebody's behalf.
+    /// For admin calls to other replicas.
     pub fn security(&self) -> Security {
         let TlsTexts { ca, certificate, key } = self.texts.tls.clone();
         Security::MutualTls { ca_pem: ca, cert_pem: certificate, key_pem: key }
     }
 
-    /// When the node's own certificate ends, in seconds since the Unix epoch.
+    /// When the node's own certificate expires, in seconds since the Unix epoch.
     pub fn ends(&self) -> i64 {
         self.certificates.first().map_or(0, |(_, own)| own.ends())
     }
 
-    /// When each certificate ends, in seconds since the Unix epoch, by the key that names it; of several in a
-    /// file the first.
+    /// The earliest expiry in each file, by configuration key, in seconds since the Unix epoch.
     pub fn all_ends(&self) -> BTreeMap<&'static str, i64> {
         let mut ends = BTreeMap::new();
         for (key, certificate) in &self.certificates {
@@ -159,7 +159,7 @@ impl Credentials {
         &self.texts.exposed
     }
 
-    /// What ends soon or has ended, in words; `now` in seconds since the Unix epoch.
+    /// Messages about expiring and expired certificates; `now` is in seconds since the Unix epoch.
     pub fn ending(&self, now: i64) -> Vec<String> {
         let ending = self.certificates.iter().filter(|(_, certificate)| certificate.ends_soon(now));
         let told = ending.map(|(key, certificate)| match certificate.days_left(now) {
@@ -170,8 +170,8 @@ impl Credentials {
     }
 }
 
-impl Standing {
-    /// What an operator should look at; empty when all is well. `now` in seconds since the Unix epoch.
+impl CredentialState {
+    /// Problems that need an operator. `now` is in seconds since the Unix epoch.
     pub fn alarms(&self, now: i64) -> Vec<String> {
         let mut alarms = self.credentials.warnings(now);
         alarms.extend(
@@ -183,18 +183,18 @@ impl Standing {
     }
 }
 
-/// Looks after the files while the node runs.
-pub struct Keeper {
+/// Reloads the files while the node runs.
+pub struct Reloader {
     pub node: NodeId,
     pub files: CredentialFiles,
     pub every: Duration,
     pub peers: Arc<TlsPeers>,
-    pub forwarder: AdminForwarder,
+    pub clients: PeerClients,
     pub clock: Clock,
-    pub standing: watch::Sender<Standing>,
+    pub state: watch::Sender<CredentialState>,
 }
 
-impl Keeper {
+impl Reloader {
     /// Until it is stopped.
     pub async fn run(self, mut stopped: watch::Receiver<bool>) {
         let mut looks = interval(self.every);
@@ -205,15 +205,14 @@ impl Keeper {
                 _ = looks.tick() => {}
                 _ = stopped.wait_for(|stopped| *stopped) => return,
             }
-            let problem = self.look().await.err().map(|error| format!("{error:#}"));
-            // Files are replaced one by one: what does not fit at one look and does at the next is no
-            // problem.
+            let problem = self.reload().await.err().map(|error| format!("{error:#}"));
+            // Files are replaced one by one, so a mismatch counts only if the next check finds it too.
             let is_lasting = problem == suspected;
             if is_lasting {
-                self.tell(problem.clone());
+                self.report_problem(problem.clone());
             }
             suspected = problem;
-            let ending = self.standing.borrow().credentials.ending(self.now());
+            let ending = self.state.borrow().credentials.ending(self.now());
             let is_due = warned.is_none_or(|warned| warned.elapsed() >= WARN_AGAIN);
             if !ending.is_empty() && is_due {
                 warn!(
@@ -226,12 +225,12 @@ impl Keeper {
     }
 
     /// Takes up what is new.
-    async fn look(&self) -> anyhow::Result<()> {
+    async fn reload(&self) -> anyhow::Result<()> {
         let files = self.files.clone();
         let texts =
             tokio::task::spawn_blocking(move || files.read()).await.context("reading was interrupted")??;
         let (are_certificates_same, are_keys_same, is_exposure_same) = {
-            let known = &self.standing.borrow().credentials.texts;
+            let known = &self.state.borrow().credentials.texts;
             let are_certificates_same = known.tls == texts.tls && known.hosts == texts.hosts;
             (are_certificates_same, known.keys == texts.keys, known.exposed == texts.exposed)
         };
@@ -243,7 +242,7 @@ impl Keeper {
             info!(keys = ?credentials.keys, "cluster keys reloaded");
         }
         if are_certificates_same {
-            self.standing.send_replace(Standing { credentials: Arc::new(credentials), problem: None });
+            self.state.send_replace(CredentialState { credentials: Arc::new(credentials), problem: None });
             return Ok(());
         }
         if let Some(problem) = validity::unusable(&credentials.certificates, self.now()) {
@@ -251,22 +250,22 @@ impl Keeper {
         }
         let TlsTexts { ca, certificate, key } = &credentials.texts.tls;
         self.peers.update_credentials(ca, certificate, key)?;
-        self.forwarder.update_credentials(credentials.security());
+        self.clients.update_credentials(credentials.security());
         info!(days_left = (credentials.ends() - self.now()) / asterism_pki::DAY, "certificates reloaded");
-        self.standing.send_replace(Standing { credentials: Arc::new(credentials), problem: None });
+        self.state.send_replace(CredentialState { credentials: Arc::new(credentials), problem: None });
         Ok(())
     }
 
-    /// Says what is wrong, once.
-    fn tell(&self, problem: Option<String>) {
-        self.standing.send_if_modified(|standing| {
-            if standing.problem == problem {
+    /// Reports each problem once.
+    fn report_problem(&self, problem: Option<String>) {
+        self.state.send_if_modified(|state| {
+            if state.problem == problem {
                 return false;
             }
             if let Some(problem) = &problem {
                 warn!(problem, "certificates and keys not reloaded: the old ones stay in use");
             }
-            standing.problem = problem;
+            state.problem = problem;
             true
         });
     }

@@ -1,15 +1,14 @@
-//! Secrets of the replicated state: sealed with a key of the cluster before they enter the log, and opened
-//! where they are used.
+//! Encrypts (seals) secrets with a cluster key before they enter the log, and decrypts (opens) them for use.
 //!
-//! The keys are in a file that every replica's configuration names, and nowhere else: not in the log, not in
-//! snapshots, not on the wire. AES-256-GCM (NIST SP 800-38D) with a random nonce; whose a secret is
-//! ([`SecretOwner`]) is authenticated beside the text, so that one pool's password, copied into another's
-//! record, opens nothing. What [`Secret`], [`ClusterKey`] and [`Keyring`] hold never shows in a log.
+//! The keys are only in a file that every replica's configuration names: not in the log, in snapshots or on
+//! the wire. The cipher is AES-256-GCM (NIST SP 800-38D) with a random nonce. The [`SecretOwner`] is the
+//! associated data, so a password that is copied to another pool can't be decrypted. [`Secret`],
+//! [`ClusterKey`] and [`Keyring`] never print their content.
 
 use std::{fmt, fs, path::Path, sync::Arc};
 
 use anyhow::{Context as _, bail};
-use asterism_model::{SealedSecret, SecretOwner, text};
+use asterism_model::{SealedSecret, SecretOwner, hex, text};
 use asterism_pki::files::require_private;
 use openssl::{
     error::ErrorStack,
@@ -21,8 +20,8 @@ use zeroize::Zeroizing;
 
 /// Of AES-256, in bytes.
 const KEY: usize = 32;
-/// What GCM takes without hashing it first. Random nonces repeat after some 2^48 sealings; a cluster makes
-/// one for each change of a password.
+/// The nonce length that GCM uses without hashing. Random nonces repeat after about 2^48 encryptions; a
+/// cluster does one for each change of a password.
 const NONCE: usize = 12;
 /// GCM's longest, which all of its promises are made for.
 const TAG: usize = 16;
@@ -91,7 +90,7 @@ impl Keyring {
     /// only.
     ///
     /// # Errors
-    /// What is wrong with the file. Its content is not told.
+    /// The file is invalid. The error omits its content.
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let shown = path.display();
         require_private(path)?;
@@ -156,17 +155,17 @@ impl fmt::Debug for Keyring {
 
 impl ClusterKey {
     fn parse(digits: &str) -> Option<Self> {
-        let bytes = unhex(digits).map(Zeroizing::new)?;
+        let bytes = hex::decode(digits).map(Zeroizing::new)?;
         <[u8; KEY]>::try_from(bytes.as_slice()).ok().map(Self::new)
     }
 
     fn new(key: [u8; KEY]) -> Self {
         let key = Zeroizing::new(key);
-        let id = hex(&sha256(&*key)[..4]);
+        let id = hex::encode(&sha256(&*key)[..4]);
         Self { key: Arc::new(key), id }
     }
 
-    /// Which key it is: the first 8 hexadecimal digits of its SHA-256. Tells nothing of the key.
+    /// The first 8 hexadecimal digits of the key's SHA-256. They do not reveal the key.
     pub fn id(&self) -> &str {
         &self.id
     }
@@ -179,19 +178,18 @@ impl ClusterKey {
         self.seal_with(nonce, owner, secret)
     }
 
-    /// Seals what another key had sealed as `before`. The nonce stays: whoever tells a secret from the one
-    /// before it by its nonce sees the same one. No nonce may come twice with one key, and this is another
-    /// key.
+    /// Encrypts a secret that another key had encrypted as `before`. The nonce stays, because it identifies
+    /// the secret. This is safe: a nonce must be unique only per key.
     ///
     /// # Errors
-    /// `before` is no sealed text.
+    /// `before` is malformed.
     pub fn reseal(
         &self,
         owner: SecretOwner,
         before: &SealedSecret,
         secret: &Secret,
     ) -> Result<SealedSecret, SecretError> {
-        let sealed = unhex(&before.sealed).ok_or(SecretError::Damaged)?;
+        let sealed = hex::decode(&before.sealed).ok_or(SecretError::Damaged)?;
         let nonce = sealed.first_chunk::<NONCE>().ok_or(SecretError::Damaged)?;
         self.seal_with(*nonce, owner, secret)
     }
@@ -212,11 +210,11 @@ impl ClusterKey {
             &mut tag,
         )?;
         let sealed = [nonce.as_slice(), &text, &tag].concat();
-        Ok(SealedSecret { key: self.id.clone(), sealed: hex(&sealed) })
+        Ok(SealedSecret { key: self.id.clone(), sealed: hex::encode(&sealed) })
     }
 
     fn open(&self, owner: SecretOwner, secret: &SealedSecret) -> Result<Secret, SecretError> {
-        let sealed = unhex(&secret.sealed).ok_or(SecretError::Damaged)?;
+        let sealed = hex::decode(&secret.sealed).ok_or(SecretError::Damaged)?;
         let (nonce, rest) = sealed.split_at_checked(NONCE).ok_or(SecretError::Damaged)?;
         let text = rest.len().checked_sub(TAG).ok_or(SecretError::Damaged)?;
         let (text, tag) = rest.split_at(text);
@@ -232,18 +230,6 @@ impl fmt::Debug for ClusterKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ClusterKey({})", self.id)
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-fn unhex(text: &str) -> Option<Vec<u8>> {
-    let is_hex = text.len().is_multiple_of(2) && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-    if !is_hex {
-        return None;
-    }
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).ok()).collect()
 }
 
 #[cfg(test)]
@@ -286,7 +272,8 @@ mod tests {
         assert_eq!(ring(&[2]).open(POOL, &after).unwrap(), Secret::new("hunter2"));
     }
 
-    /// As the first version sealed it, which knew pools' passwords alone; made with another implementation.
+    /// The format of the first version, which encrypted only pools' passwords; created with another
+    /// implementation.
     #[test]
     fn a_password_of_the_first_version_opens() {
         let sealed = "000000000000000000000000d740f6a81049318897d98fff546111d70e54b09709d788".to_owned();
@@ -337,7 +324,7 @@ mod tests {
             "{shown}"
         );
         let stored = serde_json::to_string(&sealed).unwrap();
-        assert!(!stored.contains("hunter2") && !stored.contains(&hex(b"hunter2")), "{stored}");
+        assert!(!stored.contains("hunter2") && !stored.contains(&hex::encode(b"hunter2")), "{stored}");
     }
 
     #[test]

@@ -26,9 +26,9 @@ enum Reach {
     NotSent,
     /// The replica refuses this client's certificate, as any other would: nothing was taken in.
     TurnedAway,
-    /// Sent, and no word from the replica.
+    /// The request was sent, and the replica did not answer.
     NotAnswered,
-    /// The replica itself told of the failure.
+    /// The replica itself reported the failure.
     Answered,
 }
 
@@ -36,10 +36,10 @@ enum Reach {
 pub(super) enum Verdict {
     /// Every replica would say the same, or asking again is not safe.
     Final(Failure),
-    /// Ask the leader, who is at that address.
+    /// Ask the leader at this address.
     Ask(String),
     /// Ask the new leader, even if it was asked before it led.
-    AskAnew(String),
+    AskAgain(String),
     TryNext,
 }
 
@@ -60,10 +60,11 @@ impl Attempted {
             return Self::of_certificates(problem);
         }
         let failure = Failure::from_status(status);
-        // A request that is too large, or one too many, is refused at the door: no service saw it.
-        let is_at_the_door = matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted);
-        let is_told = is_at_the_door || !failure.reason.is_empty();
-        let reach = if is_told { Reach::Answered } else { Reach::NotAnswered };
+        // The server refuses a request that is too large, or exceeds its limit of requests, before any
+        // service sees it.
+        let is_over_limit = matches!(status.code(), Code::OutOfRange | Code::ResourceExhausted);
+        let is_from_replica = is_over_limit || !failure.reason.is_empty();
+        let reach = if is_from_replica { Reach::Answered } else { Reach::NotAnswered };
         Self { failure, reach }
     }
 
@@ -80,21 +81,27 @@ impl Attempted {
         if self.may_have_happened() && retry == Retry::Unsafe {
             return Verdict::Final(Failure { class: Class::OutcomeUnknown, ..self.failure.clone() });
         }
-        let is_told = self.reach == Reach::Answered;
+        let is_from_replica = self.reach == Reach::Answered;
         match (self.failure.class, &self.failure.leader) {
+            // The pool is unavailable, not the replica. Every replica would ask the same leader.
+            (Class::Unavailable, _) if self.failure.is(Reason::LabelsUnknown) => {
+                Verdict::Final(self.failure.clone())
+            }
             (Class::Unavailable, Some(leader)) => Verdict::Ask(leader.clone()),
             (Class::Unavailable, None) => Verdict::TryNext,
             // The session expired: another replica knows no more of it.
             (Class::OutcomeUnknown, _) if self.failure.is(Reason::UnknownSession) => {
                 Verdict::Final(self.failure.clone())
             }
-            (Class::OutcomeUnknown, Some(leader)) => Verdict::AskAnew(leader.clone()),
+            (Class::OutcomeUnknown, Some(leader)) => Verdict::AskAgain(leader.clone()),
             (Class::OutcomeUnknown, None) => Verdict::TryNext,
             // It may be a node that waits to join a cluster in which others answer. It has heard of no
             // change, either.
-            (Class::Refused, _) if is_told && self.failure.is(Reason::NotInitialised) => Verdict::TryNext,
+            (Class::Refused, _) if is_from_replica && self.failure.is(Reason::NotInitialised) => {
+                Verdict::TryNext
+            }
             // One replica's certificate may be bad and the next one's good; but what a replica says is final.
-            (Class::NotPermitted, _) if !is_told => Verdict::TryNext,
+            (Class::NotPermitted, _) if !is_from_replica => Verdict::TryNext,
             (Class::NotPermitted | Class::Refused | Class::NotFound | Class::Internal, _) => {
                 Verdict::Final(self.failure.clone())
             }
@@ -161,12 +168,12 @@ impl Client {
     }
 }
 
-/// For eyes: what is left of a deadline has nanoseconds.
+/// Rounds for display: the rest of a deadline has nanoseconds.
 fn rounded(time: Duration) -> String {
     format!("{} ms", time.as_millis())
 }
 
-/// What became of a call's attempts: the last failure at each address.
+/// The last failure of a call at each address.
 #[derive(Debug, Default)]
 pub(super) struct History {
     last: BTreeMap<String, Known>,
@@ -180,9 +187,9 @@ struct Known {
 }
 
 impl History {
-    /// What tells less than what is known does not replace it: a connection that is refused for its
-    /// certificate may also just break under the request, as the alert and the request cross; and a replica
-    /// that said why it can't may, asked again with little time left, say nothing.
+    /// A less informative failure does not replace a known one. A connection that is refused for its
+    /// certificate may also just break, if the TLS alert and the request cross. A replica that gave a reason
+    /// may not answer a retry with little time left.
     pub fn add(&mut self, address: String, attempted: Attempted) {
         self.may_have_happened |= attempted.may_have_happened();
         let Attempted { failure, reach } = attempted;
@@ -211,12 +218,12 @@ impl History {
     }
 
     /// What became of the last attempt at each address.
-    pub fn told(&self) -> String {
+    pub fn describe(&self) -> String {
         let told = self.last.iter().map(|(address, known)| format!("{address}: {}", known.failure));
         told.collect::<Vec<_>>().join("; ")
     }
 
-    /// What all replicas that were asked say alike: there is no cluster.
+    /// The failure if all replicas that were asked report that there is no cluster.
     pub fn no_cluster(&self) -> Option<Failure> {
         let is_said = |known: &Known| known.failure.is(Reason::NotInitialised);
         let is_certain = !self.may_have_happened && self.last.values().all(is_said);
@@ -247,7 +254,7 @@ impl History {
                 format!("no replica could do it within {timeout:?}")
             }
         };
-        Failure { reason, ..Failure::local(class, format_args!("{what} ({})", self.told())) }
+        Failure { reason, ..Failure::local(class, format_args!("{what} ({})", self.describe())) }
     }
 }
 
@@ -283,15 +290,16 @@ mod tests {
     #[test]
     fn silence_does_not_make_what_a_replica_said_forgotten() {
         let said = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
-        let told = |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };
+        let attempt =
+            |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };
         let history = |last| {
             let mut history = History::default();
-            history.add("a".into(), told("no quorum", Reach::Answered));
+            history.add("a".into(), attempt("no quorum", Reach::Answered));
             history.add("a".into(), last);
             history
         };
-        assert!(said(history(told("no answer", Reach::NotAnswered))).contains("no quorum"));
-        assert!(said(history(told("refused", Reach::NotSent))).contains("refused"), "it has gone since");
-        assert!(said(history(told("starting", Reach::Answered))).contains("starting"));
+        assert!(said(history(attempt("no answer", Reach::NotAnswered))).contains("no quorum"));
+        assert!(said(history(attempt("refused", Reach::NotSent))).contains("refused"), "it has gone since");
+        assert!(said(history(attempt("starting", Reach::Answered))).contains("starting"));
     }
 }

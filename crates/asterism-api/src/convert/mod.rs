@@ -1,8 +1,8 @@
-//! Between messages and the model's nouns.
+//! Converts between messages and the model's types.
 //!
-//! Into the model everything is checked, and an error names the field and what would be valid; no bytes make
-//! it panic. Out of the model nothing fails. What a message can't hold (live status, links) is left empty for
-//! the server to add.
+//! Conversions into the model check everything and never panic; an error names the field and the valid
+//! values. Conversions out of the model never fail. They leave live status and links empty for the server to
+//! add.
 
 mod audit;
 mod enums;
@@ -26,7 +26,7 @@ pub use audit::{denied_from_proto, list_audit};
 pub use enums::Mirror;
 pub use event::event;
 pub use host::{find_host, host, list_hosts, list_pools, pool};
-pub use network::{find_network, list_networks, network};
+pub use network::{change_to_proto, find_network, list_networks, network, spec_to_proto};
 pub use operation::{operation_from_request, operation_to_proto, request_id_from_proto, request_id_to_proto};
 pub use receipt::{effect_of, receipt};
 pub use settings::{secrets, settings};

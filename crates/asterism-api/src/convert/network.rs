@@ -1,4 +1,4 @@
-//! Networks: what is asked for, and what is kept.
+//! Converts networks and requests for networks.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec
     })
 }
 
-pub(super) fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
+pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
     v1::CreateNetwork {
         name: spec.name.to_string(),
         encapsulation: v1::Encapsulation::from(spec.encapsulation).into(),
@@ -39,6 +39,7 @@ pub(super) fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
         detection: v1::Detection::from(spec.detection).into(),
         is_encrypted: spec.is_encrypted,
         authentication: v1::Authentication::from(spec.authentication).into(),
+        xapi_networks: BTreeMap::new(),
     }
 }
 
@@ -64,7 +65,7 @@ pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<NetworkCh
     })
 }
 
-pub(super) fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetwork {
+pub fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetwork {
     let preferences = change.prefer_hosts.iter();
     v1::UpdateNetwork {
         network: network.to_string(),
@@ -82,6 +83,7 @@ pub(super) fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::Upd
             .authentication
             .map_or(v1::Authentication::Unspecified, v1::Authentication::from)
             .into(),
+        xapi_networks: BTreeMap::new(),
     }
 }
 
@@ -172,7 +174,7 @@ fn host_name(state: &NetworkState, id: HostId) -> String {
 /// The networks that a request asks for, by name.
 ///
 /// # Errors
-/// It names one that is not there, or no name at all.
+/// The name is unknown or malformed.
 pub fn list_networks<'a>(
     state: &'a NetworkState,
     name: Option<&String>,
@@ -188,7 +190,7 @@ pub fn list_networks<'a>(
 /// The network of that name.
 ///
 /// # Errors
-/// The refusal that a write of it would meet: it tells the names that are there.
+/// There is no such network. The refusal lists the existing names, as for a write.
 pub fn find_network<'a>(state: &'a NetworkState, name: &Name) -> Result<&'a PrivateNetwork, Refusal> {
     state.network_named(name).ok_or_else(|| Refusal::UnknownNetwork {
         name: name.clone(),

@@ -22,7 +22,7 @@ pub(super) struct Replica {
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
 impl Replica {
-    /// Takes the next fault of the script. What is left of it happens after the call's work is done.
+    /// Applies the next fault of the script, or returns it if it takes effect after the call's work.
     async fn admit(&self, method: &'static str) -> Result<Option<Fault>, Status> {
         let fault = {
             let mut script = self.script.lock().unwrap_or_else(PoisonError::into_inner);
@@ -190,8 +190,12 @@ impl v1::Admin for Replica {
     }
 
     async fn write(&self, request: Request<v1::WriteRequest>) -> Result<Response<v1::Receipt>, Status> {
-        let request = request.into_inner();
+        let mut request = request.into_inner();
+        let ignores_labels = self.script.lock().unwrap_or_else(PoisonError::into_inner).ignores_labels;
         self.answer("write", |shared| {
+            if !ignores_labels {
+                pool::resolve_labels(shared, &mut request)?;
+            }
             let operation = convert::operation_from_request(&request)?;
             let request_id = request.request_id.map(convert::request_id_from_proto);
             let (index, reply) = shared.apply(request_id, operation);

@@ -1,9 +1,8 @@
 //! The one verb: how a committed command changes the state.
 //!
-//! Total and deterministic: reads no clock, randomness, environment or hash order, and panics on no entry,
-//! since a panic here would stop every replica at the same entry for ever. A refused command changes nothing
-//! but time, its session and the audit trail. No policy: who becomes center is decided by the planner and
-//! only checked here.
+//! `apply` is total and deterministic. It reads no clock, randomness, environment or hash order. It never
+//! panics, since that would stop every replica at the same entry permanently. A refused command changes only
+//! the time, its session and the audit trail. The planner chooses centers; `apply` only checks the choice.
 
 mod adoption;
 mod audit;
@@ -99,15 +98,15 @@ impl NetworkState {
             }
             Operation::AddHost { pool, host } => self.add_host(pool, host),
             Operation::UpdateHost { host, change } => self.change_host(host, change),
-            Operation::EnableHost { host } => self.enable_host(host),
-            Operation::DisableHost { host } => self.disable_host(host),
+            Operation::EnableHost { host } => self.undrain_host(host),
+            Operation::DisableHost { host } => self.drain_host(host),
             Operation::RemoveHost { host, force } => self.remove_host(host, *force),
             Operation::ForgetHost { host, epoch } => self.forget_host(*host, *epoch),
             Operation::RecordUplinks { host, epoch, uplinks } => self.record_uplinks(*host, *epoch, *uplinks),
             Operation::RecordGuard { host, epoch, guard, certificate } => {
                 self.record_guard(*host, *epoch, *guard, certificate.as_ref())
             }
-            Operation::TurnTunnelKeys { secret, is_first } => Ok(self.turn_tunnel_keys(secret, *is_first)),
+            Operation::TurnTunnelKeys { secret, is_first } => Ok(self.rotate_tunnel_keys(secret, *is_first)),
             Operation::ReportDivergence { node, epoch, index } => {
                 self.report_divergence(*node, *epoch, *index)
             }
@@ -171,7 +170,7 @@ impl NetworkState {
         Ok(Effect::Epoch(epoch))
     }
 
-    /// Changes nothing but the story.
+    /// Only adds an event.
     fn report_divergence(&mut self, node: NodeId, epoch: u64, index: u64) -> Applied {
         self.require_epoch(epoch)?;
         self.record(EventKind::ReplicaDiverged { node, index });
@@ -186,7 +185,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    fn turn_tunnel_keys(&mut self, secret: &SealedSecret, is_first: bool) -> Effect {
+    fn rotate_tunnel_keys(&mut self, secret: &SealedSecret, is_first: bool) -> Effect {
         let is_kept = is_first && self.tunnel_secret.is_some();
         if !is_kept && self.tunnel_secret.as_ref() != Some(secret) {
             self.tunnel_secret = Some(secret.clone());
@@ -220,13 +219,13 @@ impl NetworkState {
     fn raise_level(&mut self, level: FeatureLevel) -> Applied {
         if level > self.level {
             self.level = level;
-            self.note_carriers();
+            self.mark_pools_in_use();
             self.record(EventKind::LevelRaised { level });
         }
         Ok(Effect::Done)
     }
 
-    /// No change of intent: what is sealed stays the same.
+    /// The intent does not change: the plain texts stay the same.
     fn reseal_secrets(&mut self, key_id: &str, resealed: &[ResealedSecret]) -> Applied {
         for secret in self.secrets_mut() {
             if let Some(ResealedSecret { after, .. }) = resealed.iter().find(|one| one.before == *secret) {

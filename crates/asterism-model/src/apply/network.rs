@@ -7,17 +7,15 @@ use std::{
 
 use super::{Applied, exhausted};
 use crate::{
-    Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name, NetworkChange,
-    NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId, PrivateNetwork,
-    Refusal, Shape, Transport, TransportName, Vni, target::MAX_ID,
+    ETHERNET_MTU, Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name,
+    NetworkChange, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId,
+    PrivateNetwork, Refusal, Shape, Transport, TransportName, Vni, target::MAX_ID,
 };
 
 /// Four times the largest installation that is measured.
 const MAX_NETWORKS: usize = 4096;
 /// Every IPv4 host must take packets of this size (RFC 791 §3.1).
 const MIN_MTU: u16 = 576;
-/// The usual MTU of Ethernet, which VMs and most transports have.
-pub(super) const ETHERNET_MTU: u16 = 1500;
 
 impl NetworkState {
     pub(super) fn create_network(&mut self, spec: &NetworkSpec) -> Applied {
@@ -62,7 +60,7 @@ impl NetworkState {
         self.last_network = id.0;
         self.bump();
         self.networks.insert(id, network);
-        self.note_carriers();
+        self.mark_pools_in_use();
         self.record(EventKind::NetworkCreated { network: spec.name.clone() });
         Ok(Effect::Network(id))
     }
@@ -119,7 +117,7 @@ impl NetworkState {
         self.check_fit(&network, self.hosts_in(&network))?;
         network.revision = self.bump();
         self.networks.insert(network.id, network);
-        self.note_carriers();
+        self.mark_pools_in_use();
         self.record(EventKind::NetworkUpdated { network: name.clone() });
         Ok(Effect::Done)
     }
@@ -134,7 +132,7 @@ impl NetworkState {
     }
 
     /// Notes which pools carry networks; see [`XapiPool::has_carried`](crate::XapiPool::has_carried).
-    pub(super) fn note_carriers(&mut self) {
+    pub(super) fn mark_pools_in_use(&mut self) {
         if self.level < FeatureLevel::POOLS_REMEMBER {
             return;
         }
@@ -382,7 +380,7 @@ impl NetworkState {
     }
 }
 
-/// What is left of a transport's MTU for a VM's IP packets.
+/// The part of a transport's MTU that remains for a VM's IP packets.
 fn inner_mtu(transport: Transport, network: &PrivateNetwork) -> u16 {
     transport.mtu.saturating_sub(network.overhead(transport.address))
 }

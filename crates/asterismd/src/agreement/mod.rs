@@ -1,14 +1,11 @@
-//! Whether the replicas agree: digests of their states after the same entries are compared as long as they
-//! run.
+//! Continuously compares the digests of the replicas' states at the same log index.
 //!
-//! Equal history has to give equal state; where it does not (memory that flips bits, a disk that lies, a
-//! program that is wrong), a replica must not go on to answer, least of all lead. [`Digests`] remembers this
-//! replica's, [`judge`] compares them with the others', and the task carries the verdict out: a replica that
-//! finds itself in the minority leaves a note in its data directory and ends the process; one that sees
-//! another in the minority tells of it. Where there is no majority, or versions differ, nobody ends: that is
-//! for people.
+//! The same log must give the same state. If it does not, because of faulty memory, a faulty disk or a bug,
+//! the replica must not answer or lead. [`Digests`] keeps this replica's digests, and [`judge`] compares them
+//! with the others'. A replica in the minority writes a marker file to its data directory and exits; the
+//! others report it. If there is no majority, or versions differ, no replica exits, and an operator must
+//! decide.
 
-mod digests;
 mod judge;
 mod note;
 
@@ -23,24 +20,24 @@ use tokio::{
 };
 use tracing::{debug, error, warn};
 
-pub use digests::Digests;
-pub use judge::{Agreement, Told, judge};
+pub use judge::{Agreement, ReplicaDigests, judge};
 pub use note::{check, leave};
 
-use crate::admin::AdminService;
+use crate::{
+    consensus::Consensus,
+    status::{Digests, Statuses},
+};
 
-/// Between two looks at this replica's own state.
-const LOOK: Duration = Duration::from_secs(1);
+/// The interval for checking this replica's own state.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The same just after the start, until the clocks were compared: who leads after a cold start needs the
 /// time.
-const FIRST_LOOK: Duration = Duration::from_millis(100);
-const FIRST_LOOKS: Tick = Tick(3000);
+const STARTUP_INTERVAL: Duration = Duration::from_millis(100);
+const STARTUP_PERIOD: Tick = Tick(3000);
 /// Between two comparisons. The first one comes as soon as there is something to compare.
 const COMPARE: Duration = Duration::from_secs(10);
-/// How long the log may take for the word about another replica.
-const DEADLINE: Duration = Duration::from_secs(5);
 
-/// What the last comparison said, for metrics.
+/// The result of the last comparison, for metrics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Compared {
     /// At the last entry at which replicas could be compared; 0 before.
@@ -49,25 +46,25 @@ pub struct Compared {
     pub odd: Vec<NodeId>,
 }
 
-/// Compares until this replica turns out to be the odd one: then it returns the sentence with which the
-/// process ends.
+/// Compares until this replica differs from the majority, and then returns the exit message.
 pub async fn run(
-    service: AdminService,
+    consensus: Consensus,
+    statuses: Statuses,
     digests: Digests,
     compared: watch::Sender<Compared>,
     data_dir: PathBuf,
 ) -> String {
-    let mut told: BTreeMap<NodeId, u64> = BTreeMap::new();
+    let mut reported: BTreeMap<NodeId, u64> = BTreeMap::new();
     let mut next = Instant::now();
     loop {
-        let is_new = !service.clock.is_compared() && service.clock.tick() < FIRST_LOOKS;
-        sleep(if is_new { FIRST_LOOK } else { LOOK }).await;
-        digests.look(&service.replica).await;
+        let is_new = !consensus.clock.is_compared() && consensus.clock.tick() < STARTUP_PERIOD;
+        sleep(if is_new { STARTUP_INTERVAL } else { CHECK_INTERVAL }).await;
+        digests.update(&consensus.replica).await;
         if Instant::now() < next {
             continue;
         }
-        let seen = ask_all(&service).await;
-        let verdict = judge(service.node, &seen);
+        let seen = ask_all(&statuses).await;
+        let verdict = judge(consensus.node, &seen);
         debug!(?verdict, "compared");
         match verdict {
             Agreement::Unknown => {}
@@ -76,7 +73,7 @@ pub async fn run(
                 compared.send_replace(Compared { index, odd: Vec::new() });
             }
             Agreement::OddOneOut { index } => {
-                compared.send_replace(Compared { index, odd: vec![service.node] });
+                compared.send_replace(Compared { index, odd: vec![consensus.node] });
                 error!(index, "this replica's state differs from the majority's");
                 return leave(&data_dir, index);
             }
@@ -85,8 +82,9 @@ pub async fn run(
                 compared.send_replace(Compared { index, odd: odd.clone() });
                 warn!(index, ?odd, "states of replicas differ");
                 for node in odd {
-                    if told.get(&node) != Some(&index) && tell(&service, node, index).await {
-                        told.insert(node, index);
+                    if reported.get(&node) != Some(&index) && report_divergence(&consensus, node, index).await
+                    {
+                        reported.insert(node, index);
                     }
                 }
             }
@@ -94,26 +92,25 @@ pub async fn run(
     }
 }
 
-/// Every replica's digests that can be had, this one's among them. A node that is no member yet has nobody to
-/// differ from.
-async fn ask_all(service: &AdminService) -> BTreeMap<NodeId, Told> {
-    let told = service.ask_members().await.into_iter().map(|(peer, answer)| {
+/// The digests of all members, including this one. Empty on a node that is not a member yet.
+async fn ask_all(statuses: &Statuses) -> BTreeMap<NodeId, ReplicaDigests> {
+    let reported = statuses.ask_members().await.into_iter().map(|(peer, answer)| {
         if let Err(why) = &answer {
             debug!(node = %peer.node, why, "not compared");
         }
-        (peer.node, answer.map(Told::from).unwrap_or_default())
+        (peer.node, answer.map(ReplicaDigests::from).unwrap_or_default())
     });
-    told.collect()
+    reported.collect()
 }
 
-/// Writes it into the cluster's story, if this replica leads.
-async fn tell(service: &AdminService, node: NodeId, index: u64) -> bool {
-    if !service.replica.watch_leadership().borrow().is_leader {
+/// Records the divergence as an event, if this replica leads.
+async fn report_divergence(consensus: &Consensus, node: NodeId, index: u64) -> bool {
+    if !consensus.replica.watch_leadership().borrow().is_leader {
         return false;
     }
-    let epoch = service.replica.read_stale().state.epoch();
+    let epoch = consensus.state().epoch();
     let report = Operation::ReportDivergence { node, epoch, index };
-    match service.replica.propose(report, None, service.clock.wall(), DEADLINE).await {
+    match consensus.propose(report).await {
         Ok(_) => true,
         Err(failed) => {
             warn!(%failed, %node, "the divergence was not reported");
@@ -122,7 +119,7 @@ async fn tell(service: &AdminService, node: NodeId, index: u64) -> bool {
     }
 }
 
-impl From<v1::ReplicaStatus> for Told {
+impl From<v1::ReplicaStatus> for ReplicaDigests {
     fn from(status: v1::ReplicaStatus) -> Self {
         let digests = status.digests.into_iter().map(|digest| (digest.index, digest.digest));
         let version = format!("{}, level {}", status.version, status.feature_level);

@@ -18,7 +18,7 @@ use tracing::{Instrument, debug, info, info_span, warn};
 
 use crate::{
     clock::Clock,
-    metrics::Counters,
+    counters::Counters,
     pools::{HostIdentity, HostTrust, trust_of_host},
     traces::Step,
 };
@@ -140,9 +140,9 @@ impl Lanes {
             return Ok(self.config.clone());
         };
         let trust = match trust {
-            HostTrust::Certificate(fingerprint) => Trust::Pinned(fingerprint.into()),
+            HostTrust::Certificate(fingerprint) => Trust::Pinned(fingerprint),
             HostTrust::Authority(pem) => Trust::Authority { pem: pem.as_bytes().to_owned() },
-            HostTrust::Untold => {
+            HostTrust::Unreported => {
                 return Err(
                     "its pool does not list its certificate: give the CA that signed the certificates of the pool's \
                     hosts (`asterctl pool update --xapi-ca`)"

@@ -16,7 +16,7 @@ use tokio::{
 };
 use tracing::{Instrument, Span, debug, info, info_span, warn};
 
-use crate::{metrics::Counters, pools::PoolAccess};
+use crate::{counters::Counters, pools::PoolAccess};
 
 /// The sessions of one leadership. Dropping this ends them all.
 pub struct PoolLanes {
@@ -41,7 +41,7 @@ pub struct PoolWatch(Weak<PoolSession>);
 impl PoolWatch {
     /// The session's state, and when the pool last answered the request for events; `None` after the session
     /// has ended.
-    pub fn look(&self) -> Option<(PoolSessionState, Option<Instant>)> {
+    pub fn current(&self) -> Option<(PoolSessionState, Option<Instant>)> {
         let session = self.0.upgrade()?;
         let state = session.state().borrow().clone();
         Some((state, session.last_heard()))

@@ -1,10 +1,10 @@
-//! Each host: our session to it, what is written there, its tunnels, and what its BFD costs.
+//! Metrics of each host: session, writes, tunnels and BFD load.
 
 use asterism_model::{BfdState, ObservedHost};
 use asterism_planner::{LaneStatus, Phase, Targets};
 
 use super::{Counters, Sheet};
-use crate::{admin::tunnels, leader::LeadingView};
+use crate::{leader::LeadingView, live::tunnels};
 
 pub(super) fn fill(
     sheet: &mut Sheet,

@@ -1,11 +1,9 @@
-//! What Prometheus reads of a replica: counts that were kept, and the present as it is when it is asked for.
+//! A replica's Prometheus metrics.
 //!
-//! [`Counters`] go along with those who do things and count as they happen. All else (who leads, how hosts
-//! are) is taken from the replica, the replicated state and the leader's view at each scrape, so that it
-//! can't be out of date. Never decides anything. Names follow Prometheus' conventions: base units, `_total`
-//! on what only grows.
+//! [`Counters`] are incremented where the work happens. Everything else is read at each scrape from the
+//! replica, the replicated state and the leader's view, so it is never outdated. Names follow Prometheus'
+//! conventions: base units, and `_total` for counters.
 
-mod counters;
 mod hosts;
 mod http;
 mod machine;
@@ -17,29 +15,28 @@ mod sheet;
 mod tests;
 mod work;
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use asterism_planner::Targets;
 use asterism_raft::{Replica, Role};
 use tokio::sync::watch;
 
-pub use counters::Counters;
 pub use http::{address, serve};
 pub use sheet::{Definition, Sheet};
 
-use crate::{agreement::Compared, clock::Clock, leader::LeaderView, vitals::Vitals};
+use crate::{agreement::Compared, clock::Clock, counters::Counters, leader::LeaderWatch, vitals::Vitals};
 
 /// Where a scrape looks.
 #[derive(Clone)]
 pub struct Metrics {
     pub replica: Replica,
     pub clock: Clock,
-    pub view: watch::Receiver<Arc<LeaderView>>,
+    pub view: LeaderWatch,
     pub counters: Counters,
     pub vitals: Vitals,
-    /// A leader that no majority has answered for longer leads nobody.
+    /// A leader is not ready if no majority has answered it for longer than this.
     pub failover: Duration,
-    /// What the last comparison of replicas said.
+    /// The result of the last comparison of the replicas.
     pub compared: watch::Receiver<Compared>,
 }
 

@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod replica;
+mod transports;
 mod trust;
 mod vms;
 

@@ -1,19 +1,15 @@
-//! One host: whether it lives and how that is known, what the leader does about it, what it is in each of its
-//! networks.
+//! Explains one host: its health with the evidence, the leader's work on it, and its role in each network.
 
 use asterism_api::{convert, v1};
 use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool::Standing};
 use asterism_planner::{Targets, links::Fabric};
 
-use super::{AdminService, finding, statement, way_up};
-use crate::{
-    admin::{bfd, live},
-    leader::LeadingView,
-};
+use super::{Reader, finding, statement, way_up};
+use crate::{admin::read::bfd, leader::LeadingView, live};
 
-impl AdminService {
+impl Reader {
     pub(super) fn explain_host(&self, state: &NetworkState, host: &Host) -> Vec<v1::Finding> {
-        let shown = self.leader_view();
+        let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref();
         let mut findings = Vec::new();
         if let Some(leading) = leading {
@@ -50,7 +46,7 @@ impl AdminService {
     }
 }
 
-/// What an operator asked of the host, where that keeps it from an office.
+/// The operator's request that keeps the host from having roles, if any.
 fn standing(host: &Host) -> Option<&'static str> {
     match host.standing {
         Standing::Enabled => None,
@@ -79,12 +75,12 @@ fn place_in(
         (None, None) => "no place: its pool has no star-center".to_owned(),
     }];
     words.extend(way_up(state, leading, network.id, host.id, &uplinks));
-    let because = office.map(|office| office_findings(state, leading, network, host, office));
+    let because = office.map(|office| role_findings(state, leading, network, host, office));
     finding("place", format!("network {}: {}", network.name, words.join("; ")), because.unwrap_or_default())
 }
 
-/// What is under way about an office of the host's, and what that waits for.
-fn office_findings(
+/// Changes of the host's roles that are in progress, and what they wait for.
+fn role_findings(
     state: &NetworkState,
     leading: Option<&LeadingView>,
     network: &PrivateNetwork,
@@ -94,7 +90,7 @@ fn office_findings(
     let coming = office.is_coming.then(|| statement("move", "becomes star-center"));
     let successor = office.successor.as_ref();
     let going = successor.map(|successor| statement("move", format!("hands its star over to {successor}")));
-    let waits = leading.map(|leading| live::office_waits(state, leading, network.id, host));
+    let waits = leading.map(|leading| live::role_waits(state, leading, network.id, host));
     let waits = waits.into_iter().flatten().map(|text| statement("planner", text));
     coming.into_iter().chain(going).chain(waits).collect()
 }

@@ -8,47 +8,45 @@ use asterism_planner::adoption::{self, Found, Sight};
 use asterism_xapi::{PluginTunnel, is_plugin_at_work};
 use futures::future::join_all;
 
-use super::AdminService;
-use crate::leader::{LeaderView, LeadingView};
+use super::XapiPools;
+use crate::leader::LeadingView;
 
-impl AdminService {
-    pub(super) async fn adoption(
+impl XapiPools {
+    pub async fn adoption(
         &self,
         caller: Caller,
         request: v1::AdoptRequest,
     ) -> Result<v1::Adoption, ApiError> {
-        let view = self.read().await?;
+        let view = self.consensus.read().await?;
         let request_id = request.request_id.map(convert::request_id_from_proto);
         if let Some(reply) = request_id.and_then(|id| view.state.answered(id)) {
             let receipt = convert::receipt(view.index, reply.clone())?;
             return Ok(v1::Adoption { receipt: Some(receipt), ..v1::Adoption::default() });
         }
-        let shown: std::sync::Arc<LeaderView> = self.leader_view();
+        let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref().ok_or(ApiError::NotLeader { leader: None })?;
-        let asked = Asked::of(&view.state, &request)?;
+        let asked = Selection::of(&view.state, &request)?;
         let found = adoption::find(&asked.sight(&view.state, leading));
         let mut signs = asked.signs(&view.state, leading);
         if !found.is_empty() {
             signs.extend(self.plugins_at_work(&view.state, leading, &asked).await);
         }
-        let networks = found.iter().map(|found| told(&view.state, found)).collect();
+        let networks = found.iter().map(|found| to_proto(&view.state, found)).collect();
         let mut answer = v1::Adoption { networks, signs, receipt: None };
         if request.commit {
             let operation = asked.operation(&found, &answer.signs)?;
-            answer.receipt = Some(self.commit(caller, operation, request_id).await?);
+            answer.receipt = Some(self.writer.commit(caller, operation, request_id).await?);
         }
         Ok(answer)
     }
-}
 
-impl AdminService {
     /// Pools where Xen Orchestra's plugin reacts to a change of its tunnels, unless the operator has
     /// confirmed that it is off.
     async fn plugins_at_work(
         &self,
         state: &NetworkState,
         leading: &LeadingView,
-        asked: &Asked,
+        asked: &Selection,
     ) -> Vec<v1::PluginSign> {
         let pools = asked.pools.difference(&asked.is_off).filter_map(|id| {
             let pool = state.pools().get(id)?;
@@ -71,14 +69,14 @@ impl AdminService {
 }
 
 /// The operator's request.
-struct Asked {
+struct Selection {
     pools: BTreeSet<PoolId>,
     is_off: BTreeSet<PoolId>,
     names: BTreeMap<XapiUuid, Name>,
     only: BTreeSet<String>,
 }
 
-impl Asked {
+impl Selection {
     fn of(state: &NetworkState, request: &v1::AdoptRequest) -> Result<Self, ApiError> {
         let pools = |field: &str, names: &[String]| -> Result<BTreeSet<PoolId>, ApiError> {
             names.iter().map(|name| find_pool(state, field, name)).collect()
@@ -172,7 +170,7 @@ fn find_pool(state: &NetworkState, field: &str, name: &str) -> Result<PoolId, Ap
     Ok(pool.id)
 }
 
-fn told(state: &NetworkState, found: &Found) -> v1::AdoptableNetwork {
+fn to_proto(state: &NetworkState, found: &Found) -> v1::AdoptableNetwork {
     let center = |pool: PoolId| {
         let pool = state.pools().get(&pool)?.name.clone();
         let host = found.spec.as_ref()?.pools.get(&pool)?.center.clone();

@@ -1,4 +1,4 @@
-//! What is counted as it happens, over all leaderships of the process.
+//! Counters for the metrics, over all leaderships of the process.
 
 use std::{
     collections::BTreeMap,
@@ -19,43 +19,43 @@ use prometheus_client::{
 /// Handles on the counts; clones are the same counts.
 #[derive(Debug, Clone)]
 pub struct Counters {
-    pub(super) leaderships: Counter,
-    pub(super) plans: Family<OutcomeLabels, Counter>,
-    pub(super) choices: Counter,
-    pub(super) claims: Family<HostOutcomeLabels, Counter>,
-    pub(super) transactions: Family<HostOutcomeLabels, Counter>,
-    pub(super) rows: Family<HostLabels, Counter>,
-    pub(super) pictures: Family<HostLabels, Counter>,
+    pub(crate) leaderships: Counter,
+    pub(crate) plans: Family<OutcomeLabels, Counter>,
+    pub(crate) choices: Counter,
+    pub(crate) claims: Family<HostOutcomeLabels, Counter>,
+    pub(crate) transactions: Family<HostOutcomeLabels, Counter>,
+    pub(crate) rows: Family<HostLabels, Counter>,
+    pub(crate) pictures: Family<HostLabels, Counter>,
     last_pictures: Arc<Mutex<BTreeMap<String, Timestamp>>>,
-    pub(super) pool_calls: Family<PoolOutcomeLabels, Counter>,
-    pub(super) writes: Family<OutcomeLabels, Counter>,
-    pub(super) receipts: Family<StageLabels, Histogram>,
-    pub(super) receipts_overdue: Counter,
+    pub(crate) pool_calls: Family<PoolOutcomeLabels, Counter>,
+    pub(crate) writes: Family<OutcomeLabels, Counter>,
+    pub(crate) receipts: Family<StageLabels, Histogram>,
+    pub(crate) receipts_overdue: Counter,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct OutcomeLabels {
+pub(crate) struct OutcomeLabels {
     outcome: &'static str,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct StageLabels {
+pub(crate) struct StageLabels {
     stage: &'static str,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct HostLabels {
+pub(crate) struct HostLabels {
     host: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct HostOutcomeLabels {
+pub(crate) struct HostOutcomeLabels {
     host: String,
     outcome: &'static str,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(super) struct PoolOutcomeLabels {
+pub(crate) struct PoolOutcomeLabels {
     pool: String,
     outcome: &'static str,
 }
@@ -73,7 +73,7 @@ impl Default for Counters {
             last_pictures: Arc::default(),
             pool_calls: Family::default(),
             writes: Family::default(),
-            // From 5 ms, two replicas that sync, to 80 s, longer than anybody waits.
+            // From 5 ms, the sync of two replicas, to 80 s, longer than clients wait.
             receipts: Family::new_with_constructor(|| Histogram::new(exponential_buckets(0.005, 2.0, 15))),
             receipts_overdue: Counter::default(),
         }
@@ -85,7 +85,7 @@ impl Counters {
         self.leaderships.inc();
     }
 
-    /// A topology that the planner chose, for so many networks.
+    /// Counts a proposed plan that changes this number of networks.
     pub fn planned(&self, networks: usize, outcome: &ProposalOutcome) {
         let outcome = match outcome {
             ProposalOutcome::Applied => {
@@ -105,7 +105,7 @@ impl Counters {
     }
 
     /// When the last picture of each host arrived.
-    pub(super) fn last_pictures(&self) -> BTreeMap<String, Timestamp> {
+    pub(crate) fn last_pictures(&self) -> BTreeMap<String, Timestamp> {
         self.last_pictures.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -118,7 +118,7 @@ impl Counters {
         self.claims.get_or_create(&HostOutcomeLabels { host: host.to_owned(), outcome }).inc();
     }
 
-    /// A transaction of so many rows was answered, or not.
+    /// Counts a transaction and its rows.
     pub fn transacted(&self, host: &str, rows: usize, outcome: &Outcome) {
         let outcome = match outcome {
             Outcome::Applied => {
@@ -151,7 +151,7 @@ impl Counters {
         self.receipts.get_or_create(&StageLabels { stage }).observe(seconds);
     }
 
-    /// A change was not verified in the time that it is looked after.
+    /// Counts a change that was not verified before its measurement ended.
     pub fn overdue(&self) {
         self.receipts_overdue.inc();
     }

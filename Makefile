@@ -16,7 +16,7 @@ EMULATION := mmdebstrap genext2fs
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-setup: ## install or name what is missing, choose which RocksDB is linked
+setup: ## install or name what is missing, and compile RocksDB once
 	@scripts/setup.sh
 
 build: setup ## build the programs, optimised
@@ -26,9 +26,10 @@ deb: setup ## Debian packages of the daemon and of the CLI, in target/deb
 	cargo build --profile dist --package asterismd --package asterctl --bins
 	scripts/deb.sh --binaries $(or $(CARGO_TARGET_DIR),target)/dist
 
+# Not optimised, as in the tests: the first build takes less than half as long.
 demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
-	cargo build --release --bin asterismd --bin asterctl --bin asterism-lab
-	cargo run --release --bin asterism-lab -- demo
+	cargo build --bin asterismd --bin asterctl --bin asterism-lab
+	cargo run --bin asterism-lab -- demo
 
 test: ## all that CI runs: lint, then every test there is
 	@scripts/setup.sh $(EMULATION)

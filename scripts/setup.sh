@@ -1,26 +1,50 @@
 #!/usr/bin/env bash
-# Sees to what building, testing and the laboratory need: installs it (as root on Debian and its kin) or names the one
-# command that does. Then chooses which RocksDB is linked. Quick where everything is there. Further packages may be named.
+# Prepares a machine for the build, the tests and the laboratory: scripts/setup.sh [FURTHER_PACKAGE...]
+# As root on a Debian system it installs missing packages; otherwise it prints the command. Then it compiles RocksDB, once.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 packages=(
     # to build
-    g++ pkg-config libssl-dev libclang-dev librocksdb-dev
+    g++ pkg-config libssl-dev libclang-dev python3
     # to drive the official XAPI client against the simulator
-    python3 python3-venv
+    python3-venv
     # to run hosts in the laboratory
     openvswitch-switch openssl iproute2 nftables iputils-ping ethtool uidmap procps util-linux
     "$@"
 )
 
 main() {
+    is_complete=true
+    check_rust
     if command -v dpkg-query >/dev/null; then
         install_missing
     else
-        say "not a Debian system: see to what these Debian packages hold: ${packages[*]}"
+        check_programs
     fi
-    choose_rocksdb
+    $is_complete || exit 1
+    link_rocksdb
+}
+
+check_rust() {
+    local needed found install
+    needed=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
+    found=$(command -v cargo >/dev/null && rustc --version 2>/dev/null | cut -d' ' -f2) || found=
+    printf '%s\n' "$needed" "${found:-0}" | sort --version-sort --check=quiet && return
+    if command -v rustup >/dev/null; then
+        install="rustup toolchain install $needed && rustup override set $needed"
+    else
+        install="curl -sSf https://sh.rustup.rs | sh -s -- -y --default-toolchain $needed && . ~/.cargo/env"
+    fi
+    report_missing "Rust $needed or later with cargo is missing (found: ${found:-none}); install it with: $install"
+}
+
+check_programs() {
+    say "not a Debian system; install the equivalents of these Debian packages: ${packages[*]}"
+    local compiler=${CXX:-g++} program
+    for program in "${compiler%% *}" ar pkg-config python3 flock; do
+        command -v "$program" >/dev/null || report_missing "the program $program is missing"
+    done
 }
 
 install_missing() {
@@ -30,9 +54,9 @@ install_missing() {
     done
     [ ${#missing[@]} -eq 0 ] && return
     if [ "$(id -u)" -ne 0 ]; then
-        say "missing packages; install them with: sudo apt-get install --no-install-recommends ${missing[*]}"
-        exit 1
+        report_missing "missing packages; install them with: sudo apt-get install --no-install-recommends ${missing[*]}"
     fi
+    $is_complete || return 0
     say "installing ${missing[*]}"
     keep_services_down
     export DEBIAN_FRONTEND=noninteractive
@@ -50,25 +74,20 @@ keep_services_down() {
     trap "rm -f $policy" EXIT
 }
 
-# The crate `rocksdb` speaks to versions 7.8 and 7.9. Where the system has one of them, linking takes a minute; else its
-# bundled source is compiled, which takes half an hour on two cores. The choice stands in a file that cargo includes
-# (.cargo/config.toml), so that a bare `cargo build` makes the same one. Variables of the environment go first.
-choose_rocksdb() {
-    local chosen=.cargo/rocksdb.toml version
-    version=$(pkg-config --modversion rocksdb 2>/dev/null || true)
+# .cargo/config.toml includes the written file, so that plain `cargo` links the same library as `make`.
+link_rocksdb() {
+    local settings=.cargo/rocksdb.toml library
     if [ -n "${ROCKSDB_LIB_DIR:-}" ]; then
-        say "RocksDB: the one in ROCKSDB_LIB_DIR, $ROCKSDB_LIB_DIR"
-    elif [[ $version == 7.[89].* ]]; then
-        say "RocksDB: the system's $version"
-        keep_file $chosen <<END
-[env]
-ROCKSDB_LIB_DIR = "$(pkg-config --variable=libdir rocksdb)"
-ROCKSDB_INCLUDE_DIR = "$(pkg-config --variable=includedir rocksdb)"
-END
-    else
-        say "RocksDB: the bundled source (the system has ${version:-none}, not 7.8 or 7.9); its first build takes long"
-        rm -f $chosen
+        say "linking the RocksDB in ROCKSDB_LIB_DIR, $ROCKSDB_LIB_DIR"
+        rm -f $settings
+        return
     fi
+    library=$(scripts/rocksdb.sh)
+    keep_file $settings <<END
+[env]
+ROCKSDB_LIB_DIR = "$library"
+ROCKSDB_STATIC = "1"
+END
 }
 
 # Writes a file unless it says so already, since cargo looks at its time.
@@ -76,6 +95,11 @@ keep_file() {
     local content
     content=$(cat)
     [ -e "$1" ] && [ "$(cat "$1")" = "$content" ] || printf '%s\n' "$content" >"$1"
+}
+
+report_missing() {
+    say "$@"
+    is_complete=false
 }
 
 say() {

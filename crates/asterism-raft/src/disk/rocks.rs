@@ -6,8 +6,8 @@
 use std::{io, ops::Range, path::Path};
 
 use rocksdb::{
-    DB, DBCompressionType, DBRecoveryMode, Direction, ErrorKind, IteratorMode, LogLevel, Options,
-    ReadOptions, WriteBatch,
+    BlockBasedOptions, Cache, DB, DBCompressionType, DBRecoveryMode, Direction, ErrorKind, IteratorMode,
+    LogLevel, Options, ReadOptions, WriteBatch,
 };
 
 use super::{Batch, LogDisk, Slot, wal};
@@ -19,6 +19,13 @@ const VALUE: u8 = b'm';
 /// Of unsynced and synced data in memory before it goes to a table file; also what a restart reads again at
 /// most, a few times over.
 const WRITE_BUFFER_BYTES: usize = 16 << 20;
+
+/// The newest format of table files that RocksDB 7.8 reads. The first release links that version, and must
+/// open the directory after a downgrade.
+const TABLE_FORMAT: i32 = 5;
+
+/// Table files are read only at a start and for a lagging follower, so the default of 32 MiB is wasted.
+const BLOCK_CACHE_BYTES: usize = 8 << 20;
 
 /// A RocksDB database.
 pub struct RocksLog {
@@ -42,12 +49,15 @@ impl RocksLog {
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
         options.set_paranoid_checks(true);
         options.set_compression_type(DBCompressionType::None);
+        let mut tables = BlockBasedOptions::default();
+        tables.set_format_version(TABLE_FORMAT);
+        tables.set_block_cache(&Cache::new_lru_cache(BLOCK_CACHE_BYTES));
+        options.set_block_based_table_factory(&tables);
         options.set_write_buffer_size(WRITE_BUFFER_BYTES);
         options.set_max_open_files(64);
         options.set_max_background_jobs(2);
-        // RocksDB's own journal goes nowhere but to this level: a second line in it after the disk is full
-        // trips an assertion in builds that have them, Debian's among them, and takes the process down
-        // without a sentence.
+        // In a RocksDB that is built with assertions, the second line that it logs to a full disk aborts the
+        // process without a message.
         options.set_log_level(LogLevel::Fatal);
         options.set_keep_log_file_num(2);
         DB::open(&options, dir).map(|db| Self { db }).map_err(to_io)
@@ -164,6 +174,18 @@ mod tests {
         let _first = RocksLog::open(dir.path(), true).unwrap();
         let second = RocksLog::open(dir.path(), true).err().unwrap();
         assert_eq!(second.kind(), io::ErrorKind::WouldBlock, "{second}");
+    }
+
+    #[test]
+    fn table_files_have_a_format_that_rocksdb_7_8_reads() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = RocksLog::open(dir.path(), true).unwrap();
+        log.write(Batch { records: vec![(1, b"entry".to_vec())], ..Batch::default() }).unwrap();
+        log.db.flush().unwrap();
+        let name = log.db.live_files().unwrap().remove(0).name;
+        let table = std::fs::read(dir.path().join(name.trim_start_matches('/'))).unwrap();
+        // The footer ends with four bytes of format version and eight bytes of magic number.
+        assert_eq!(table.last_chunk::<12>().unwrap()[..4], 5_u32.to_le_bytes());
     }
 
     #[test]

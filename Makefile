@@ -10,8 +10,12 @@ endif
 # What makes an emulated machine of Debian's packages.
 EMULATION := mmdebstrap genext2fs
 
+# The cargo profile of the programs in packages. PROFILE=dev is quicker, for trying the packages.
+PROFILE := dist
+PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
+
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb demo test upgrade-test e2e-kernel lint fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm demo test upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -22,9 +26,15 @@ setup: ## install or name what is missing, and compile RocksDB once
 build: setup ## build the programs, optimised
 	cargo build --release --workspace --bins
 
-deb: setup ## Debian packages of the daemon and of the CLI, in target/deb
-	cargo build --profile dist --package asterismd --package asterctl --bins
-	scripts/deb.sh --binaries $(or $(CARGO_TARGET_DIR),target)/dist
+deb: ## Debian packages of the daemon and of the CLI, in target/deb
+	@scripts/setup.sh dpkg-dev
+	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
+	scripts/deb.sh --binaries $(PACKAGED)
+
+rpm: ## RPM packages with the same files, in target/rpm
+	@scripts/setup.sh rpm
+	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
+	scripts/rpm.sh --binaries $(PACKAGED)
 
 # Not optimised, as in the tests: the first build takes less than half as long.
 demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
@@ -32,13 +42,20 @@ demo: setup ## three controllers, nine hosts, and what they survive, in the labo
 	cargo run --bin asterism-lab -- demo
 
 test: ## all that CI runs: lint, then every test there is
-	@scripts/setup.sh $(EMULATION)
+	@scripts/setup.sh $(EMULATION) dpkg-dev rpm
 	scripts/test.sh
 
 upgrade-test: setup ## roll from an older version to this one and back, under probing: make upgrade-test FROM=COMMIT
 	scripts/upgrade-test.sh $(FROM)
 
-lint: setup ## formatting, clippy and documentation, without a single warning
+install-test: deb ## as root: install, upgrade and purge the packages on new Debian 12 and 13 systems; BUILD=1 also builds there
+	@scripts/setup.sh mmdebstrap systemd-container
+	scripts/install-test.sh $(if $(BUILD),--build) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
+
+audit: ## compare Cargo.lock with RustSec's advisories; ADVISORY_DB=DIR names a clone of them
+	scripts/audit.sh $(ADVISORY_DB)
+
+lint: setup ## formatting, clippy, documentation, licences and the last audit, without a single warning
 	scripts/lint.sh
 
 fmt: ## format all code

@@ -1,4 +1,4 @@
-//! The Debian packages: made of the programs as they are built here, and installed into a root of their own.
+//! The packages: made of the programs as they are built here, and installed into a root of their own.
 
 // Clippy takes only functions with #[test] for tests; all of this is one.
 #![allow(clippy::unwrap_used)]
@@ -14,7 +14,7 @@ use std::{
 fn the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed() {
     let dir = tempfile::tempdir().unwrap();
     let (debs, root) = (dir.path().join("debs"), dir.path().join("root"));
-    make(&debs);
+    make("deb", &debs);
     install(&debs, &root);
 
     let version = concat!("asterctl ", env!("CARGO_PKG_VERSION"));
@@ -37,6 +37,7 @@ fn the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed
         "usr/share/doc/asterismd/examples/monitoring/dashboard.json",
         "usr/share/doc/asterismd/examples/host/guard.nft",
         "usr/share/doc/asterctl/copyright",
+        "usr/share/doc/asterctl/changelog.Debian.gz",
     ] {
         let size = fs::metadata(root.join(file)).unwrap_or_else(|error| panic!("{file}: {error}")).len();
         assert!(size > 100, "{file} has {size} bytes");
@@ -47,6 +48,8 @@ fn the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed
         "nothing starts by itself"
     );
 
+    check_metadata(&root);
+
     // The same again, as an upgrade: what the operator changed stays.
     let environment = root.join("etc/default/asterismd");
     let changed = "ASTERISM_LOG=debug\n";
@@ -56,18 +59,65 @@ fn the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed
     install(&debs, &root);
     assert_eq!(fs::read_to_string(&environment).unwrap(), changed);
     assert_eq!(fs::read_to_string(root.join("etc/asterism/asterismd.toml")).unwrap(), "node_id = 1\n");
+
+    run(dpkg(&root).args(["--remove", "asterismd"]));
+    assert!(!root.join("usr/bin/asterismd").exists() && environment.exists());
+    let purged = stdout(dpkg(&root).args(["--purge", "asterismd"]));
+    assert!(purged.contains("/etc/asterism is left"), "{purged}");
+    assert!(!environment.exists() && root.join("etc/asterism/asterismd.toml").exists());
 }
 
-fn make(debs: &Path) {
+#[test]
+fn the_rpm_packages_have_the_files_the_dependencies_and_the_scripts() {
+    let dir = tempfile::tempdir().unwrap();
+    make("rpm", dir.path());
+    for (query, expected) in [
+        ("--list", "/usr/bin/asterctl\n"),
+        ("--list", "/usr/bin/asterismd\n"),
+        ("--list", "/usr/lib/systemd/system/asterismd.service\n"),
+        ("--configfiles", "/etc/default/asterismd\n"),
+        ("--licensefiles", "/usr/share/doc/asterismd/copyright\n"),
+        ("--requires", "libssl.so"),
+        ("--scripts", "useradd --system"),
+    ] {
+        let answer = stdout(
+            Command::new("rpm")
+                .arg("--dbpath")
+                .arg(dir.path().join("database"))
+                .args(["--query", "--package", query])
+                .args(packages(dir.path(), "rpm")),
+        );
+        assert!(answer.contains(expected), "{query} lacks {expected}: {answer}");
+    }
+}
+
+/// Checks dependencies, checksums, licence texts, and that the daemon is stripped.
+fn check_metadata(root: &Path) {
+    let status = stdout(dpkg(root).args(["--status", "asterismd"]));
+    assert!(status.contains("libc6 (>= ") && !status.contains("rocksdb"), "{status}");
+    let checked = stdout(
+        Command::new("md5sum").args(["--check", "var/lib/dpkg/info/asterismd.md5sums"]).current_dir(root),
+    );
+    assert!(checked.contains("usr/bin/asterismd"), "{checked}");
+    let copyright = fs::read_to_string(root.join("usr/share/doc/asterismd/copyright")).unwrap();
+    for notice in ["Apache License", "The LevelDB Authors", "Yann Collet", "Tokio Contributors", "openraft"] {
+        assert!(copyright.contains(notice), "the copyright file lacks {notice}");
+    }
+    let sections = stdout(Command::new("readelf").arg("--sections").arg(root.join("usr/bin/asterismd")));
+    assert!(!sections.contains(".symtab") && !sections.contains(".debug_line"), "{sections}");
+}
+
+fn make(format: &str, out: &Path) {
     let binaries = Path::new(env!("CARGO_BIN_EXE_asterctl")).parent().unwrap();
     assert!(binaries.join("asterismd").exists(), "build the daemon first: cargo build -p asterismd");
     let top = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..");
-    run(Command::new(top.join("scripts/deb.sh"))
+    run(Command::new(top.join(format!("scripts/{format}.sh")))
         .arg("--binaries")
         .arg(binaries)
         .arg("--out")
-        .arg(debs)
+        .arg(out)
         .args(["--compression", "none"]));
+    run(Command::new("sha256sum").args(["--check", "SHA256SUMS"]).current_dir(out));
 }
 
 /// With dpkg itself, into a root that has nothing but its database. Without root it believes to have it.
@@ -80,15 +130,28 @@ fn install(debs: &Path, root: &Path) {
         fs::write(&status, "").unwrap();
     }
     fs::set_permissions(root, fs::Permissions::from_mode(0o755)).unwrap();
-    let packages = fs::read_dir(debs).unwrap().map(|entry| entry.unwrap().path());
-    let packages: Vec<PathBuf> = packages.collect();
+    run(dpkg(root).arg("--install").args(packages(debs, "deb")));
+}
+
+fn packages(dir: &Path, format: &str) -> Vec<PathBuf> {
+    let files = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let packages: Vec<PathBuf> =
+        files.filter(|file| file.extension().is_some_and(|is| is == format)).collect();
     assert_eq!(packages.len(), 2, "{packages:?}");
-    run(Command::new("dpkg")
+    packages
+}
+
+fn dpkg(root: &Path) -> Command {
+    let mut command = Command::new("dpkg");
+    command
         .arg(format!("--root={}", root.display()))
         .args(["--force-not-root", "--force-depends", "--force-script-chrootless", "--force-bad-path"])
-        .arg("--log=/dev/null")
-        .arg("--install")
-        .args(packages));
+        .arg("--log=/dev/null");
+    command
+}
+
+fn stdout(command: &mut Command) -> String {
+    String::from_utf8(run(command).stdout).unwrap()
 }
 
 fn run(command: &mut Command) -> Output {

@@ -1,0 +1,104 @@
+#!/usr/bin/env bash
+# Tests the packages in target/deb on new Debian systems: scripts/install-test.sh [--build] OLDER_COMMIT RELEASE...
+#
+# Each system is a minimal root file system from mmdebstrap. It boots with systemd in a container without a network, and
+# runs install-test-guest.sh. With --build, a copy of each system first builds the packages from a clean clone of HEAD,
+# with this machine's Rust. Needs root. DEBIAN_MIRROR names another mirror.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
+# Debian 13 does not boot with cgroups of version 1.
+export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1
+
+main() {
+    local is_built_there=false older release
+    [ "${1:-}" != --build ] || { is_built_there=true && shift; }
+    [ $# -ge 2 ] || fail "usage: install-test.sh [--build] OLDER_COMMIT RELEASE..."
+    [ "$(id -u)" -eq 0 ] || fail "systemd-nspawn needs root"
+    older=$(scripts/older.sh "$1")
+    shift
+    scratch=$(mktemp -d -p "${TMPDIR:-/var/tmp}") cgroup=
+    trap clean_up EXIT
+    create_cgroup
+    for release in "$@"; do
+        local root=$scratch/$release packages=target/deb
+        echo "== $release: create the system (after $SECONDS s)"
+        mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus --aptopt='Acquire::Retries "5"' \
+            "$release" "$root" "$mirror"
+        if $is_built_there; then
+            echo "== $release: build from a clean clone (after $SECONDS s)"
+            cp -a "$root" "$root-build"
+            build "$root-build"
+            packages=$root-build/srv/asterism/target/deb
+        fi
+        install -D -m 0644 -t "$root/srv/new" "$packages"/*.deb
+        install -D -m 0644 -t "$root/srv/old" "$older"/*.deb
+        install scripts/install-test-guest.sh "$root/srv/guest"
+        container "$root" /srv/guest download "$mirror"
+        echo "== $release: boot (after $SECONDS s)"
+        boot "$root" || fail "the test failed on $release"
+    done
+    echo "== passed on $* in $SECONDS s"
+}
+
+build() {
+    local registry=${CARGO_HOME:-$HOME/.cargo}/registry
+    git clone --quiet . "$1/srv/asterism"
+    cargo fetch --locked
+    mkdir -p "$1/opt/cargo/registry"
+    cp -a "$registry"/{index,cache} "$1/opt/cargo/registry/"
+    container "$1" --bind-ro="$(rustc --print sysroot):/opt/rust" --setenv=CARGO_HOME=/opt/cargo \
+        --setenv=CARGO_NET_OFFLINE=true --setenv=CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$(nproc)}" \
+        --setenv=PATH=/opt/rust/bin:/usr/sbin:/usr/bin --chdir=/srv/asterism \
+        bash -ec 'apt-get -qq update; apt-get -qq install make; time make setup; time make deb PROFILE=dev'
+}
+
+boot() {
+    cat >"$1/etc/systemd/system/install-test.service" <<END
+[Unit]
+Wants=dbus.socket
+SuccessAction=poweroff
+FailureAction=poweroff
+
+[Service]
+Type=oneshot
+TimeoutStartSec=15min
+ExecStart=/srv/guest test
+ExecStart=touch /srv/passed
+StandardOutput=append:/srv/log
+END
+    container "$1" --private-network --boot -- --unit=install-test.service >"$scratch/console" 2>&1 || cat "$scratch/console"
+    cat "$1/srv/log" && [ -e "$1/srv/passed" ]
+}
+
+# container ROOT [OPTION...] COMMAND...
+container() (
+    local options=(--quiet --register=no --link-journal=no --console=read-only --bind-ro=/etc/hosts)
+    if [ -n "$cgroup" ]; then
+        echo $BASHPID >"$(mktemp -d -p "$cgroup")/cgroup.procs"
+        options+=(--keep-unit)
+    fi
+    exec systemd-nspawn "${options[@]}" --directory "$@" </dev/null
+)
+
+# A host's systemd gives each container a cgroup. Without systemd, the containers get one below this script's cgroup.
+create_cgroup() {
+    [ ! -d /run/systemd/system ] || return 0
+    local mount
+    mount=$(findmnt --types cgroup2 --first-only --noheadings --output TARGET) || fail "cgroup2 is not mounted"
+    cgroup=$(mktemp -d --suffix=-asterism -p "$mount$(sed -n 's/^0:://p' /proc/self/cgroup)")
+}
+
+clean_up() {
+    rm -rf --one-file-system "$scratch"
+    # On a host with both versions of cgroups, systemd-nspawn creates the same cgroup in version 1.
+    [ -z "$cgroup" ] || find /sys/fs/cgroup -depth -type d -path "*/${cgroup##*/}*" -delete
+}
+
+fail() {
+    echo "install-test.sh: $*" >&2
+    exit 1
+}
+
+main "$@"

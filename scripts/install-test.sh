@@ -50,7 +50,7 @@ build() {
     cp -a "$registry"/{index,cache} "$1/opt/cargo/registry/"
     container "$1" --bind-ro="$(rustc --print sysroot):/opt/rust" --setenv=CARGO_HOME=/opt/cargo \
         --setenv=CARGO_NET_OFFLINE=true --setenv=CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$(nproc)}" \
-        --setenv=PATH=/opt/rust/bin:/usr/sbin:/usr/bin --chdir=/srv/asterism \
+        --setenv=PATH=/opt/rust/bin:/usr/sbin:/usr/bin --setenv=DEBIAN_FRONTEND=noninteractive --chdir=/srv/asterism \
         bash -ec 'apt-get -qq update; apt-get -qq install make; time make setup; time make deb PROFILE=dev'
 }
 
@@ -74,7 +74,7 @@ END
 
 # container ROOT [OPTION...] COMMAND...
 container() (
-    local options=(--quiet --register=no --link-journal=no --console=read-only --bind-ro=/etc/hosts)
+    local options=(--quiet --register=no --link-journal=no --timezone=off --console=read-only --bind-ro=/etc/hosts)
     if [ -n "$cgroup" ]; then
         echo $BASHPID >"$(mktemp -d -p "$cgroup")/cgroup.procs"
         options+=(--keep-unit)

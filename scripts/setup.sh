@@ -76,13 +76,14 @@ keep_services_down() {
 
 # .cargo/config.toml includes the written file, so that plain `cargo` links the same library as `make`.
 link_rocksdb() {
-    local settings=.cargo/rocksdb.toml library
+    local settings=target/rocksdb.toml library
     if [ -n "${ROCKSDB_LIB_DIR:-}" ]; then
         say "linking the RocksDB in ROCKSDB_LIB_DIR, $ROCKSDB_LIB_DIR"
         rm -f $settings
         return
     fi
     library=$(scripts/rocksdb.sh)
+    mkdir -p target
     keep_file $settings <<END
 [env]
 ROCKSDB_LIB_DIR = "$library"

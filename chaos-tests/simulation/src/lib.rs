@@ -9,5 +9,3 @@
 pub mod batch;
 pub mod oracle;
 pub mod sim;
-
-use asterism_testkit::{host as fake_host, pool as fake_pool};

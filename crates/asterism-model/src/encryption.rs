@@ -61,7 +61,7 @@ pub struct IpsecDaemon(String);
 
 impl IpsecDaemon {
     /// Parses the value of a host's [`DAEMON_KEY`].
-    pub fn told(text: &str) -> Self {
+    pub fn reported(text: &str) -> Self {
         Self(text.replace('_', " "))
     }
 

@@ -16,8 +16,8 @@
 //! from a foreign bridge, and the rows of Xen Orchestra's plugin on the bridge of an adopted network are
 //! taken over.
 
-mod adoption;
 mod bridge;
+mod plugin_rows;
 mod port;
 
 use std::collections::BTreeSet;

@@ -97,7 +97,7 @@ const CERTIFYING: [&str; 3] = ["certificate", "private_key", "ca_cert"];
 
 /// What the host says of its IPsec daemon.
 pub(crate) fn ipsec_daemon(root: &Row) -> Option<IpsecDaemon> {
-    root.get("external_ids", DAEMON_KEY).map(IpsecDaemon::told)
+    root.get("external_ids", DAEMON_KEY).map(IpsecDaemon::reported)
 }
 
 /// The ways that rows which are not ours have encrypted, by kind and other end, with the interface that does

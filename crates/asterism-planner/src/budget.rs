@@ -14,7 +14,7 @@ use asterism_model::{
     Authentication, Detection, Host, HostId, PoolId, PrivateNetwork, Shape, Topology, TransportName, Uplinks,
 };
 
-use crate::{links::Fabric, members::Members};
+use crate::{links::Fabric, participants::Participants};
 
 /// Intervals in milliseconds for networks with fast detection, while all others use the first of
 /// [`STEPS_MS`].
@@ -114,7 +114,7 @@ pub fn noticed_within(one: BfdLoad, other: BfdLoad, detection: Detection) -> Dur
 }
 
 impl Budget {
-    pub fn of(members: &Members<'_>) -> Self {
+    pub fn of(members: &Participants<'_>) -> Self {
         let mut census = Census::of(members);
         for (id, topology) in members.state().topologies() {
             if let Some(network) = members.state().networks().get(id) {
@@ -186,7 +186,7 @@ struct Leaves {
 }
 
 struct Census<'a> {
-    members: &'a Members<'a>,
+    members: &'a Participants<'a>,
     /// The number of hosts on each ground, with and without bonds.
     sizes: BTreeMap<Ground<'a>, (i64, i64)>,
     leaves: BTreeMap<Ground<'a>, Leaves>,
@@ -195,7 +195,7 @@ struct Census<'a> {
 }
 
 impl<'a> Census<'a> {
-    fn of(members: &'a Members<'a>) -> Self {
+    fn of(members: &'a Participants<'a>) -> Self {
         let mut sizes: BTreeMap<Ground<'_>, (i64, i64)> = BTreeMap::new();
         for host in members.all() {
             for ground in Ground::under(host) {

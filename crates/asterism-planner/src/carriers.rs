@@ -8,15 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
-    Authentication, BridgeOwner, Encapsulation, Host, HostId, NetworkId, PortRole, Protection, TargetBridge,
-    TargetPort, Tunnel, TunnelKind, Vni,
+    Authentication, BridgeOwner, ETHERNET_MTU, Encapsulation, Host, HostId, NetworkId, PortRole, Protection,
+    TargetBridge, TargetPort, Tunnel, TunnelKind, Vni,
     target::{bridge_name, carrier_network, tunnel_name},
 };
 
 use crate::target::Targets;
-
-/// MTU of the bridge's own port, which carries no traffic.
-const MTU: u16 = 1500;
 
 impl Targets<'_> {
     /// The carriers of a host, by their numbers in its database.
@@ -61,7 +58,7 @@ impl Targets<'_> {
                     owner: BridgeOwner::Ours,
                     adoption: None,
                     datapath: host.datapath,
-                    mtu: MTU,
+                    mtu: ETHERNET_MTU,
                     ports: BTreeMap::new(),
                 });
                 bridge.ports.insert(name, port);

@@ -7,7 +7,7 @@ use std::{
 
 use asterism_model::{Host, HostId, HostTarget, NetworkId, NetworkState, PrivateNetwork};
 
-use crate::{Targets, links::Fabric, members::Members};
+use crate::{Targets, links::Fabric, participants::Participants};
 
 /// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -99,7 +99,7 @@ fn check_ends(
 
 /// Uplinks lead to a lower rank, so they can't form a loop.
 fn check_ranks(
-    members: &Members<'_>,
+    members: &Participants<'_>,
     network: &PrivateNetwork,
     fabric: &Fabric<'_>,
     report: &mut impl FnMut(String),
@@ -116,7 +116,7 @@ fn check_ranks(
 
 /// Every host of a pool with a star reaches the root over its first uplinks.
 fn check_reach(
-    members: &Members<'_>,
+    members: &Participants<'_>,
     network: &PrivateNetwork,
     fabric: &Fabric<'_>,
     report: &mut impl FnMut(String),

@@ -15,7 +15,7 @@ use asterism_model::{
 use crate::scope::Scope;
 use matching::Matches;
 
-mod adoption;
+mod adopted_bridge;
 mod carriers;
 mod matching;
 

@@ -92,7 +92,7 @@ pub struct Failure {
 
 /// The input for the elections of one network.
 #[derive(Clone, Copy)]
-pub struct Ballot<'a> {
+pub struct Election<'a> {
     pub network: NetworkId,
     pub evidence: &'a Evidence,
     pub verdicts: &'a Verdicts,
@@ -101,9 +101,9 @@ pub struct Ballot<'a> {
     pub load: &'a Load,
 }
 
-impl Ballot<'_> {
+impl Election<'_> {
     /// Since when the host may be elected, or why it may not.
-    pub fn standing(&self, host: &Host) -> Result<Tick, String> {
+    pub fn eligibility(&self, host: &Host) -> Result<Tick, String> {
         if !host.is_eligible() {
             return Err("disabled".into());
         }
@@ -140,12 +140,12 @@ impl Ballot<'_> {
     pub fn able_preferred(&self, hosts: &[&Host], attachment: &PoolAttachment) -> Option<(HostId, Tick)> {
         let preferred = attachment.preferred_host?;
         let host = hosts.iter().find(|host| host.id == preferred)?;
-        Some((preferred, self.standing(host).ok()?))
+        Some((preferred, self.eligibility(host).ok()?))
     }
 
     /// The best candidate, without `except`.
     pub fn best(&self, hosts: &[&Host], except: Option<HostId>) -> Option<HostId> {
-        let able = hosts.iter().filter(|host| Some(host.id) != except && self.standing(host).is_ok());
+        let able = hosts.iter().filter(|host| Some(host.id) != except && self.eligibility(host).is_ok());
         able.min_by_key(|host| self.load.score(host)).map(|host| host.id)
     }
 }

@@ -7,10 +7,10 @@ use asterism_model::{
 
 use crate::{
     BfdLoad, Budget, Evidence, HealthTimeouts, Plan, Tick,
-    elect::{Ballot, Load},
+    elect::{Election, Load},
     judge,
     links::Fabric,
-    members::Members,
+    participants::Participants,
     plan,
 };
 
@@ -72,8 +72,9 @@ pub fn explain<'a>(
     let Plan { changes, findings, .. } = plan(state, evidence, timeouts, now);
     let verdicts = judge(evidence, timeouts, now);
     let load = Load::of(state);
-    let ballot = Ballot { network: network.id, evidence, verdicts: &verdicts, timeouts, now, load: &load };
-    let members = Members::of(state);
+    let election =
+        Election { network: network.id, evidence, verdicts: &verdicts, timeouts, now, load: &load };
+    let members = Participants::of(state);
     let fabric = Fabric::of(&members, network);
     let budget = Budget::of(&members);
 
@@ -85,12 +86,12 @@ pub fn explain<'a>(
                 host: host.id,
                 rank: fabric.as_ref().and_then(|fabric| fabric.rank(host)),
                 uplinks: fabric.as_ref().map(|fabric| fabric.uplinks(host).to_vec()).unwrap_or_default(),
-                may_be_elected: ballot.standing(host).is_ok(),
+                may_be_elected: election.eligibility(host).is_ok(),
                 is_preferred: attachment.preferred_host == Some(host.id),
                 lacks_bonds: network.resilience == Resilience::Dual && host.uplinks == Uplinks::One,
                 stars: load.host(host.id).centers,
                 standbys: load.host(host.id).standbys,
-                standing: ballot.standing(host).err().unwrap_or_else(|| "able".into()),
+                standing: election.eligibility(host).err().unwrap_or_else(|| "able".into()),
                 bfd: budget.host(host.id),
             })
             .collect();

@@ -20,7 +20,7 @@ pub mod finding;
 pub mod judge;
 pub mod links;
 pub mod loop_guard;
-pub mod members;
+pub mod participants;
 pub mod picture;
 pub mod plan;
 pub mod pools;

@@ -13,11 +13,11 @@ use asterism_model::{
     Drain, DrainExtent, Host, HostId, PoolId, PrivateNetwork, Rank, Shape, Star, Topology, Uplinks,
 };
 
-use crate::members::Members;
+use crate::participants::Participants;
 
 /// A network's choices, without hosts that have left.
 pub struct Fabric<'a> {
-    members: &'a Members<'a>,
+    members: &'a Participants<'a>,
     network: &'a PrivateNetwork,
     topology: &'a Topology,
     /// Of the pool-center and of the next one. Computed on first use.
@@ -26,13 +26,13 @@ pub struct Fabric<'a> {
 
 impl<'a> Fabric<'a> {
     /// `None` if the network has no topology yet.
-    pub fn of(members: &'a Members<'a>, network: &'a PrivateNetwork) -> Option<Self> {
+    pub fn of(members: &'a Participants<'a>, network: &'a PrivateNetwork) -> Option<Self> {
         let topology = members.state().topologies().get(&network.id)?;
         Some(Self::with(members, network, topology))
     }
 
     /// The network with the given choices, which need not be the current ones.
-    pub fn with(members: &'a Members<'a>, network: &'a PrivateNetwork, topology: &'a Topology) -> Self {
+    pub fn with(members: &'a Participants<'a>, network: &'a PrivateNetwork, topology: &'a Topology) -> Self {
         Self { members, network, topology, roots: OnceCell::new() }
     }
 
@@ -42,8 +42,8 @@ impl<'a> Fabric<'a> {
 
     /// The hosts toward the root to which `host` has a tunnel, by preference. Empty for the root, and for
     /// hosts whose pool has no star.
-    pub fn uplinks(&self, host: &Host) -> Above {
-        let Some(rank) = self.rank(host) else { return Above::default() };
+    pub fn uplinks(&self, host: &Host) -> UplinkPeers {
+        let Some(rank) = self.rank(host) else { return UplinkPeers::default() };
         let own = LazyCell::new(|| self.heads(self.star(host.pool)));
         let [root, next] = self.roots.get_or_init(|| {
             let next = self.topology.next_pool.and_then(|next| self.star(next.pool));
@@ -72,7 +72,7 @@ impl<'a> Fabric<'a> {
     }
 
     /// The hosts above to which the host has a tunnel, by preference.
-    fn possible<const N: usize>(&self, host: &Host, peers: [Option<(&Host, &Star)>; N]) -> Above {
+    fn possible<const N: usize>(&self, host: &Host, peers: [Option<(&Host, &Star)>; N]) -> UplinkPeers {
         let limit = match host.uplinks {
             Uplinks::Several => peers.len(),
             Uplinks::One => 1,
@@ -81,7 +81,7 @@ impl<'a> Fabric<'a> {
             .into_iter()
             .flatten()
             .filter(|(peer, star)| peer.id != host.id && !self.is_cut(peer, star, host.id));
-        let mut above = Above::default();
+        let mut above = UplinkPeers::default();
         possible.take(limit).for_each(|(peer, _)| above.push(peer.id));
         above
     }
@@ -124,9 +124,9 @@ impl<'a> Fabric<'a> {
         let Some(next) = self.topology.next_pool.filter(|next| next.is_announced || next.is_drained) else {
             return false;
         };
-        let leaves_office = matches!(rank, Rank::Root | Rank::RootStandby) && below.pool != host.pool;
+        let loses_role = matches!(rank, Rank::Root | Rank::RootStandby) && below.pool != host.pool;
         let next_root = self.star(next.pool).map(|star| star.center.holder);
-        leaves_office && !(rank == Rank::Root && next_root == Some(below.id))
+        loses_role && !(rank == Rank::Root && next_root == Some(below.id))
     }
 
     /// Whether the bonds of `host` are open, so that it accepts traffic from all of its uplinks. This is so
@@ -208,14 +208,14 @@ impl<'a> Fabric<'a> {
     }
 
     /// All links, from each host to its uplinks.
-    pub fn links(&self) -> BTreeMap<HostId, Above> {
+    pub fn links(&self) -> BTreeMap<HostId, UplinkPeers> {
         self.members.of_network(self.network).map(|host| (host.id, self.uplinks(host))).collect()
     }
 }
 
 /// The uplinks of one host, by preference. Stored inline, since it is computed very often.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct Above {
+pub struct UplinkPeers {
     hosts: [HostId; MOST_UPLINKS],
     count: usize,
 }
@@ -223,7 +223,7 @@ pub struct Above {
 /// The most uplinks of a host in a network: its own center, and the centers and standbys of two other stars.
 const MOST_UPLINKS: usize = 5;
 
-impl Above {
+impl UplinkPeers {
     fn push(&mut self, host: HostId) {
         if let Some(place) = self.hosts.get_mut(self.count) {
             *place = host;
@@ -232,19 +232,19 @@ impl Above {
     }
 }
 
-impl Default for Above {
+impl Default for UplinkPeers {
     fn default() -> Self {
         Self { hosts: [HostId(0); MOST_UPLINKS], count: 0 }
     }
 }
 
-impl fmt::Debug for Above {
+impl fmt::Debug for UplinkPeers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.iter()).finish()
     }
 }
 
-impl Deref for Above {
+impl Deref for UplinkPeers {
     type Target = [HostId];
 
     fn deref(&self) -> &[HostId] {
@@ -252,7 +252,7 @@ impl Deref for Above {
     }
 }
 
-impl IntoIterator for Above {
+impl IntoIterator for UplinkPeers {
     type Item = HostId;
     type IntoIter = Take<array::IntoIter<HostId, MOST_UPLINKS>>;
 

@@ -217,7 +217,7 @@ impl Ledger {
     }
 
     /// Whether a loop might go through `host` if it had these tunnels.
-    pub fn may_close_ring(&self, network: NetworkId, host: HostId, wanted: &Layout) -> bool {
+    pub fn may_close_loop(&self, network: NetworkId, host: HostId, wanted: &Layout) -> bool {
         let wants = wanted.peers().map(|peer| (peer, Want::Keep)).collect();
         !self.withheld(network, host, wanted, &wants).is_empty()
     }
@@ -251,14 +251,14 @@ impl Ledger {
         let passes_on = |peer: &HostId| its.holder(*peer).is_some_and(Holder::passes_on);
         let there: BTreeSet<HostId> =
             peers.iter().copied().filter(|peer| decision.shows(*peer) && passes_on(peer)).collect();
-        let (may_be_in_ring, sets_apart) = (decision.passes_on(&there), decision.sets_any_apart(&peers));
-        if !may_be_in_ring && !sets_apart {
+        let (may_be_in_loop, sets_apart) = (decision.passes_on(&there), decision.sets_any_apart(&peers));
+        if !may_be_in_loop && !sets_apart {
             return BTreeSet::new();
         }
         let paths = Paths { network: its, host, wanted, live: &peers, passes_unknown: true };
         let may_close_any = paths.come_back_elsewhere();
         let ring = Paths { live: &there, passes_unknown: false, ..paths };
-        let ring = (may_close_any && may_be_in_ring && ring.come_back_elsewhere()).then_some(ring);
+        let ring = (may_close_any && may_be_in_loop && ring.come_back_elsewhere()).then_some(ring);
         if ring.is_none() && !sets_apart {
             return BTreeSet::new();
         }
@@ -277,12 +277,12 @@ impl Ledger {
                 may_close_any
                     && granted.iter().any(|other| is_asked(peer, *other) && may_connect(peer, *other))
             };
-            let may_close_ring = closes(&|one, other| decision.sets_apart(one, other));
-            let closes_ring = connects.as_mut().filter(|_| there.contains(&peer)).is_some_and(|connects| {
+            let may_close_loop = closes(&|one, other| decision.sets_apart(one, other));
+            let closes_loop = connects.as_mut().filter(|_| there.contains(&peer)).is_some_and(|connects| {
                 granted.iter().any(|other| wanted.separates(peer, *other) && connects(peer, *other))
             });
-            let is_granted = !may_close_ring
-                && !closes_ring
+            let is_granted = !may_close_loop
+                && !closes_loop
                 && match want {
                     Want::Lead | Want::Keep => true,
                     Want::Spare => !(makes_room && closes(&|one, other| wanted.separates(one, other))),

@@ -11,9 +11,9 @@ use asterism_model::{
 
 use crate::{
     Evidence, Finding, HealthTimeouts, Tick, Verdicts,
-    elect::{Ballot, Load},
+    elect::{Election, Load},
     judge,
-    members::Members,
+    participants::Participants,
     succession::{Step, Succession},
     vni,
 };
@@ -53,7 +53,7 @@ struct Planner<'a> {
     vnis: BTreeSet<Vni>,
     /// The first VNI for new networks.
     first_vni: u32,
-    members: Members<'a>,
+    members: Participants<'a>,
     plan: Plan,
 }
 
@@ -78,7 +78,7 @@ impl<'a> Planner<'a> {
             load: Load::of(state),
             vnis: allocated.chain(requested).chain(foreign.flatten()).collect(),
             first_vni,
-            members: Members::of(state),
+            members: Participants::of(state),
             plan: Plan {
                 based_on: state.revision(),
                 changes: BTreeMap::new(),
@@ -163,8 +163,8 @@ impl<'a> Planner<'a> {
 
     fn succession<'b>(&'b self, network: &'b PrivateNetwork, topology: &'b Topology) -> Succession<'b> {
         let Self { evidence, verdicts, timeouts, now, load, members, .. } = self;
-        let ballot = Ballot { network: network.id, evidence, verdicts, timeouts, now: *now, load };
-        Succession { ballot, members, network, topology }
+        let election = Election { network: network.id, evidence, verdicts, timeouts, now: *now, load };
+        Succession { election, members, network, topology }
     }
 }
 

@@ -42,23 +42,23 @@
 //! safe does not hold any more, and begins again.
 
 mod pool_center;
-mod roads;
 mod star;
+mod tunnel_states;
 
 use asterism_model::{Host, HostId, NextPool, PoolId, PrivateNetwork, Topology};
 
 use crate::{
     Finding, Tick,
-    elect::Ballot,
+    elect::Election,
     finding::{Motion, Wait},
-    members::Members,
+    participants::Participants,
 };
-use roads::Roads;
+use tunnel_states::TunnelStates;
 
 /// One network, with choices that may have been made in this plan.
 pub struct Succession<'a> {
-    pub ballot: Ballot<'a>,
-    pub members: &'a Members<'a>,
+    pub election: Election<'a>,
+    pub members: &'a Participants<'a>,
     pub network: &'a PrivateNetwork,
     pub topology: &'a Topology,
 }
@@ -86,8 +86,8 @@ impl Succession<'_> {
         Finding::Waiting { network: self.network.id, motion, wait }
     }
 
-    fn roads<'b>(&'b self, topology: &'b Topology) -> Roads<'b> {
-        Roads { ballot: self.ballot, members: self.members, network: self.network, topology }
+    fn tunnel_states<'b>(&'b self, topology: &'b Topology) -> TunnelStates<'b> {
+        TunnelStates { election: self.election, members: self.members, network: self.network, topology }
     }
 
     /// The host, if it takes part in the network.
@@ -97,7 +97,7 @@ impl Succession<'_> {
 
     /// Whether a host of that pool takes part and has not failed.
     fn works(&self, host: HostId, pool: PoolId) -> bool {
-        self.host(host).is_some_and(|host| host.pool == pool) && self.ballot.failure(host).is_none()
+        self.host(host).is_some_and(|host| host.pool == pool) && self.election.failure(host).is_none()
     }
 
     fn is_root_pool(&self, pool: PoolId) -> bool {
@@ -107,7 +107,7 @@ impl Succession<'_> {
     /// What a planned step waits for that may be taken as far as links go: all hosts have what they shall
     /// have by the last one, and what the switches learned while it was taken has been corrected.
     fn settling(&self) -> Option<Wait> {
-        let evidence = self.ballot.evidence;
+        let evidence = self.election.evidence;
         let unsettled = evidence.unsettled.iter().filter(|(_, scope)| scope.contains(self.network.id));
         let members = unsettled.filter(|(host, _)| self.host(**host).is_some());
         let hosts: Vec<HostId> = members.map(|(host, _)| *host).collect();
@@ -117,8 +117,8 @@ impl Succession<'_> {
 
     /// When the last change of the choices has settled, if that is still to come.
     fn settles_at(&self) -> Option<Tick> {
-        let changed_at = self.ballot.evidence.changed_at.get(&self.network.id)?;
-        Some(*changed_at + self.ballot.timeouts.settle).filter(|at| *at > self.ballot.now)
+        let changed_at = self.election.evidence.changed_at.get(&self.network.id)?;
+        Some(*changed_at + self.election.timeouts.settle).filter(|at| *at > self.election.now)
     }
 
     /// What keeps traffic from being led away from a host: another one's turn, or that it can't be told.
@@ -130,6 +130,6 @@ impl Succession<'_> {
         if is_pool_drained || others.any(|(_, star)| star.drained.is_some()) {
             return Some(Wait::Turn);
         }
-        (!self.ballot.evidence.answers(host)).then_some(Wait::Answer { host })
+        (!self.election.evidence.answers(host)).then_some(Wait::Answer { host })
     }
 }

@@ -10,8 +10,8 @@ use asterism_model::{
 
 use crate::{
     budget::Budget,
-    links::{Above, Fabric},
-    members::Members,
+    links::{Fabric, UplinkPeers},
+    participants::Participants,
 };
 
 /// Everything that Asterism wants on a host. It depends on the state alone, so two replicas or two versions
@@ -22,19 +22,19 @@ pub fn target(state: &NetworkState, host: HostId) -> HostTarget {
 
 /// Derives the targets of many hosts from one state.
 pub struct Targets<'a> {
-    members: Members<'a>,
+    members: Participants<'a>,
     /// Computed on first use.
     budget: OnceCell<Arc<Budget>>,
 }
 
 impl<'a> Targets<'a> {
     pub fn of(state: &'a NetworkState) -> Self {
-        Self { members: Members::of(state), budget: OnceCell::new() }
+        Self { members: Participants::of(state), budget: OnceCell::new() }
     }
 
     /// The same, with the state's budget already computed.
     pub fn with(state: &'a NetworkState, budget: Arc<Budget>) -> Self {
-        Self { members: Members::of(state), budget: OnceCell::from(budget) }
+        Self { members: Participants::of(state), budget: OnceCell::from(budget) }
     }
 
     /// The BFD load of the hosts.
@@ -42,7 +42,7 @@ impl<'a> Targets<'a> {
         self.budget.get_or_init(|| Arc::new(Budget::of(&self.members)))
     }
 
-    pub fn members(&self) -> &Members<'a> {
+    pub fn members(&self) -> &Participants<'a> {
         &self.members
     }
 
@@ -147,7 +147,7 @@ impl<'a> Targets<'a> {
 // For callers that ask about one network.
 impl Targets<'_> {
     /// The hosts that a host's uplinks in one network lead to.
-    pub(crate) fn uplinks(&self, host: HostId, network: NetworkId) -> Above {
+    pub(crate) fn uplinks(&self, host: HostId, network: NetworkId) -> UplinkPeers {
         let network = self.members.state().networks().get(&network);
         let fabric = network.and_then(|network| Fabric::of(&self.members, network));
         let host = self.members.get(host);

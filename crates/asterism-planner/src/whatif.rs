@@ -21,7 +21,9 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId, PrivateNetwork, Resilience, Uplinks};
 
-use crate::{Evidence, HealthTimeouts, Targets, budget::noticed_within, links::Fabric, members::Members};
+use crate::{
+    Evidence, HealthTimeouts, Targets, budget::noticed_within, links::Fabric, participants::Participants,
+};
 use reach::{Damage, Reach};
 use trial::Trial;
 
@@ -120,8 +122,8 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
     let before = Damage::known(evidence, &delays.timeouts);
     let after = before.with(kill);
     let trial = Trial::run(state, evidence, delays, kill, &before);
-    let (members, targets) = (Members::of(state), Targets::of(state));
-    let members_after = Members::of(&trial.state);
+    let (members, targets) = (Participants::of(state), Targets::of(state));
+    let members_after = Participants::of(&trial.state);
     let mut forecast = Forecast::default();
     for network in state.networks().values() {
         let story = Story { members: &members, targets: &targets, network, before: &before, after: &after };
@@ -140,7 +142,7 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
 }
 
 struct Story<'a> {
-    members: &'a Members<'a>,
+    members: &'a Participants<'a>,
     targets: &'a Targets<'a>,
     network: &'a PrivateNetwork,
     before: &'a Damage,
@@ -148,7 +150,7 @@ struct Story<'a> {
 }
 
 impl Story<'_> {
-    fn tell(&self, members_after: &Members<'_>, trial: &Trial) -> NetworkForecast {
+    fn tell(&self, members_after: &Participants<'_>, trial: &Trial) -> NetworkForecast {
         let network = self.network;
         let of_network = || self.members.of_network(network).map(|host| host.id);
         let died = |host: &HostId| !self.before.dead.contains(host) && self.after.dead.contains(host);
@@ -206,7 +208,7 @@ impl Story<'_> {
 fn waits_for_bfd(
     before: Option<&Fabric<'_>>,
     network: &PrivateNetwork,
-    members: &Members<'_>,
+    members: &Participants<'_>,
     host: HostId,
     reach: &Reach,
 ) -> bool {

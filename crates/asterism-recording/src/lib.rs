@@ -23,7 +23,7 @@ pub use replay::{Difference, ReadError, Replayed, replay};
 
 /// The first line: the reconciler's initial settings and state.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Head {
+pub struct Header {
     /// Version of the program.
     pub program: String,
     pub node: NodeId,
@@ -57,7 +57,7 @@ pub struct Recorder<W> {
 impl<W: Write> Recorder<W> {
     /// # Errors
     /// Writing fails.
-    pub fn begin(out: W, head: &Head) -> io::Result<Self> {
+    pub fn begin(out: W, head: &Header) -> io::Result<Self> {
         let mut recorder = Self { out, last_events: LastEvents::of(head)? };
         recorder.write(head)?;
         Ok(recorder)
@@ -67,7 +67,7 @@ impl<W: Write> Recorder<W> {
     ///
     /// # Errors
     /// Writing fails.
-    pub fn told(&mut self, at: Tick, event: &Event) -> io::Result<()> {
+    pub fn record_event(&mut self, at: Tick, event: &Event) -> io::Result<()> {
         let event_now = serde_json::to_value(event)?;
         let subject = subject(event);
         let last = subject.as_ref().and_then(|of| self.last_events.0.get(of));
@@ -84,11 +84,11 @@ impl<W: Write> Recorder<W> {
         Ok(())
     }
 
-    /// Records the reconciler's actions, as described by [`in_words`].
+    /// Records the reconciler's actions, as described by [`describe`].
     ///
     /// # Errors
     /// Writing fails.
-    pub fn wanted(&mut self, actions: Vec<String>) -> io::Result<()> {
+    pub fn record_actions(&mut self, actions: Vec<String>) -> io::Result<()> {
         self.write(&Line::Wanted(actions))
     }
 
@@ -106,7 +106,7 @@ impl<W: Write> Recorder<W> {
 
 /// Describes an action for the recording. A transaction's picture is omitted, since it was recorded as an
 /// event.
-pub fn in_words(action: &Action) -> String {
+pub fn describe(action: &Action) -> String {
     if let Action::Transact { host, stored, fence, state: _, diff, picture: _ } = action {
         format!("Transact {{ host: {host}, stored: {stored}, fence: {fence}, diff: {diff:?} }}")
     } else {
@@ -118,7 +118,7 @@ pub fn in_words(action: &Action) -> String {
 struct LastEvents(BTreeMap<String, Value>);
 
 impl LastEvents {
-    fn of(head: &Head) -> serde_json::Result<Self> {
+    fn of(head: &Header) -> serde_json::Result<Self> {
         let event = Event::State(Arc::clone(&head.state));
         let value = serde_json::to_value(&event)?;
         Ok(Self(subject(&event).map(|of| (of, value)).into_iter().collect()))

@@ -7,12 +7,12 @@ use std::{
 
 use asterism_planner::{Event, Reconciler, Tick};
 
-use super::{Head, LastEvents, Line, in_words, subject};
+use super::{Header, LastEvents, Line, describe, subject};
 
 /// The result of a replay.
 #[derive(Debug)]
 pub struct Replayed {
-    pub head: Head,
+    pub head: Header,
     pub events: usize,
     pub actions: usize,
     /// The first difference ends the replay, since later events depend on the recorded actions.
@@ -51,7 +51,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
         line: line + 1,
         problem: problem.to_string(),
     };
-    let head: Head = serde_json::from_str(&first?).map_err(|error| malformed(0, &error))?;
+    let head: Header = serde_json::from_str(&first?).map_err(|error| malformed(0, &error))?;
     let state = Arc::clone(&head.state);
     let mut reconciler = Reconciler::new(head.settings.clone(), head.cluster, head.epoch, state, head.at);
     let mut last_events = LastEvents::of(&head).map_err(|error| malformed(0, &error))?;
@@ -72,7 +72,7 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
             }
             Line::Wanted(recorded) => {
                 let wanted: Vec<String> =
-                    std::iter::from_fn(|| reconciler.poll_action()).map(|it| in_words(&it)).collect();
+                    std::iter::from_fn(|| reconciler.poll_action()).map(|it| describe(&it)).collect();
                 replayed.actions += recorded.len();
                 if wanted != recorded {
                     replayed.difference =
@@ -139,7 +139,7 @@ mod tests {
     /// Records a leadership that starts with a pool and then gets a host.
     fn record(settings: Settings) -> String {
         let operations = operations();
-        let head = Head {
+        let head = Header {
             program: "1".into(),
             node: NodeId(1),
             cluster: ClusterId(7),
@@ -159,10 +159,10 @@ mod tests {
         let fence = asterism_model::Fence { cluster: ClusterId(7), epoch: 1, revision: 1 };
         let strange = Event::Transacted { host, fence, outcome: Outcome::Fenced };
         for (at, event) in [(20, later), (30, lost), (40, strange), (20_000, Event::Wake)] {
-            recorder.told(Tick(at), &event).unwrap();
+            recorder.record_event(Tick(at), &event).unwrap();
             reconciler.handle(event, Tick(at));
-            let wanted = std::iter::from_fn(|| reconciler.poll_action()).map(|it| in_words(&it)).collect();
-            recorder.wanted(wanted).unwrap();
+            let wanted = std::iter::from_fn(|| reconciler.poll_action()).map(|it| describe(&it)).collect();
+            recorder.record_actions(wanted).unwrap();
         }
         String::from_utf8(out).unwrap()
     }

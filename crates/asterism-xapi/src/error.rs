@@ -68,7 +68,7 @@ pub enum XapiError {
     Authorization { address: XapiAddress, user: String },
     /// The account was refused before, and is not tried again yet.
     #[error("{address} refused user `{user}`; the next login is delayed")]
-    LeftAlone { address: XapiAddress, user: String },
+    LoginDelayed { address: XapiAddress, user: String },
     /// Logins are suspended, since more refusals could lock the account.
     #[error(
         "the pool refuses user `{user}`{}: to avoid locking the account, it is tried again only after a \
@@ -119,7 +119,7 @@ impl XapiError {
         match self {
             Self::Authentication { .. }
             | Self::Authorization { .. }
-            | Self::LeftAlone { .. }
+            | Self::LoginDelayed { .. }
             | Self::GivenUp { .. } => true,
             // A slave only redirects to the master, which refused the account.
             Self::NoMaster { attempts } => {

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    CertificateFingerprint, HostInventory, Name, ObjectRef, PoolInventory, Transport, TransportName, XapiUuid,
+    CertificateFingerprint, ETHERNET_MTU, HostInventory, Name, ObjectRef, PoolInventory, Transport,
+    TransportName, XapiUuid,
 };
 
 use crate::{
@@ -16,8 +17,6 @@ use crate::{
 
 /// Longest [`Name`], in bytes.
 const NAME_BYTES: usize = 63;
-/// A network whose MTU is nonsense has Ethernet's.
-const DEFAULT_MTU: u16 = 1500;
 
 /// Why no inventory can be built from the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -63,7 +62,7 @@ fn transports(pifs: &[TransportPif<'_>]) -> BTreeMap<TransportName, Transport> {
 }
 
 fn mtu(network: &NetworkRecord) -> u16 {
-    u16::try_from(network.mtu).ok().filter(|&mtu| mtu > 0).unwrap_or(DEFAULT_MTU)
+    u16::try_from(network.mtu).ok().filter(|&mtu| mtu > 0).unwrap_or(ETHERNET_MTU)
 }
 
 /// The fingerprint of the host's certificate on ports 443 and 6640, if the pool reports it.

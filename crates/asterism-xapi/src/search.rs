@@ -68,7 +68,7 @@ impl Search {
         self.tried.insert(address.clone(), hints);
         if !refusals.may_try(&address) {
             let user = self.config.user.clone();
-            self.errors.push(XapiError::LeftAlone { address, user });
+            self.errors.push(XapiError::LoginDelayed { address, user });
             return;
         }
         let config = Arc::clone(&self.config);

@@ -11,13 +11,13 @@ use asterism_model::{
     ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
 };
 use asterism_planner::{Event, reconciler::ClaimOutcome};
+use asterism_testkit::host::{FakeHost, apply_diff, empty};
 
 use super::{
     Breakage,
     session::{Order, Work},
     world::World,
 };
-use crate::fake_host::{FakeHost, apply_diff, empty};
 
 /// The first id of manually edited rows, above all other row ids.
 const BY_HAND: u128 = 1 << 60;

@@ -15,6 +15,7 @@ use asterism_model::{
     PoolInventory, PoolNetworkKey, RowUuid, Transport, XapiUuid,
 };
 use asterism_planner::Event;
+use asterism_testkit::pool::FakePool;
 
 use super::{
     Breakage, Time,
@@ -24,7 +25,6 @@ use super::{
     replica::Message,
     world::{SimEvent, World, transport},
 };
-use crate::fake_pool::FakePool;
 
 /// Number of earlier databases kept for restores.
 const BACKUPS: usize = 12;

@@ -3,12 +3,9 @@
 use std::{collections::BTreeMap, net::IpAddr, str::FromStr};
 
 use anyhow::Result;
-use asterism_model::{Transport, TransportChange, TransportName};
+use asterism_model::{ETHERNET_MTU, Transport, TransportChange, TransportName};
 
 use crate::exit::usage;
-
-/// What an Ethernet carries unless told otherwise, in bytes.
-const ETHERNET_MTU: u16 = 1500;
 
 /// A transport of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]

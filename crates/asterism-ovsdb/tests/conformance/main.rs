@@ -4,13 +4,13 @@
 
 #![allow(clippy::unwrap_used)] // a test may panic
 
+mod bond_members;
 mod certificates;
 mod claim;
 mod dialect;
 mod encryption;
 mod fault;
 mod fixture;
-mod members;
 mod picture;
 mod plugin;
 mod pool_bridge;

@@ -4,11 +4,11 @@ use asterism_model::{HostDiff, NetworkId, PortChange, RowUuid};
 use asterism_testkit::ovsdb_server::Server;
 
 use crate::{
+    bond_members::{applied, change, changes, layout, member, port_named, server_with},
     fixture::{
         add_bridge, addition, bridge, claimed, config, fence, no_diff, picture, port, rejected, shown,
         unchanged, uplink,
     },
-    members::{applied, change, changes, layout, member, port_named, server_with},
 };
 
 #[tokio::test]

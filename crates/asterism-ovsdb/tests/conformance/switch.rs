@@ -11,8 +11,8 @@ use asterism_model::{BfdState, BondMode, HostDiff, NetworkId, ObservedHost, Obse
 use asterism_testkit::ovsdb_server::{Server, run};
 
 use crate::{
+    bond_members::{applied, change, changes, port_named, removal, server_with},
     fixture::{addition, config, open, picture, port, shown, unchanged},
-    members::{applied, change, changes, port_named, removal, server_with},
 };
 
 /// Dies with its handle.

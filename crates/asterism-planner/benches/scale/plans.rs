@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use asterism_model::{NetworkState, Resilience};
-use asterism_planner::{Budget, HealthTimeouts, Targets, diff, members::Members, plan};
+use asterism_planner::{Budget, HealthTimeouts, Targets, diff, participants::Participants, plan};
 use asterism_testkit::host;
 
 use crate::{median, ms, runs, setup};
@@ -44,7 +44,7 @@ fn measure(networks: usize, hosts: usize, resilience: Resilience) -> ([Duration;
     let (replanned, none) =
         median(runs(networks), || plan(&state, &evidence, &HealthTimeouts::default(), setup::NOW));
     assert!(none.changes.is_empty(), "a plan that was adopted changes nothing");
-    let members = Members::of(&state);
+    let members = Participants::of(&state);
     let (counted, _) = median(runs(networks), || Budget::of(&members));
     let (derived, _) = median(runs(networks), || derive(&state));
     let (compared, rows) = median(runs(networks), || derive_and_compare(&state));

@@ -62,7 +62,7 @@ fn a_center_is_slower_than_its_leaves_where_it_has_more_tunnels() {
         network n p1 resilience=dual detection=fast
         adopt n1:vni=1:p1=h1+h2:center=p1",
     );
-    let budget = Budget::of(&Members::of(&state));
+    let budget = Budget::of(&Participants::of(&state));
     let interval = |host: u32| budget.host(HostId(host)).interval(Detection::Fast);
     assert_eq!([interval(1), interval(2), interval(3)], [30, 30, 20]);
 }

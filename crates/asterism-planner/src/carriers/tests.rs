@@ -187,7 +187,7 @@ fn libreswans_hosts_turn_their_keys_a_pair_at_a_time() {
     let mut world = encrypted();
     for host in [1, 2, 3] {
         let is_libreswan = |rows: &mut asterism_model::ObservedHost| {
-            rows.ipsec_daemon = Some(asterism_model::IpsecDaemon::told("Libreswan_5.2"))
+            rows.ipsec_daemon = Some(asterism_model::IpsecDaemon::reported("Libreswan_5.2"))
         };
         world.hosts.get_mut(&HostId(host)).unwrap().edit(is_libreswan);
         world.changed(HostId(host));

@@ -8,7 +8,7 @@ use crate::testing::state;
 /// The links of the one network of a state, with ranks.
 fn check(script: &str, expected: Expect) {
     let state = state(script);
-    let members = Members::of(&state);
+    let members = Participants::of(&state);
     let network = state.networks().values().next().unwrap();
     let mut out = String::new();
     match Fabric::of(&members, network) {

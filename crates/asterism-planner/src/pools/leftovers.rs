@@ -160,7 +160,7 @@ impl UnservedVms {
     }
 
     /// `VM web has an interface on it`
-    pub fn told_of_network(&self) -> String {
+    pub fn describe_for_network(&self) -> String {
         format!("{} on it", self.vms)
     }
 }

@@ -7,7 +7,7 @@ use asterism_model::{
     TunnelStatus,
 };
 
-use crate::members::Members;
+use crate::participants::Participants;
 
 /// All that Asterism wants in a pool's XAPI; `None` for a static pool, and before the cluster has an
 /// identity. `status` tells how far a host is joined to a network, if that is known.
@@ -18,7 +18,7 @@ pub fn pool_target(
 ) -> Option<PoolTarget> {
     let cluster = state.cluster()?.id;
     let xapi = state.pools().get(&pool)?.xapi()?;
-    let members = Members::of(state);
+    let members = Participants::of(state);
     let carried = state.networks().values().filter(|network| network.pools.contains_key(&pool));
     let networks: BTreeMap<NetworkId, TargetPoolNetwork> = carried
         .filter_map(|network| Some((network.id, of_network(&members, network, pool, &status)?)))
@@ -29,7 +29,7 @@ pub fn pool_target(
 }
 
 fn of_network(
-    members: &Members<'_>,
+    members: &Participants<'_>,
     network: &PrivateNetwork,
     pool: PoolId,
     status: &impl Fn(HostId, NetworkId) -> Option<TunnelStatus>,

@@ -4,17 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId};
 
-use crate::{budget::Budget, links::Fabric, members::Members, scope::Scope};
+use crate::{budget::Budget, links::Fabric, participants::Participants, scope::Scope};
 
 /// Never too few. A host that changed itself, or whose BFD interval changed, is compared as a whole.
 pub(super) fn affected(
     (before, budget_before): (&NetworkState, &Budget),
     (after, budget_after): (&NetworkState, &Budget),
 ) -> BTreeMap<HostId, Scope> {
-    let (before, after) = (Members::of(before), Members::of(after));
+    let (before, after) = (Participants::of(before), Participants::of(after));
     let mut found = Affected::default();
-    let ids =
-        |members: &Members<'_>| members.state().networks().keys().copied().collect::<BTreeSet<NetworkId>>();
+    let ids = |members: &Participants<'_>| {
+        members.state().networks().keys().copied().collect::<BTreeSet<NetworkId>>()
+    };
     for network in ids(&before).union(&ids(&after)) {
         found.compare_network(*network, &before, &after);
     }
@@ -38,11 +39,12 @@ impl Affected {
         self.scopes.entry(host).or_insert_with(Scope::none).add(network);
     }
 
-    fn compare_network(&mut self, id: NetworkId, before: &Members<'_>, after: &Members<'_>) {
+    fn compare_network(&mut self, id: NetworkId, before: &Participants<'_>, after: &Participants<'_>) {
         let network_of =
-            |members: &Members<'_>| members.state().networks().get(&id).map(|network| network.revision);
-        let topology_of =
-            |members: &Members<'_>| members.state().topologies().get(&id).map(|topology| topology.revision);
+            |members: &Participants<'_>| members.state().networks().get(&id).map(|network| network.revision);
+        let topology_of = |members: &Participants<'_>| {
+            members.state().topologies().get(&id).map(|topology| topology.revision)
+        };
         if network_of(before) != network_of(after) {
             for members in [before, after] {
                 let network = members.state().networks().get(&id);
@@ -61,11 +63,12 @@ impl Affected {
     }
 
     /// A host that joins, leaves or is removed is the other end of its peers' tunnels.
-    fn compare_hosts(&mut self, before: &Members<'_>, after: &Members<'_>) {
+    fn compare_hosts(&mut self, before: &Participants<'_>, after: &Participants<'_>) {
         let hosts: BTreeSet<HostId> =
             before.state().hosts().keys().chain(after.state().hosts().keys()).copied().collect();
         for id in hosts {
-            let revision = |members: &Members<'_>| members.state().hosts().get(&id).map(|host| host.revision);
+            let revision =
+                |members: &Participants<'_>| members.state().hosts().get(&id).map(|host| host.revision);
             if revision(before) == revision(after) {
                 continue;
             }
@@ -114,7 +117,7 @@ fn changed_stars(before: &NetworkState, after: &NetworkState, network: NetworkId
 
 /// Both ends of the uplinks of the hosts in these pools, by host and peer.
 fn ends(
-    members: &Members<'_>,
+    members: &Participants<'_>,
     network: NetworkId,
     pools: Option<&[PoolId]>,
 ) -> BTreeMap<HostId, BTreeMap<HostId, End>> {

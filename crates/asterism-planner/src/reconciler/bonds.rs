@@ -84,7 +84,7 @@ mod tests {
              host p2/center 10.0.0.3
              host p2/standby 10.0.0.4
              host p2/late 10.0.0.5
-             host p2/heir 10.0.0.6",
+             host p2/successor 10.0.0.6",
         );
         world.elect();
         world.settle();

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use asterism_model::{ClusterId, Fence, HostId, Mode, NetworkState, StateVersion, StoredFence};
 
 use super::{Settings, affected::affected, losses::Losses};
-use crate::{Budget, Targets, Tick, members::Members, scope::Scope};
+use crate::{Budget, Targets, Tick, participants::Participants, scope::Scope};
 
 pub(super) struct Context {
     pub settings: Settings,
@@ -44,7 +44,7 @@ impl Context {
         if before.revision() == self.state.revision() && before.level() == self.state.level() {
             return None;
         }
-        let budget = Arc::new(Budget::of(&Members::of(&self.state)));
+        let budget = Arc::new(Budget::of(&Participants::of(&self.state)));
         let budget_before = std::mem::replace(&mut self.budget, budget);
         Some(affected((&before, &budget_before), (&self.state, &self.budget)))
     }

@@ -10,7 +10,7 @@
 use asterism_model::{HostId, HostTarget, NetworkId, PortRole, TargetPort};
 
 use super::{holding::layout, lanes::Lanes, readdressing::leads_elsewhere};
-use crate::{Picture, evidence::View, links::Above, loop_guard::Peers, target::Targets};
+use crate::{Picture, evidence::View, links::UplinkPeers, loop_guard::Peers, target::Targets};
 
 /// Puts tunnels that are still used back into a host's target. Returns their peers.
 pub(super) fn keep_used(
@@ -71,7 +71,7 @@ fn is_to_be_left(
     let views = lanes.view(network, below).zip(lanes.view(network, above));
     views.is_some_and(|(its, others)| {
         let is_in_use = its.sends_by(above) && its.lives(above) && others.lives(below);
-        let wanted = if is_in_use { targets.uplinks(below, network) } else { Above::default() };
+        let wanted = if is_in_use { targets.uplinks(below, network) } else { UplinkPeers::default() };
         !wanted.contains(&above) && its.alternatives(above).any(|other| wanted.contains(&other))
     })
 }

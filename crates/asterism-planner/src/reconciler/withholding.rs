@@ -64,7 +64,7 @@ impl Withholding {
     ) -> Option<Layout> {
         let layouts = Layouts::from([(network, layout)]);
         let renamed = self.address_history.rename(&layouts, state).into_owned().remove(&network)?;
-        (!self.ledger.may_close_ring(network, host, &renamed)).then_some(renamed)
+        (!self.ledger.may_close_loop(network, host, &renamed)).then_some(renamed)
     }
 
     /// Records networks in which a link between hosts that answer is withheld although no change in progress

@@ -35,12 +35,12 @@ impl Succession<'_> {
     }
 
     fn pool_works(&self, pool: PoolId) -> bool {
-        self.star_center(pool).is_some_and(|center| self.ballot.failure(center).is_none())
+        self.star_center(pool).is_some_and(|center| self.election.failure(center).is_none())
     }
 
     fn is_able(&self, pool: PoolId) -> bool {
         let center = self.star_center(pool);
-        self.pool_works(pool) && center.is_some_and(|center| self.ballot.verdicts.of(center).is_able())
+        self.pool_works(pool) && center.is_some_and(|center| self.election.verdicts.of(center).is_able())
     }
 
     /// There is no pool-center, or it has failed.
@@ -54,7 +54,7 @@ impl Succession<'_> {
         };
         let preferred = self.network.preferred_pool.filter(|pool| self.is_able(*pool));
         let able = stars.keys().filter(|pool| self.is_able(**pool));
-        let best = able.min_by_key(|pool| (self.ballot.load.pool(**pool), **pool)).copied();
+        let best = able.min_by_key(|pool| (self.election.load.pool(**pool), **pool)).copied();
         let kept = current.filter(|choice| stars.contains_key(&choice.holder));
         let of = |holder, cause| Choice { holder, cause, since: Timestamp::default(), evidence: None };
         let center = match (next.map(|next| next.pool), preferred, best, kept) {
@@ -75,10 +75,10 @@ impl Succession<'_> {
             if next.is_some_and(|next| next.pool == pool) {
                 return next;
             }
-            let verdict = self.star_center(pool).map(|center| self.ballot.verdicts.of(center));
+            let verdict = self.star_center(pool).map(|center| self.election.verdicts.of(center));
             let why = match verdict {
                 None => "it has no star-center".into(),
-                Some(Verdict::Able { since }) if self.ballot.is_back(*since) => {
+                Some(Verdict::Able { since }) if self.election.is_back(*since) => {
                     return Some(NextPool {
                         pool,
                         cause: Cause::Preferred,
@@ -87,7 +87,7 @@ impl Succession<'_> {
                     });
                 }
                 Some(Verdict::Able { since }) => {
-                    let grace = self.ballot.timeouts.fail_back;
+                    let grace = self.election.timeouts.fail_back;
                     step.look_again(*since + grace);
                     format!("its star-center takes over once it has been available for {grace:?}")
                 }
@@ -125,7 +125,9 @@ impl Succession<'_> {
         let (old, new) = (self.topology.stars.get(&from)?, self.topology.stars.get(&next.pool)?);
         let root = old.center.holder;
         let heads = [self.host(new.center.holder), new.standby.and_then(|standby| self.host(standby))];
-        if let Some((host, peers)) = self.roads(&self.with_next(*next)).next_pool_not_ready(heads, root) {
+        if let Some((host, peers)) =
+            self.tunnel_states(&self.with_next(*next)).next_pool_not_ready(heads, root)
+        {
             next.is_announced = false;
             next.is_drained = false;
             return Some(Wait::Tunnels { host, peers });
@@ -148,9 +150,9 @@ impl Succession<'_> {
             next.is_drained = true;
         }
         let with = self.with_next(*next);
-        let roads = self.roads(&with);
+        let tunnel_states = self.tunnel_states(&with);
         let staying = leaving.into_iter().find_map(|host| {
-            let peers = roads.not_gone(host);
+            let peers = tunnel_states.not_gone(host);
             (!peers.is_empty()).then_some(Wait::Leaving { host: host.id, peers })
         });
         staying.or_else(|| self.settling())
@@ -159,9 +161,9 @@ impl Succession<'_> {
     /// The bonds that must be open before these hosts are drained.
     fn opening(&self, next: NextPool, leaving: &[&Host]) -> Option<Wait> {
         let with = self.with_next(next);
-        let roads = self.roads(&with);
+        let tunnel_states = self.tunnel_states(&with);
         leaving.iter().find_map(|host| {
-            let peers = roads.not_open(host);
+            let peers = tunnel_states.not_open(host);
             (!peers.is_empty()).then_some(Wait::Opening { host: host.id, peers })
         })
     }

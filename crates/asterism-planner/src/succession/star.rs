@@ -30,7 +30,8 @@ impl Succession<'_> {
 
     fn nobody(&self, pool: PoolId, mut step: Step<Option<Star>>) -> Step<Option<Star>> {
         let hosts = self.members.of_star(self.network, pool).iter();
-        let hosts = hosts.filter_map(|host| Some((host.id, self.ballot.standing(host).err()?))).collect();
+        let hosts =
+            hosts.filter_map(|host| Some((host.id, self.election.eligibility(host).err()?))).collect();
         step.findings.push(Finding::NoAbleHost { network: self.network.id, pool, hosts });
         step
     }
@@ -39,10 +40,10 @@ impl Succession<'_> {
     fn elect(&self, pool: PoolId, except: Option<HostId>) -> Option<(HostId, Cause)> {
         let hosts = self.members.of_star(self.network, pool);
         let attachment = self.network.pools.get(&pool)?;
-        let preferred = self.ballot.able_preferred(hosts, attachment);
+        let preferred = self.election.able_preferred(hosts, attachment);
         match preferred.filter(|(host, _)| Some(*host) != except) {
             Some((host, _)) => Some((host, Cause::Preferred)),
-            None => self.ballot.best(hosts, except).map(|host| (host, Cause::First)),
+            None => self.election.best(hosts, except).map(|host| (host, Cause::First)),
         }
     }
 
@@ -51,13 +52,14 @@ impl Succession<'_> {
         let Some(center) = self.host(star.center.holder).filter(|host| host.pool == pool) else {
             return Some(Failure { cause: Cause::Removed, evidence: None });
         };
-        if let Some(failure) = self.ballot.failure(center.id) {
+        if let Some(failure) = self.election.failure(center.id) {
             return Some(failure);
         }
-        let roads = self.roads(self.topology);
-        let standby =
-            star.standby.filter(|standby| roads.may_be_cut_off(center.id) && self.works(*standby, pool));
-        match roads.is_cut_off(center, self.host(standby?)?) {
+        let tunnel_states = self.tunnel_states(self.topology);
+        let standby = star
+            .standby
+            .filter(|standby| tunnel_states.may_be_cut_off(center.id) && self.works(*standby, pool));
+        match tunnel_states.is_cut_off(center, self.host(standby?)?) {
             Ok(true) => Some(Failure {
                 cause: Cause::CutOff,
                 evidence: Some("it is alive, and its paths to the root are down".into()),
@@ -80,8 +82,8 @@ impl Succession<'_> {
     ) -> Step<Option<Star>> {
         let old = star.center.holder;
         let standby = star.standby.filter(|standby| self.works(*standby, pool));
-        let heir = standby.or_else(|| self.elect(pool, Some(old)).map(|(host, _)| host));
-        let Some(heir) = heir else {
+        let successor = standby.or_else(|| self.elect(pool, Some(old)).map(|(host, _)| host));
+        let Some(successor) = successor else {
             if self.host(old).is_none() {
                 return self.nobody(pool, step);
             }
@@ -97,16 +99,16 @@ impl Succession<'_> {
             return step;
         };
         let is_wanted = |next: &NextCenter| {
-            next.cause == Cause::Moved && next.host != heir && self.is_fit(next.host, pool)
+            next.cause == Cause::Moved && next.host != successor && self.is_fit(next.host, pool)
         };
         // A host without a path to the root would be no use as standby either.
         let others: Vec<&Host> =
             self.members.of_star(self.network, pool).iter().copied().filter(|host| host.id != old).collect();
-        let best = self.ballot.best(&others, Some(heir));
+        let best = self.election.best(&others, Some(successor));
         let is_dual = self.network.resilience == Resilience::Dual && self.has_hosts_below(pool);
         let standby = best.filter(|_| is_dual);
         step.choice = Some(Star {
-            center: new(heir, failure.cause, failure.evidence),
+            center: new(successor, failure.cause, failure.evidence),
             standby,
             next: star.next.filter(is_wanted),
             drained: None,
@@ -170,20 +172,20 @@ impl Succession<'_> {
         let network = self.network.id;
         let (hosts, center) = (self.members.of_star(self.network, pool), star.center.holder);
         let holder = self.host(center);
-        let standing = holder.map(|host| self.ballot.standing(host));
+        let standing = holder.map(|host| self.election.eligibility(host));
         let is_disabled = holder.is_some_and(|host| !host.is_eligible());
         let preferred = self.network.pools.get(&pool)?.preferred_host.filter(|host| *host != center);
         if let Some(preferred) = preferred {
             if star.next.is_some_and(|next| next.host == preferred) {
                 return star.next;
             }
-            let why = match self.host(preferred).map(|host| self.ballot.standing(host)) {
-                Some(Ok(since)) if is_disabled || self.ballot.is_back(since) => {
+            let why = match self.host(preferred).map(|host| self.election.eligibility(host)) {
+                Some(Ok(since)) if is_disabled || self.election.is_back(since) => {
                     return Some(NextCenter { host: preferred, cause: Cause::Preferred });
                 }
                 Some(Ok(since)) => {
-                    step.look_again(since + self.ballot.timeouts.fail_back);
-                    let grace = self.ballot.timeouts.fail_back;
+                    step.look_again(since + self.election.timeouts.fail_back);
+                    let grace = self.election.timeouts.fail_back;
                     format!("available, and takes over after {grace:?}")
                 }
                 Some(Err(why)) => why,
@@ -196,9 +198,10 @@ impl Succession<'_> {
             return asked;
         }
         if is_disabled {
-            let is_able = |host: &HostId| self.host(*host).is_some_and(|it| self.ballot.standing(it).is_ok());
-            let heir = star.standby.filter(is_able).or_else(|| self.ballot.best(hosts, Some(center)));
-            if let Some(host) = heir {
+            let is_able =
+                |host: &HostId| self.host(*host).is_some_and(|it| self.election.eligibility(it).is_ok());
+            let successor = star.standby.filter(is_able).or_else(|| self.election.best(hosts, Some(center)));
+            if let Some(host) = successor {
                 return Some(NextCenter { host, cause: Cause::Disabled });
             }
         }
@@ -216,7 +219,7 @@ impl Succession<'_> {
                 .standby
                 .filter(|standby| self.is_fit(*standby, pool))
                 .or_else(|| {
-                    self.ballot.best(self.members.of_star(self.network, pool), Some(star.center.holder))
+                    self.election.best(self.members.of_star(self.network, pool), Some(star.center.holder))
                 })
                 // Removing a dead standby that can't be replaced helps nobody, and it may return.
                 .or(star.standby.filter(|standby| self.host(*standby).is_some_and(Host::is_eligible))),
@@ -248,22 +251,22 @@ impl Succession<'_> {
         let drain = |extent| Some(Drain { host: host.id, extent });
         let (announced, all) = (drain(DrainExtent::Announced), drain(DrainExtent::All));
         let with = self.with_star(pool, star);
-        let roads = self.roads(&with);
-        let stuck = roads.without_other_way(host);
+        let tunnel_states = self.tunnel_states(&with);
+        let stuck = tunnel_states.without_other_path(host);
         let wait = if is_cut && !self.is_in_office(pool, star) {
             self.just_now()
-        } else if !is_cut && star.drained != all && !self.ballot.evidence.answers(host.id) {
+        } else if !is_cut && star.drained != all && !self.election.evidence.answers(host.id) {
             star.drained = None;
             Wait::Answer { host: host.id }
         } else if !stuck.is_empty() {
             star.drained = None;
             Wait::OtherWay { host: host.id, peers: stuck }
-        } else if !roads.is_up(host.id, star.center.holder) {
+        } else if !tunnel_states.is_up(host.id, star.center.holder) {
             // As a leaf, it has no other working uplink yet.
             star.drained = star.drained.filter(|_| is_cut);
             Wait::Tunnels { host: host.id, peers: vec![star.center.holder] }
         } else if is_cut || star.drained == all {
-            let peers = roads.not_gone(host);
+            let peers = tunnel_states.not_gone(host);
             if !peers.is_empty() {
                 Wait::Leaving { host: host.id, peers }
             } else if let Some(wait) = self.settling() {
@@ -283,7 +286,7 @@ impl Succession<'_> {
             self.open(pool, star, host).unwrap_or_else(|| {
                 star.drained = all;
                 let with = self.with_star(pool, star);
-                Wait::Leaving { host: host.id, peers: self.roads(&with).not_gone(host) }
+                Wait::Leaving { host: host.id, peers: self.tunnel_states(&with).not_gone(host) }
             })
         };
         Some((Motion::Standby { pool, from: host.id, to: wanted }, wait))
@@ -293,7 +296,7 @@ impl Succession<'_> {
     fn approach(&self, pool: PoolId, star: &mut Star, next: NextCenter) -> Option<(Motion, Wait)> {
         let motion = Motion::Center { pool, to: next.host };
         if star.standby != Some(next.host) {
-            return match self.host(next.host).map(|host| self.ballot.standing(host)) {
+            return match self.host(next.host).map(|host| self.election.eligibility(host)) {
                 Some(Err(why)) => {
                     star.drained = None;
                     if !star.standby.is_some_and(|standby| self.works(standby, pool)) {
@@ -310,12 +313,12 @@ impl Succession<'_> {
 
     /// The successor is the standby.
     fn hand_over(&self, pool: PoolId, star: &mut Star, center: &Host, standby: &Host) -> Option<Wait> {
-        if let Err(why) = self.ballot.standing(standby) {
+        if let Err(why) = self.election.eligibility(standby) {
             star.drained = None;
             return Some(Wait::Able { host: standby.id, why });
         }
         let with = self.with_star(pool, star);
-        let peers = self.roads(&with).not_ready(standby, center.id);
+        let peers = self.tunnel_states(&with).not_ready(standby, center.id);
         if !peers.is_empty() {
             star.drained = None;
             return Some(Wait::Tunnels { host: standby.id, peers });
@@ -337,7 +340,7 @@ impl Succession<'_> {
             star.drained = drain(if is_at_once { DrainExtent::All } else { DrainExtent::Standby });
         }
         let with = self.with_star(pool, star);
-        let peers = self.roads(&with).not_gone(center);
+        let peers = self.tunnel_states(&with).not_gone(center);
         if !peers.is_empty() {
             return Some(Wait::Leaving { host: center.id, peers });
         }
@@ -367,7 +370,7 @@ impl Succession<'_> {
     /// What an announced drain waits for.
     fn open(&self, pool: PoolId, star: &Star, host: &Host) -> Option<Wait> {
         let with = self.with_star(pool, star);
-        let peers = self.roads(&with).not_open(host);
+        let peers = self.tunnel_states(&with).not_open(host);
         (!peers.is_empty()).then_some(Wait::Opening { host: host.id, peers })
     }
 

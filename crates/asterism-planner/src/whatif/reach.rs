@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{HostId, PrivateNetwork};
 
 use super::{EXAMPLES, Kill};
-use crate::{Evidence, HealthTimeouts, Tick, judge, links::Fabric, members::Members};
+use crate::{Evidence, HealthTimeouts, Tick, judge, links::Fabric, participants::Participants};
 
 /// What does not work.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -55,7 +55,7 @@ impl Reach {
     /// Each host uses what it used before, if that works, else the first that does.
     pub fn of(
         fabric: Option<&Fabric<'_>>,
-        members: &Members<'_>,
+        members: &Participants<'_>,
         network: &PrivateNetwork,
         damage: &Damage,
         before: Option<&Self>,

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     Budget, Evidence, HostEvidence, Path, SessionEvidence, Tick, budget::noticed_within, links::Fabric,
-    members::Members, plan,
+    participants::Participants, plan,
 };
 
 /// When the failure happens: every grace since the beginning is over by then.
@@ -116,7 +116,7 @@ impl Trial {
 type Peers = BTreeMap<HostId, BTreeMap<HostId, Duration>>;
 
 fn peers(state: &NetworkState) -> Peers {
-    let members = Members::of(state);
+    let members = Participants::of(state);
     let budget = Budget::of(&members);
     let mut peers = Peers::new();
     for network in state.networks().values() {
@@ -222,8 +222,9 @@ fn successions(before: Option<&Topology>, after: &Topology) -> Vec<Succession> {
         let (earlier, later) = (star_before(&pool), after.stars.get(&pool));
         let (from, to) = (earlier.map(center), later.map(center));
         if from != to {
-            let heir = earlier.and_then(standby);
-            let remedy = if heir.is_some() && heir == to { Remedy::DataPlane } else { Remedy::Election };
+            let successor = earlier.and_then(standby);
+            let remedy =
+                if successor.is_some() && successor == to { Remedy::DataPlane } else { Remedy::Election };
             found.push(Succession::Center { pool, from, to, remedy });
         }
         let (from, to) = (earlier.and_then(standby), later.and_then(standby));

@@ -125,7 +125,7 @@ fn leftovers(state: &NetworkState, pool: PoolId, picture: &ObservedPool) -> Vec<
 
 fn why(state: &NetworkState, keeper: &Keeper) -> String {
     match keeper {
-        Keeper::Vms(vms) => vms.told_of_network(),
+        Keeper::Vms(vms) => vms.describe_for_network(),
         Keeper::Host(host) => format!("host {} is down", host_label(state, *host)),
         Keeper::Protection(protection) => protection.to_string(),
     }

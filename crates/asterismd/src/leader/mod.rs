@@ -17,7 +17,7 @@ use asterism_model::{Effect, NodeId, Operation, Reply, Stamp};
 use asterism_ovsdb::SessionConfig;
 use asterism_planner::{Action, Event, Reconciler, Settings, drift::lines, reconciler::ProposalOutcome};
 use asterism_raft::{ProposeError, Replica};
-use asterism_recording::{Head, in_words};
+use asterism_recording::{Header, describe};
 use tokio::{
     sync::{mpsc, watch},
     task::JoinSet,
@@ -103,7 +103,7 @@ async fn lead(context: &mut Context) {
     let Some(cluster) = view.state.cluster().map(|cluster| cluster.id) else { return };
     info!(epoch, "leading");
     context.counters.led();
-    let head = Head {
+    let head = Header {
         program: env!("CARGO_PKG_VERSION").into(),
         node: context.node,
         cluster,
@@ -257,7 +257,7 @@ impl Leading<'_> {
 
     fn handle(&mut self, event: Event) {
         let now = self.context.clock.tick();
-        self.record.told(now, &event);
+        self.record.record_event(now, &event);
         self.reconciler.handle(event, now);
     }
 
@@ -265,7 +265,7 @@ impl Leading<'_> {
     fn carry_out(&mut self) -> Option<String> {
         let actions: Vec<Action> = std::iter::from_fn(|| self.reconciler.poll_action()).collect();
         if self.record.is_kept() {
-            self.record.wanted(actions.iter().map(in_words).collect());
+            self.record.record_actions(actions.iter().map(describe).collect());
         }
         for action in actions {
             match action {

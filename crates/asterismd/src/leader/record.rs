@@ -13,7 +13,7 @@ use std::{
 };
 
 use asterism_planner::{Event, Tick};
-use asterism_recording::{Head, Recorder};
+use asterism_recording::{Header, Recorder};
 use tracing::{info, warn};
 
 use crate::backups::stamp;
@@ -38,7 +38,7 @@ pub struct Record {
 
 impl Record {
     /// Starts a new file in `dir`.
-    pub fn begin(dir: Option<&Path>, head: Head) -> Self {
+    pub fn begin(dir: Option<&Path>, head: Header) -> Self {
         let Some(dir) = dir else { return Self { entries: None } };
         let (entries, received) = mpsc::sync_channel(WAITING);
         let file = dir.join(format!("{}-epoch-{}{SUFFIX}", stamp(head.time), head.epoch));
@@ -56,7 +56,7 @@ impl Record {
         }
     }
 
-    pub fn told(&mut self, at: Tick, event: &Event) {
+    pub fn record_event(&mut self, at: Tick, event: &Event) {
         self.put(|| Entry::Told(at, Box::new(event.clone())));
     }
 
@@ -65,7 +65,7 @@ impl Record {
         self.entries.is_some()
     }
 
-    pub fn wanted(&mut self, actions: Vec<String>) {
+    pub fn record_actions(&mut self, actions: Vec<String>) {
         self.put(|| Entry::Wanted(actions));
     }
 
@@ -79,7 +79,7 @@ impl Record {
     }
 }
 
-fn write(file: &Path, head: &Head, received: &Receiver<Entry>) -> io::Result<()> {
+fn write(file: &Path, head: &Header, received: &Receiver<Entry>) -> io::Result<()> {
     let dir = file.parent().unwrap_or(Path::new("."));
     fs::create_dir_all(dir)?;
     prune(dir)?;
@@ -90,8 +90,8 @@ fn write(file: &Path, head: &Head, received: &Receiver<Entry>) -> io::Result<()>
     while let Ok(first) = received.recv() {
         for entry in [first].into_iter().chain(received.try_iter()) {
             match entry {
-                Entry::Told(at, event) => recorder.told(at, &event)?,
-                Entry::Wanted(actions) => recorder.wanted(actions)?,
+                Entry::Told(at, event) => recorder.record_event(at, &event)?,
+                Entry::Wanted(actions) => recorder.record_actions(actions)?,
             }
         }
         recorder.flush()?;
@@ -129,8 +129,8 @@ mod tests {
 
     use super::*;
 
-    fn head(time: u64) -> Head {
-        Head {
+    fn head(time: u64) -> Header {
+        Header {
             program: "1".into(),
             node: NodeId(1),
             cluster: ClusterId(7),
@@ -154,8 +154,8 @@ mod tests {
             fs::write(dir.path().join(format!("20200101T0000{number:02}.000Z-epoch-1{SUFFIX}")), "").unwrap();
         }
         let mut record = Record::begin(Some(dir.path()), head(1_790_000_000_123));
-        record.told(Tick(5), &Event::Wake);
-        record.wanted(Vec::new());
+        record.record_event(Tick(5), &Event::Wake);
+        record.record_actions(Vec::new());
         drop(record);
         let newest = dir.path().join(format!("{}-epoch-0{SUFFIX}", stamp(Timestamp(1_790_000_000_123))));
         let until = Instant::now() + Duration::from_secs(20);
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn without_a_directory_nothing_is_kept() {
         let mut record = Record::begin(None, head(1));
-        record.told(Tick(1), &Event::Wake);
+        record.record_event(Tick(1), &Event::Wake);
         assert!(!record.is_kept());
     }
 }

@@ -38,7 +38,7 @@ pub fn api_error(error: &XapiError) -> ApiError {
 fn most_useful(error: &XapiError) -> &XapiError {
     let XapiError::NoMaster { attempts } = error else { return error };
     let tells = |attempt: &&XapiError| {
-        !matches!(attempt, XapiError::Unreachable { .. } | XapiError::LeftAlone { .. })
+        !matches!(attempt, XapiError::Unreachable { .. } | XapiError::LoginDelayed { .. })
     };
     attempts.iter().find(tells).or(attempts.first()).map_or(error, most_useful)
 }
@@ -67,7 +67,7 @@ fn classify(error: &XapiError) -> (Reason, &'static str, String) {
         }
         XapiError::MasterUnknown { .. } => (Reason::XapiSlave, "access.addresses", none()),
         XapiError::Authorization { .. } => (Reason::XapiAuthentication, "access.user", none()),
-        XapiError::Authentication { .. } | XapiError::LeftAlone { .. } | XapiError::GivenUp { .. } => {
+        XapiError::Authentication { .. } | XapiError::LoginDelayed { .. } | XapiError::GivenUp { .. } => {
             (Reason::XapiAuthentication, "access.password", none())
         }
         XapiError::WrongPool { .. } => (Reason::XapiOtherPool, "access.addresses", none()),
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn of_many_attempts_the_one_that_says_most_is_told() {
         let password = XapiError::Authentication { address: address(), user: "root".into() };
-        let alone = XapiError::LeftAlone { address: address(), user: "root".into() };
+        let alone = XapiError::LoginDelayed { address: address(), user: "root".into() };
         let (reason, field, text) = told(&XapiError::NoMaster { attempts: vec![alone, password] });
         assert_eq!((reason, field), (Reason::XapiAuthentication, "access.password"));
         assert!(text.contains("wrong name or password"), "{text}");

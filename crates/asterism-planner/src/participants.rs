@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use asterism_model::{Authentication, Host, HostId, NetworkState, PoolId, PrivateNetwork, TransportName};
 
 /// An index of one state, built once for many lookups.
-pub struct Members<'a> {
+pub struct Participants<'a> {
     state: &'a NetworkState,
     /// The hosts of a pool with a certain transport. For encrypted networks, also by how the hosts
     /// authenticate.
@@ -14,7 +14,7 @@ pub struct Members<'a> {
 
 type Stars<'a> = BTreeMap<PoolId, BTreeMap<&'a TransportName, Vec<&'a Host>>>;
 
-impl<'a> Members<'a> {
+impl<'a> Participants<'a> {
     pub fn of(state: &'a NetworkState) -> Self {
         let mut stars: BTreeMap<_, Stars<'a>> = BTreeMap::new();
         for host in state.hosts().values().filter(|host| host.is_member()) {

@@ -5,23 +5,23 @@
 
 use asterism_model::{BfdState, Host, HostId, PrivateNetwork, Topology, Uplinks};
 
-use crate::{elect::Ballot, links::Fabric, members::Members};
+use crate::{elect::Election, links::Fabric, participants::Participants};
 
 /// The tunnels of one network.
-pub(super) struct Roads<'a> {
-    pub ballot: Ballot<'a>,
-    pub members: &'a Members<'a>,
+pub(super) struct TunnelStates<'a> {
+    pub election: Election<'a>,
+    pub members: &'a Participants<'a>,
     pub network: &'a PrivateNetwork,
     pub topology: &'a Topology,
 }
 
-impl Roads<'_> {
+impl TunnelStates<'_> {
     fn fabric(&self) -> Fabric<'_> {
         Fabric::with(self.members, self.network, self.topology)
     }
 
     fn link(&self, host: HostId, peer: HostId) -> Option<BfdState> {
-        self.ballot.evidence.link(self.network.id, host, peer)
+        self.election.evidence.link(self.network.id, host, peer)
     }
 
     /// Whether both ends report the tunnel as up and usable.
@@ -37,7 +37,7 @@ impl Roads<'_> {
 
     /// Whether the host reports how it forwards the network's frames.
     fn can_tell(&self, host: HostId) -> bool {
-        self.ballot.evidence.answers(host) && self.ballot.failure(host).is_none()
+        self.election.evidence.answers(host) && self.election.failure(host).is_none()
     }
 
     /// Whether the host reports this, and has more than one uplink.
@@ -63,7 +63,7 @@ impl Roads<'_> {
     }
 
     /// The hosts below without another path.
-    pub fn without_other_way(&self, host: &Host) -> Vec<HostId> {
+    pub fn without_other_path(&self, host: &Host) -> Vec<HostId> {
         let fabric = self.fabric();
         let has_other = |below: &Host| {
             let others = fabric.uplinks(below).into_iter().filter(|uplink| *uplink != host.id);
@@ -79,7 +79,7 @@ impl Roads<'_> {
         let will_open = |below: &HostId| self.members.get(*below).is_some_and(|below| fabric.is_open(below));
         let below = fabric.downlinks(host).into_iter().filter(|below| self.has_choice(*below));
         below
-            .filter(|below| will_open(below) && self.ballot.evidence.is_closed(self.network.id, *below))
+            .filter(|below| will_open(below) && self.election.evidence.is_closed(self.network.id, *below))
             .collect()
     }
 
@@ -89,7 +89,7 @@ impl Roads<'_> {
         let is_told = |below: &HostId| fabric.is_drained(host, *below) && self.has_choice(*below);
         let below = fabric.downlinks(host).into_iter().filter(is_told);
         // An open bond changes shortly after the tunnel is drained.
-        let sends = |below: HostId| self.ballot.evidence.sends_by(self.network.id, below, host.id);
+        let sends = |below: HostId| self.election.evidence.sends_by(self.network.id, below, host.id);
         below.filter(|below| self.link(*below, host.id) == Some(BfdState::Up) || sends(*below)).collect()
     }
 
@@ -124,13 +124,13 @@ impl Roads<'_> {
         pools
             .filter_map(|pool| stars.get(&pool))
             .flat_map(|star| star.standby.into_iter().chain([star.center.holder]))
-            .any(|head| self.ballot.evidence.lost_since(center, head).is_some())
+            .any(|head| self.election.evidence.lost_since(center, head).is_some())
     }
 
     /// Whether a live star-center has had no path to the root for some time although its standby has one.
     /// `Err` contains the earliest time at which this will be the case.
     pub fn is_cut_off(&self, center: &Host, standby: &Host) -> Result<bool, crate::Tick> {
-        let (fabric, evidence) = (self.fabric(), self.ballot.evidence);
+        let (fabric, evidence) = (self.fabric(), self.election.evidence);
         let uplinks = fabric.uplinks(center);
         let lost: Option<Vec<crate::Tick>> =
             uplinks.iter().map(|uplink| evidence.lost_since(center.id, *uplink)).collect();
@@ -141,7 +141,7 @@ impl Roads<'_> {
         }
         let Some(seen) = evidence.hosts.get(&center.id) else { return Ok(false) };
         let agreeing = uplinks.iter().filter_map(|uplink| evidence.hosts.get(uplink)?.agreeing_since).max();
-        let from = seen.lost_from(last, agreeing, self.ballot.timeouts);
-        if self.ballot.now >= from { Ok(true) } else { Err(from) }
+        let from = seen.lost_from(last, agreeing, self.election.timeouts);
+        if self.election.now >= from { Ok(true) } else { Err(from) }
     }
 }

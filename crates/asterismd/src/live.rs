@@ -10,7 +10,7 @@ use asterism_model::{
 };
 use asterism_planner::{
     Finding, LaneStatus, Phase, SessionEvidence, Targets, Verdict, finding::Motion, links::Fabric,
-    members::Members,
+    participants::Participants,
 };
 
 use crate::{
@@ -241,7 +241,7 @@ pub fn count(number: usize) -> u32 {
 
 /// The lower end of each link, and whether the link is on standby.
 pub fn ends(state: &NetworkState, network: &PrivateNetwork) -> impl Iterator<Item = (HostId, HostId, bool)> {
-    let members = Members::of(state);
+    let members = Participants::of(state);
     let links = Fabric::of(&members, network).map(|fabric| fabric.links()).unwrap_or_default();
     links.into_iter().flat_map(|(from, uplinks)| {
         uplinks.into_iter().enumerate().map(move |(place, to)| (from, to, place > 0))

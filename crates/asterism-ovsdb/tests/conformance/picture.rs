@@ -65,7 +65,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             is_protected: Some(false),
             mode: Some(BondMode::Backup),
             active: None,
-            interfaces,
+            interfaces: interfaces.into(),
         };
         BTreeMap::from([(uuid(server, "port", name), port)])
     };

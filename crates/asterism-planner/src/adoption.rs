@@ -66,7 +66,7 @@ pub struct FoundPool {
     pub transport: Option<TransportName>,
 }
 
-/// What would take the hosts away from here, whoever it is.
+/// Signs of another controller that would take over the hosts.
 pub fn signs(pool: &ObservedPool) -> Vec<String> {
     let dialling = pool.controllers.iter().filter(|it| it.protocol != "pssl").map(|it| {
         format!("SDN_controller has the hosts dial {} ({}) instead of listening", it.address, it.protocol)

@@ -1,45 +1,45 @@
-//! What comes next in a network: who takes over from whom, at once where a host has failed, and step by step
-//! where nothing may be lost. Pure: one step from the choices and what is seen to the choices after it.
-//! [`crate::plan()`] takes steps until none changes anything, so that a plan that was adopted is followed by
-//! no other upon the same evidence.
+//! Decides which host takes over a role: at once after a failure, and step by step in a planned move, which
+//! must lose no frames. Each step is a pure function from choices and evidence to new choices.
+//! [`crate::plan()`] repeats steps until nothing changes, so the same evidence never leads to a second plan.
 //!
-//! A star, center `c`, standby `s`, of which `g` shall be the center (disabled center, preferred host that is
-//! back, an operator's `move-center`; else `g` is `c`). The first line that applies is taken; "dead" is also
-//! a host that cannot have the network's bridge. A row that waits tells a [`Wait`], and nothing is forced.
+//! A star has the center `c` and the standby `s`. The goal `g` is the desired center. It equals `c` unless
+//! the center is disabled, the preferred host is back, or an operator ran `move-center`. The first matching
+//! row applies. "Dead" includes hosts that cannot have the network's bridge. A row that waits reports a
+//! [`Wait`] and forces nothing.
 //!
 //! | when | then |
 //! |---|---|
-//! | no star | `c` := preferred and able, else best able |
-//! | `c` is dead, or left; or lives and has no way to the root, and `s` has one | `c` := `s`, if that is not dead, else as above; the drain ends; `next` stays if an operator asked for it |
-//! | the same, and nobody is able | `c` stays; one that left takes its star with it |
-//! | `next` is dead, left, or disabled | `next` ends, and the drain with it; `g` is looked for again |
-//! | `g` = `c` | `next` ends, and a drain of `c`; `s` := `s` if able or in doubt, else best able (dual), none (single) |
-//! | `s` is to be another, and there is none, or it is dead or left | at once |
-//! | `s` is to be another, and lives | its tunnel to `c` is up; drain `s`, wait until nobody forwards over it, replace it |
-//! | `g` ≠ `c`, `g` ≠ `s` | `next` := `g`; `s` is to be `g` |
-//! | `s` was center before and has no tunnels to hosts below yet | when that has settled, they are made |
+//! | no star | `c` := the preferred host if available, else the best available host |
+//! | `c` is dead, has left, or has no path to the root while `s` has one | `c` := `s` unless `s` is dead, else as above; end the drain; keep `next` if an operator requested it |
+//! | the same, and no host is available | keep `c`; if `c` has left, remove the star |
+//! | `next` is dead, has left, or is disabled | clear `next`, end the drain, choose `g` again |
+//! | `g` = `c` | clear `next`, end any drain of `c`; dual: keep `s` if available or doubtful, else take the best available host; single: no `s` |
+//! | `s` must change, and is missing, dead or has left | replace `s` at once |
+//! | `s` must change, and is alive | once its tunnel to `c` is up, drain `s`, wait until no host forwards over it, replace it |
+//! | `g` ≠ `c`, `g` ≠ `s` | `next` := `g`; `s` must change to `g` |
+//! | `s` is the former center and has no tunnels to hosts below yet | create them once the change has settled |
 //! | `g` = `s`, tunnels of `g` not all up | no drain; wait |
 //! | a drain or an exchange is due, and the last change has not [settled](Wait::Settling) | wait |
-//! | a drain is due otherwise | announce it: the bonds of those who will be told open; wait for that |
-//! | `g` = `s`, no drain yet | drain `c` of `g` (of all, if `c` is the root or `g` has no choice) |
-//! | drained of `g`, which has left | at once: drain `c` of all, and take its tunnel to `g` away |
-//! | drained of all, all have left, and that has settled | `c` := `g`; `s` := the old `c` if dual, without tunnels to hosts below; else none |
+//! | a drain is due otherwise | announce it; wait until the affected hosts have opened their bonds |
+//! | `g` = `s`, no drain yet | drain `g`'s traffic from `c` (all traffic, if `c` is the root or `g` has no other uplink) |
+//! | `g`'s traffic has left `c` | at once: drain all traffic from `c`, and remove its tunnel to `g` |
+//! | all traffic has left `c`, and the change has settled | `c` := `g`; `s` := the old `c` if dual, without tunnels to hosts below; else none |
 //!
-//! The pool-center, from pool `a` to pool `b` (preferred pool that is back, `move-pool-center`):
+//! The pool-center moves from pool `a` to pool `b` (the preferred pool is back, or `move-pool-center`):
 //!
 //! | when | then |
 //! |---|---|
-//! | `a` has no star, or its center is dead when its own star is done | `a` := `b` if that works, else the preferred, else the best able pool |
-//! | `b` is no pool of the network any more, or its center is dead | `next` ends |
-//! | tunnels between `b`'s heads and all others not up | no drain; wait |
+//! | `a` has no star, or its center is still dead after the star's steps | `a` := `b` if `b` works, else the preferred pool, else the best available pool |
+//! | `b` has left the network, or its center is dead | clear `next` |
+//! | tunnels from `b`'s center and standby to those of other pools are not all up | no drain; wait |
 //! | not drained yet | announce it, as above |
-//! | announced, and all have opened | drain root and standby of all other pools, but for the tunnel between the two roots |
+//! | announced, and all bonds are open | drain the other pools' traffic from the root and its standby, except on the tunnel between the two roots |
 //! | drained, and all have left | `a` := `b` |
 //!
-//! Traffic is led away from one host of a network at a time: when a host and one below it change their
-//! uplinks together, what they say of their VMs may cross, and addresses are learned where they are not.
-//! Whoever began to drain goes on; others wait for their [turn](Wait::Turn). A drain ends where what made it
-//! safe does not hold any more, and begins again.
+//! Only one host per network is drained at a time. If a host and one below it change uplinks together, the
+//! announcements of their VMs may cross, and switches learn addresses on the wrong ports. A running drain
+//! continues; others wait for their [turn](Wait::Turn). A drain whose safety conditions no longer hold is
+//! cancelled and starts again.
 
 mod pool_center;
 mod star;
@@ -63,7 +63,7 @@ pub struct Succession<'a> {
     pub topology: &'a Topology,
 }
 
-/// What comes of one step.
+/// The result of one step.
 pub struct Step<T> {
     pub choice: T,
     pub findings: Vec<Finding>,
@@ -104,8 +104,8 @@ impl Succession<'_> {
         self.topology.pool_center.as_ref().is_some_and(|choice| choice.holder == pool)
     }
 
-    /// What a planned step waits for that may be taken as far as links go: all hosts have what they shall
-    /// have by the last one, and what the switches learned while it was taken has been corrected.
+    /// What a planned step still waits for once its links are ready: all hosts must have applied the previous
+    /// step, and the addresses that switches learned during that step must have been corrected.
     fn settling(&self) -> Option<Wait> {
         let evidence = self.election.evidence;
         let unsettled = evidence.unsettled.iter().filter(|(_, scope)| scope.contains(self.network.id));
@@ -121,7 +121,7 @@ impl Succession<'_> {
         Some(*changed_at + self.election.timeouts.settle).filter(|at| *at > self.election.now)
     }
 
-    /// What keeps traffic from being led away from a host: another one's turn, or that it can't be told.
+    /// Why a host can't be drained: another drain is running, or the host does not answer.
     fn cannot_drain(&self, pool: Option<PoolId>, host: HostId) -> Option<Wait> {
         let is_other = |other: &PoolId| Some(*other) != pool;
         let mut others = self.topology.stars.iter().filter(|(other, _)| is_other(other));

@@ -1,4 +1,4 @@
-//! Who is in the middle of a network that somebody else made: read off its tunnels.
+//! Infers the centers of a foreign network from its tunnels.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,8 @@
-//! The bridge of an adopted network: what Xen Orchestra's plugin left there is taken over, what is no tunnel
-//! of the network is cleared away, and all of it is handed back.
+//! The bridge of an adopted network: takes over the rows of Xen Orchestra's plugin, removes stray tunnels,
+//! and hands the bridge back on release.
 //!
-//! A tunnel of the target that the plugin has is made ours where it stands, since no second one between the
-//! same ends could stand beside it. What belongs to none of the host's tunnels goes when all else is done.
+//! A wanted tunnel of the plugin is taken over in place, since two tunnels can't have the same ends. Stray
+//! ports are removed last.
 
 use asterism_model::{
     BridgeClaim, BridgeOwner, BridgeRelease, ObservedBridge, PluginPort, PortClaim, PortRelease, PortRemoval,
@@ -50,7 +50,7 @@ impl Differ<'_> {
         let found = bridges
             .find(|(_, bridge)| bridge.name == target.name && bridge.networks.contains(&adoption.uuid));
         let Some((uuid, found)) = found else {
-            // One that is handed back is nobody's business any more.
+            // A bridge that is being released is no longer managed.
             if !adoption.is_releasing {
                 let (network, name) = (target.network, target.name.clone());
                 self.result.conflicts.insert(Conflict::BridgeAwaited { network, name });

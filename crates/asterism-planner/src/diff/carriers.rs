@@ -1,5 +1,5 @@
-//! Where somebody else has a way encrypted that a carrier is for, there is no carrier. With two secrets for
-//! one peer IPsec daemons take either, and may not agree; and what is marked leaves encrypted by whoever's.
+//! Omits carriers for paths that other software already encrypts. With two secrets for one peer, the IPsec
+//! daemons may choose different ones. Marked packets leave encrypted in either case.
 
 use asterism_model::{HostTarget, Tunnel, target::is_carrier_network};
 

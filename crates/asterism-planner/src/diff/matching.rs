@@ -1,9 +1,9 @@
 //! Matches the ports of a bridge with those of its target by the tunnels that they share, so that members and
 //! directions change in place.
 //!
-//! A tunnel that moves to another port is re-created. A plain port uses it at once, a bond only when its BFD is
-//! up again, a second later. So the uplink port chooses first, and takes the port with most of its members. A
-//! bond whose members become downlinks keeps the member that it forwards over.
+//! A tunnel that moves to another port is re-created. A plain port uses it at once, a bond only when its BFD
+//! is up again, a second later. So the uplink port chooses first, and takes the port with most of its
+//! members. A bond whose members become downlinks keeps the member that it forwards over.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,8 +1,7 @@
-//! Target against what a pool's XAPI shows, over the union of both.
+//! Compares a pool's target with the objects in its XAPI.
 //!
-//! Owns networks that carry our cluster's key, and no others. Each call brings it nearer, may be carried out
-//! twice, and needs nothing but what the picture shows, so that work that was left half done is gone on with
-//! by whoever leads next.
+//! Only networks with our cluster's key are managed. Each call is idempotent, moves the pool toward its
+//! target and depends only on the picture, so the next leader can continue unfinished work.
 
 mod control;
 mod tunnels;
@@ -20,7 +19,7 @@ use asterism_model::{
 
 use super::leftovers::{Keeper, Leftover, UnservedVms, is_live, leftovers};
 
-/// What is to be called, in order, and what stands in the way.
+/// The necessary calls, in order, and the obstacles.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PoolDifference {
     pub calls: Vec<PoolCall>,
@@ -116,7 +115,7 @@ fn hosts_are_down(uuids: &[XapiUuid]) -> String {
 }
 
 impl Obstacle {
-    /// Whether hosts lack something because of it, and not only the pool keeps what it shall have no more.
+    /// Whether the obstacle leaves hosts without something, rather than only delaying a removal.
     pub(super) fn is_awaited_by_hosts(&self) -> bool {
         match self {
             Self::OtherAuthority
@@ -139,8 +138,8 @@ impl Obstacle {
     }
 }
 
-/// Computes what brings the pool to its target. `state` is what the target is of: a network that it has never
-/// heard of may be a later leader's, and is left alone.
+/// Computes the calls that bring the pool to its target, which derives from `state`. A network unknown to
+/// `state` may belong to a later leader, and is left alone.
 pub fn difference(state: &NetworkState, target: &PoolTarget, observed: &ObservedPool) -> PoolDifference {
     let mut differ = Differ { state, target, observed, found: PoolDifference::default() };
     differ.compare_control();
@@ -242,8 +241,7 @@ impl Differ<'_> {
         }
     }
 
-    /// What the pool has for a network that it carries no more: tunnels first, since it keeps a network that
-    /// has any.
+    /// Removes an obsolete network. Tunnels go first, since XAPI keeps a network that has tunnels.
     fn destroy(&mut self, leftover: &Leftover<'_>) {
         let Leftover { reference, network, .. } = leftover;
         if leftover.may_go() {

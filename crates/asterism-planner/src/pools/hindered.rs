@@ -1,4 +1,4 @@
-//! Whom a failure or an obstacle in a pool keeps from what. The rest of the pool gets its networks meanwhile.
+//! The hosts and networks that a failure or obstacle blocks. The rest of the pool still gets its networks.
 
 use asterism_model::{PoolCall, XapiUuid};
 

@@ -1,9 +1,9 @@
 //! One pool's lane: its session, what it shows, and what became of each call.
 //!
-//! A call that fails holds up no other: it is asked for again after a pause of its own, or as soon as the
-//! pool has changed in what XAPI refuses for. A host does one thing at a time, and one that does not answer
-//! is left alone for the pause. What was done is believed when a later picture shows it, and asked for again
-//! if none does. The session of a pool says nothing of its hosts' networks.
+//! A failed call blocks no other call. It is retried after its own backoff, or as soon as the conditions for
+//! XAPI's refusal change. A host runs one call at a time, and gets none during the backoff if it did not
+//! answer. A call counts as done when a later picture shows its effect, and is retried otherwise. A pool's
+//! session is no evidence about its hosts' networks.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,20 +19,19 @@ use asterism_model::{
 use super::{Hindered, Obstacle, PoolDifference};
 use crate::{Tick, reconciler::Settings};
 
-/// How long after a call a picture that shows it may take, before it is asked for again.
+/// How long to wait for a picture that shows a call's effect before retrying.
 const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 /// The shell gives a call two minutes, a plug's; this fires only if the shell is wedged.
 const ANSWER: Duration = Duration::from_secs(150);
-/// As many failures in a row are no matter of a moment: the pauses between them add up to some ten seconds.
+/// This many consecutive failures count as persistent: their backoffs add up to about ten seconds.
 const LASTING: u32 = 3;
 /// How many calls that no single host works for are made at once.
 const TOGETHER: usize = 8;
 
-/// How long after something was made the pool's database is written to disk. What belongs together is made
-/// within.
+/// The delay from creating an object to saving the pool's database. Related objects are created in this time.
 const SAVING: Duration = Duration::from_secs(1);
-/// How long the next time waits: each host is given the whole database. Without our CA's record alone a pool
-/// can't be mended by itself.
+/// The delay between saves, each of which copies the whole database to every host. Only the loss of our CA's
+/// record can't be repaired automatically.
 const SAVING_AGAIN: Duration = Duration::from_secs(60);
 
 /// The session with a pool's XAPI.
@@ -63,7 +62,7 @@ pub struct PoolLane {
     pub(crate) given_authority: Option<CertificateFingerprint>,
     /// Whether it has refused the account, and the log does not know yet.
     pub(crate) is_refusal_due: bool,
-    /// Something was said of its trust in us, or refused: not again before this.
+    /// A trust report was proposed or refused; the next one waits until this time.
     pub(crate) trust_reported_until: Option<Tick>,
     /// Hosts to which the pool's certificates were copied for our sake, since they last answered.
     pub(crate) synced: BTreeSet<HostId>,
@@ -81,7 +80,7 @@ struct Progress {
     state: CallState,
     /// Refusals and silences in a row.
     failures: u32,
-    /// How often it was done, as the pool said, and not shown.
+    /// How often the pool reported success without showing the effect.
     unshown: u32,
     last_error: Option<String>,
 }
@@ -101,7 +100,7 @@ enum CallState {
     },
     Pausing {
         until: Tick,
-        /// Nobody answered: not this call alone would fail.
+        /// There was no answer, so other calls would fail too.
         is_silence: bool,
     },
 }
@@ -129,8 +128,8 @@ impl PoolLane {
         }
     }
 
-    /// Whether the lane needs no other session for that access. A pool that is connected tells the
-    /// certificates of its hosts itself, and is not to be left for that.
+    /// Whether the session can be kept for this access. A connected pool reports its hosts' certificates
+    /// itself, so a change in them needs no reconnect.
     pub(crate) fn fits(&self, access: &XapiAccess) -> bool {
         let is_up = matches!(self.session, PoolSession::Up { .. });
         self.access.is_same_way(access) && (is_up || self.access.trust == access.trust)
@@ -148,7 +147,7 @@ impl PoolLane {
         failed.collect::<BTreeSet<_>>().into_iter()
     }
 
-    /// Who waits in vain for now.
+    /// The hosts and networks that are currently blocked.
     pub fn hindered(&self) -> BTreeSet<Hindered> {
         let failed =
             self.calls.iter().filter(|(call, it)| call.is_awaited_by_hosts() && it.last_error.is_some());
@@ -230,13 +229,13 @@ impl PoolLane {
         started
     }
 
-    /// Whether those who would work for a call are at work, or silent.
+    /// Whether the hosts that would run a call are busy or unresponsive.
     fn is_busy_for(&self, call: &PoolCall) -> bool {
         let Some(host) = call.host() else {
             let of_pool = self.calls.iter().filter(|(other, it)| other.host().is_none() && it.is_under_way());
             return of_pool.count() >= TOGETHER;
         };
-        // What is taken away, and may take long, holds up nothing that is to be there.
+        // Removals may be slow, and must not delay creations.
         let mut same = self
             .calls
             .iter()
@@ -356,8 +355,7 @@ impl Progress {
         }
     }
 
-    /// It was done, as the pool said, and no picture shows it. Once that may be a race; again it is a
-    /// failure.
+    /// The pool reported success, but no picture shows the effect. Once may be a race; twice is a failure.
     fn miss(&mut self, call: &PoolCall, settings: &Settings, now: Tick) {
         if self.unshown > 0 {
             self.failures = self.unshown - 1;

@@ -1,5 +1,5 @@
-//! Networks of ours that a pool shows and shall not have: what keeps them there, and which VMs wait for them
-//! in vain.
+//! Our networks that a pool has but should not have: what prevents their removal, and which VMs are stranded
+//! on them.
 //!
 //! A network comes to a pool that it does not span when a VM is imported, copied or restored there: the
 //! import makes the VM's networks with our keys. A pool that destroys a network deletes the interfaces on it
@@ -17,7 +17,7 @@ use super::difference::protection;
 /// How many VMs are named in a sentence.
 const NAMED: usize = 5;
 
-/// A network that a pool shows and shall not have.
+/// A network that a pool shows and should not have.
 #[derive(Debug, Clone, Copy)]
 pub struct Leftover<'a> {
     pub id: NetworkId,
@@ -58,7 +58,7 @@ enum Why {
     PoolRemoved,
 }
 
-/// The networks of ours that a pool shows and shall not have. One that the state has never heard of may be a
+/// The networks of ours that a pool shows and should not have. One that the state does not know may be a
 /// later leader's. A pool that is removed keeps a network without tunnels for its VMs, as one of its own.
 pub fn leftovers<'a>(
     state: &'a NetworkState,
@@ -75,7 +75,7 @@ pub fn leftovers<'a>(
 }
 
 impl Leftover<'_> {
-    /// Whether nothing is in the way of taking it away, as far as it has no VMs.
+    /// Whether the network can be removed, provided that it has no VMs.
     pub(super) fn may_go(&self) -> bool {
         !self.network.is_new && !self.has_vms()
     }

@@ -1,4 +1,4 @@
-//! From the state to what one pool's XAPI shall have.
+//! Derives the desired XAPI objects of one pool from the state.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use asterism_model::{
 use crate::participants::Participants;
 
 /// All that Asterism wants in a pool's XAPI; `None` for a static pool, and before the cluster has an
-/// identity. `status` tells how far a host is joined to a network, if that is known.
+/// identity. `status` returns how far a host is joined to a network, if that is known.
 pub fn pool_target(
     state: &NetworkState,
     pool: PoolId,
@@ -23,7 +23,7 @@ pub fn pool_target(
     let networks: BTreeMap<NetworkId, TargetPoolNetwork> = carried
         .filter_map(|network| Some((network.id, of_network(&members, network, pool, &status)?)))
         .collect();
-    // Without an ear for us, hosts would keep what is left of the last network.
+    // Hosts that stopped listening to us would keep the remains of the last network.
     let is_controlled = xapi.has_carried || !networks.is_empty();
     Some(PoolTarget { pool, cluster, is_controlled, networks })
 }
@@ -34,7 +34,7 @@ fn of_network(
     pool: PoolId,
     status: &impl Fn(HostId, NetworkId) -> Option<TunnelStatus>,
 ) -> Option<TargetPoolNetwork> {
-    // The pool's word is not asked for here: a host that is down has its objects too.
+    // Liveness is ignored here: a host that is down has its objects too.
     let hosts = members.of_star(network, pool).iter();
     let hosts = hosts.filter_map(|host| Some((host.xapi.as_ref()?.uuid, status(host.id, network.id))));
     let attachment = network.pools.get(&pool)?;

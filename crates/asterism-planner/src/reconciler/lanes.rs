@@ -1,7 +1,8 @@
 //! The lanes of all hosts, and the list of what is to be compared again.
 //!
-//! Each lane's `agenda` names the networks in which its last comparison may be outdated. A lane adds to it when
-//! its own rows change or become unknown. Every other cause is a [`Stale`] passed to [`Lanes::invalidate`].
+//! Each lane's `agenda` names the networks in which its last comparison may be outdated. A lane adds to it
+//! when its own rows change or become unknown. Every other cause is a [`Stale`] passed to
+//! [`Lanes::invalidate`].
 
 use std::collections::{BTreeMap, BTreeSet};
 

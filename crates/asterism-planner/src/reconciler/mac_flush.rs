@@ -2,9 +2,10 @@
 //! another one.
 //!
 //! A host whose bond changes its uplink announces the new path of its VMs. A center that was cut off at that
-//! time does not receive this. After a restart of the host's switch nobody does, since the switch knows no VM
-//! yet. Other switches receive it, but learn the old path once more ([`switchover`]). All of them would then send
-//! over the old path, where frames are dropped, until the VMs send something. VMs that only answer never do.
+//! time does not receive this. After a restart of the host's switch no switch does, since the switch knows no
+//! VM yet. Other switches receive it, but learn the old path once more ([`switchover`]). All of them would
+//! then send over the old path, where frames are dropped, until the VMs send something. VMs that only answer
+//! never do.
 
 pub(super) mod switchover;
 

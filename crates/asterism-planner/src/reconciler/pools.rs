@@ -28,16 +28,16 @@ const NEWCOMER: Duration = Duration::from_secs(1);
 /// How long changes of hosts' tunnels are collected before they are written to `tunnel.status`.
 const STATUS_DELAY: Duration = Duration::from_secs(1);
 
-/// How long a new leader waits for the first pictures of a pool's hosts before it calls the pool. A call can't
-/// be undone if the pictures show that this cluster has lost changes.
+/// How long a new leader waits for the first pictures of a pool's hosts before it calls the pool. A call
+/// can't be undone if the pictures show that this cluster has lost changes.
 const FIRST_LOOK: Duration = Duration::from_secs(1);
 
 /// How long a pool that had our CA must show none before it gets ours again. A client that replaces the CA
 /// removes it first. If two are installed at once, the hosts get one and the pool's records the other.
 const REPLACING: Duration = Duration::from_secs(5);
 
-/// How long after the start of a session a disabled host still counts as enabled. A XAPI that starts marks all
-/// hosts as disabled, and enables them one by one within about five seconds.
+/// How long after the start of a session a disabled host still counts as enabled. A XAPI that starts marks
+/// all hosts as disabled, and enables them one by one within about five seconds.
 const STARTING: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
@@ -48,7 +48,8 @@ pub(super) struct Pools {
 }
 
 impl Pools {
-    /// Creates a lane for each XCP-ng pool and removes the others. A pool whose access changed is reconnected.
+    /// Creates a lane for each XCP-ng pool and removes the others. A pool whose access changed is
+    /// reconnected.
     pub fn match_state(&mut self, context: &Context, outbox: &mut Outbox, now: Tick) {
         let wanted: BTreeSet<PoolId> =
             context.state.pools().values().filter(|pool| pool.xapi().is_some()).map(|pool| pool.id).collect();

@@ -93,8 +93,8 @@ impl Withholding {
         }
     }
 
-    /// The priority of tunnels has changed. Schedules the hosts that wait for others, and those that may have a
-    /// port to give up for them.
+    /// The priority of tunnels has changed. Schedules the hosts that wait for others, and those that may have
+    /// a port to give up for them.
     pub fn reconsider(&self, lanes: &mut Lanes) {
         lanes.invalidate(Stale::Withheld(&Scope::All));
         for network in &self.contested {

@@ -117,7 +117,8 @@ impl TunnelStates<'_> {
         None
     }
 
-    /// Whether a star-center has lost any host that connects the pools. A quick test before [`Self::is_cut_off`].
+    /// Whether a star-center has lost any host that connects the pools. A quick test before
+    /// [`Self::is_cut_off`].
     pub fn may_be_cut_off(&self, center: HostId) -> bool {
         let Topology { pool_center, next_pool, stars, .. } = self.topology;
         let pools = pool_center.iter().map(|choice| choice.holder).chain(next_pool.map(|next| next.pool));

@@ -16,14 +16,14 @@ enum End {
     Missing,
 }
 
-/// What both ends of a tunnel come to.
+/// The combined state of both ends of a tunnel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Link {
     Up,
     ComingUp,
     /// The end whose BFD is down, and the other one.
     Down(HostId, HostId),
-    /// An end does not answer: that is told of the host.
+    /// An end does not answer; this is reported for the host.
     Unseen,
 }
 
@@ -84,7 +84,7 @@ impl Inspector<'_> {
         let made = match ends {
             (End::Up, End::Up) => return Link::Up,
             (End::Coming(made), End::Coming(later)) => Some(made.max(later)),
-            // Of a tunnel that was made anew at one end, the other has lost what was there before.
+            // If one end re-created the tunnel, the other end has lost its BFD session.
             (End::Coming(made), End::Up | End::Down) | (End::Up | End::Down, End::Coming(made)) => Some(made),
             (End::Missing, _) | (_, End::Missing) => None,
             (End::Down, End::Up | End::Down) | (End::Up, End::Down) => None,
@@ -108,8 +108,8 @@ impl Inspector<'_> {
         }
     }
 
-    /// Of a dead host the last word stands until its session ends: tunnels to it don't come up. One that came
-    /// a moment ago is in doubt too, since its tunnels are down.
+    /// A dead host's last report remains until its session ends, but tunnels to it don't come up. A newly
+    /// added host is doubtful too, since its tunnels are down.
     fn may_come_up(&self, host: HostId) -> bool {
         let came =
             self.session_since(host).is_some_and(|since| since + self.view.timeouts.come_up > self.view.now);

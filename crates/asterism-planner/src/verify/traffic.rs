@@ -1,4 +1,4 @@
-//! What keeps frames from VMs though BFD is up, and which of the switch's errors others cause.
+//! Finds causes of frame loss while BFD is up, and switch errors caused by other software.
 
 use asterism_model::{
     ForeignTunnel, HostId, ObservedBridge, ObservedHost, ObservedInterface, PrivateNetwork,
@@ -44,7 +44,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Other software's tunnels that the switch can't tell from ours, and why it could not make ours.
+    /// Other software's tunnels that the switch can't distinguish from ours, and why it could not make ours.
     fn inspect_interface(
         &mut self,
         label: &str,
@@ -108,8 +108,7 @@ impl Inspector<'_> {
         }
     }
 
-    /// Whoever is told a larger MTU than the network's sends packets that no tunnel takes, and hears nothing
-    /// of it.
+    /// A VM with a larger MTU than the network's sends packets that tunnels drop silently.
     fn inspect_mtus(&mut self, host: HostId, label: &str, network: &PrivateNetwork, bridge: &ObservedBridge) {
         // Between VMs of one host any size passes.
         if bridge.ports.is_empty() {

@@ -66,7 +66,7 @@ impl Reach {
             let uplinks = fabric.uplinks(host);
             let is_drained =
                 |uplink: HostId| members.get(uplink).is_some_and(|above| fabric.is_drained(above, host.id));
-            // A plain port is told in vain.
+            // A plain port ignores a drain.
             let may_use = |uplink: &HostId| {
                 damage.spares(host.id, *uplink) && (uplinks.len() == 1 || !is_drained(*uplink))
             };
@@ -85,7 +85,7 @@ impl Reach {
         Self { active: left.map(|(host, uplink)| (*host, *uplink)).collect() }
     }
 
-    /// Where a host's way up ends. Ranks descend along it, so that it does.
+    /// The last host on the path toward the root. Ranks decrease along the path, so it is finite.
     fn top(&self, host: HostId) -> HostId {
         let mut at = host;
         for _ in 0..=self.active.len() {

@@ -1,6 +1,6 @@
-//! Asks the planner what it would choose, moment by moment, with evidence that ages as it would.
+//! Runs the planner over simulated time, with evidence that ages accordingly.
 //!
-//! A host that goes dark closes no connection: its last word stands until a probe goes unanswered.
+//! A host that loses power closes no connection: its last report remains until a probe goes unanswered.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ use crate::{
 
 /// When the failure happens: every grace since the beginning is over by then.
 const FAILURE: Tick = Tick(3_600_000);
-/// Nothing is waited for longer: a preferred host's grace is none of the failure's business.
+/// The simulation stops here: a preferred host's grace period is unrelated to the failure.
 const HORIZON: Duration = Duration::from_secs(20);
 /// More than any failure takes.
 const MAX_PLANS: usize = 64;
@@ -190,7 +190,7 @@ impl Scene<'_> {
             // A new leader knows of nothing that was before it.
             Path::Down { since: self.new_leader().map_or(noticed, |begun| begun.max(noticed)) }
         } else {
-            // A dark host's last word, too.
+            // This is also the last report of a failed host.
             Path::Up { since }
         }
     }

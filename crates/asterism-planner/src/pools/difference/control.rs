@@ -4,12 +4,12 @@ use asterism_model::{ObservedAuthority, ObservedPool, PoolAuthority, PoolCall, X
 
 use super::{Differ, Obstacle};
 
-/// The hosts that the pool can't give a certificate, and for which it gives none to any other.
+/// The hosts that are down. They prevent the pool from installing a certificate on any host.
 pub fn down(observed: &ObservedPool) -> Vec<XapiUuid> {
     observed.hosts.iter().filter(|(_, host)| !host.is_live).map(|(uuid, _)| *uuid).collect()
 }
 
-/// What the pool's hosts are told to believe.
+/// The CA that the pool's hosts are configured to trust.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Trust {
     Unknown,
@@ -17,15 +17,15 @@ enum Trust {
     Us,
     /// The CA that the cluster had before.
     FormerUs,
-    /// Somebody who took our place.
+    /// A CA that replaced ours.
     Intruder,
-    /// Somebody who was there before us.
+    /// A CA that was installed before ours.
     Other,
 }
 
 impl Differ<'_> {
-    /// The CA first: a host that listens reads it when it begins to. Hosts that listen already, for whomever,
-    /// are to believe us before a network is made: one of theirs may be adopted.
+    /// The CA comes first, since a host reads it when it starts listening. Hosts that already listen for any
+    /// controller must trust us before a network is created: one of their networks may be adopted.
     pub(super) fn compare_control(&mut self) {
         let listens = self.observed.controllers.iter().any(|controller| controller.protocol == "pssl");
         if !self.target.is_controlled && !listens {
@@ -44,7 +44,7 @@ impl Differ<'_> {
                 return;
             }
             Trust::FormerUs => self.replace_authority(),
-            // Without a network here the pool is free to go back to somebody else.
+            // Without a network here the pool is free to go back to another controller.
             Trust::Intruder if self.target.networks.is_empty() => {}
             Trust::Intruder if known.is_some_and(|known| known.is_contested(self.state.clock())) => {
                 self.found.obstacles.push(Obstacle::Contested);
@@ -93,7 +93,7 @@ fn trust(observed: &ObservedPool, known: Option<&PoolAuthority>) -> Trust {
         ObservedAuthority::Installed => Trust::Us,
         ObservedAuthority::Other => match known {
             Some(known) if installed == Some(known.ours) => Trust::FormerUs,
-            // Only once the log has counted it: whoever does so again and again is not fought.
+            // Only once the log has counted the replacement, so that we give up after repeated ones.
             Some(known) if known.other.is_some() && known.other == installed => Trust::Intruder,
             Some(_) => Trust::Unknown,
             None => Trust::Other,

@@ -1,16 +1,15 @@
-//! Where work is done that blocks: syncs and large files.
+//! Runs blocking work: syncs and I/O on large files.
 
 use std::{fmt, io, sync::Arc};
 
-/// Who waits for the disk.
+/// Where blocking work runs.
 #[derive(Debug, Clone)]
 pub enum Blocking {
-    /// Threads for that purpose.
+    /// On dedicated threads.
     Threads,
-    /// Whoever asks, at once: deterministic, for simulations.
+    /// In the caller, at once: deterministic, for simulations.
     Inline,
-    /// Syncs of the log wait in a queue of a simulation's, whose disk takes its time; all else is as
-    /// [`Blocking::Inline`].
+    /// Log syncs are queued to simulate a slow disk; other work runs as with [`Blocking::Inline`].
     Queued(Arc<dyn SyncQueue>),
 }
 

@@ -1,4 +1,4 @@
-//! What a replica is started with.
+//! The configuration of a replica.
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
@@ -41,8 +41,8 @@ impl ReplicaConfig {
     }
 }
 
-/// The clocks of an election. A leader that died is replaced after `election_max` (its lease) and one more
-/// wait between `election_min` and `election_max`.
+/// Election timeouts. A leader that died is replaced after `election_max` (its lease) and one more wait
+/// between `election_min` and `election_max`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     pub heartbeat: Duration,
@@ -63,16 +63,16 @@ impl Default for Timing {
     }
 }
 
-/// What openraft is told for a replica of this configuration.
+/// The openraft configuration for this replica.
 ///
 /// # Errors
-/// A field is not valid; the sentence names it and what would be.
+/// A field is invalid; the message names the field and its valid values.
 pub fn openraft_config(config: &ReplicaConfig) -> Result<Arc<openraft::Config>, StartError> {
     config.validate()
 }
 
 impl ReplicaConfig {
-    /// Checks every field and returns what openraft is told.
+    /// Checks every field and returns the openraft configuration.
     pub(crate) fn validate(&self) -> Result<Arc<openraft::Config>, StartError> {
         if self.node.0 == 0 {
             return Err(invalid("node", "0 is not a node id", "1 or more"));
@@ -107,11 +107,10 @@ impl ReplicaConfig {
             election_timeout_max: millis(election_max),
             install_snapshot_timeout: millis(SNAPSHOT_DEADLINE),
             snapshot_policy: SnapshotPolicy::LogsSinceLast(self.snapshot_every),
-            // For followers that lag. That the log reaches back to the snapshot before the last sees
-            // `LogStore::purge` to.
+            // For followers that lag. `LogStore::purge` keeps the log back to the previous snapshot.
             max_in_snapshot_log_to_keep: self.snapshot_every,
             replication_lag_threshold: self.snapshot_every.saturating_mul(2),
-            // A node that was away asks before it disturbs a leader that the others hear.
+            // Pre-vote keeps a returning node from disrupting a working leader.
             enable_pre_vote: Some(true),
             // A state that was just read from disk may be older than what this node has answered: an election
             // first.
@@ -126,7 +125,7 @@ impl ReplicaConfig {
     }
 }
 
-/// For a whole snapshot, sent, saved and read by the follower; openraft's 200 ms suffice for none.
+/// The time to send, save and load a whole snapshot; openraft's 200 ms are too short.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
 
 /// Between attempts at a peer that can't be reached: soon at first, so that a restarted one is found quickly.

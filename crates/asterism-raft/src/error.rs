@@ -1,4 +1,4 @@
-//! What can go wrong, told apart by what the caller does about it.
+//! Errors, grouped by how the caller handles them.
 
 use std::{io, path::PathBuf, time::Duration};
 
@@ -39,7 +39,7 @@ pub enum StartError {
     Fatal(#[from] FatalError),
 }
 
-/// The replica stopped by itself and must not go on: the process has to exit, with this sentence.
+/// The replica has stopped itself. The process must exit with this message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{sentence}")]
 pub struct FatalError {
@@ -52,7 +52,7 @@ pub struct FatalError {
 pub enum Cure {
     /// An operator has to look first: the disk failed or is full, or this version can't follow the others.
     Operator,
-    /// To start it again: a fault of the program, and what is on disk is whole.
+    /// A restart: the cause is a bug, and the data on disk is intact.
     Restart,
 }
 
@@ -100,7 +100,8 @@ pub enum ProposeError {
     /// Not proposed.
     #[error("too many changes are in progress; try again later")]
     Busy,
-    /// It may have happened, may happen yet, or never: look, or retry with the same request id.
+    /// The outcome is unknown, and the command may still be applied. Check, or retry with the same request
+    /// id.
     #[error("outcome unknown: {reason}")]
     Unknown { reason: String },
     #[error(transparent)]
@@ -121,7 +122,7 @@ pub enum ReadError {
     Stopped(#[from] FatalError),
 }
 
-/// Why leadership stays where it is.
+/// Why a leadership transfer failed.
 #[derive(Debug, thiserror::Error)]
 pub enum TransferError {
     #[error("this node doesn't lead; {}", leader_is(leader.as_ref()))]
@@ -139,7 +140,7 @@ pub enum TransferError {
     Stopped(#[from] FatalError),
 }
 
-/// Why the members stay as they are.
+/// Why a membership change failed.
 #[derive(Debug, thiserror::Error)]
 pub enum MembershipError {
     #[error("this node doesn't lead; {}", leader_is(leader.as_ref()))]

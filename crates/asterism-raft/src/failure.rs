@@ -1,5 +1,5 @@
-//! The latch that a failed disk sets, or openraft's end. Nothing is tried again after it: what a failed sync
-//! lost, a second one would report as kept.
+//! A latch that is set when the disk fails or openraft stops. Nothing is retried afterwards: a second sync
+//! would report success for data that the failed sync lost.
 
 use std::{fmt, io};
 

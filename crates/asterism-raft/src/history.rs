@@ -2,8 +2,8 @@
 //!
 //! A virtual machine can be reverted to an older disk, restored from a backup, or copied. Its replica has
 //! then forgotten votes and entries that it acknowledged, and nothing in its directory says so. Therefore
-//! each start on a directory gets a random number. Every message tells the numbers of all starts, and how far
-//! the directory reached at the last one. A peer remembers the last start that it met, and what was
+//! each start on a directory gets a random number. Every message carries the numbers of all starts, and how
+//! far the directory reached at the last one. A peer remembers the last start that it met, and what was
 //! acknowledged to it since: a directory that lacks either has lost data.
 
 use std::{fmt, io};
@@ -107,7 +107,7 @@ pub struct Promise {
 /// Why a peer's directory is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Loss {
-    /// Another one took part under this node's id. `readmissions` tells how recent that knowledge is.
+    /// Another one took part under this node's id. `readmissions` shows how recent that knowledge is.
     OtherDirectory {
         readmissions: u64,
     },

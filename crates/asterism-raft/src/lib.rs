@@ -7,8 +7,8 @@
 //! Never decides anything about networks, never listens (the daemon adds [`Replica::service`] to its server),
 //! and never answers after its disk failed: it stops, and [`Replica::failed`] says why.
 //!
-//! Reading order: [`Replica`] (what others call), `types` (what openraft is told), `disk` (what storage must
-//! promise), `log` and `machine` (how the promises are used), `net` (how replicas talk).
+//! Reading order: [`Replica`] (the API), `types` (openraft's type configuration), `disk` (the storage
+//! guarantees), `log` and `machine` (built on them), `net` (the peer protocol).
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 

@@ -1,12 +1,11 @@
 //! When a majority is lost for good: one survivor's data directory becomes a cluster of its own.
 //!
-//! Works on a directory that no process has open; changes nothing until [`Survivor::recover`]. What the
-//! survivor holds is kept to the last entry, known to be committed or not: an entry that it alone has may
-//! have been acknowledged by others that are lost. What only the others had is lost, and nobody can tell how
-//! much that was.
+//! Works on a directory that no process has open, and changes nothing before [`Survivor::recover`]. All of
+//! the survivor's entries are kept, even those not known to be committed: the lost members may have
+//! acknowledged them. Entries that only those members had are lost, and their number is unknown.
 //!
-//! The others may not be dead. Whoever was a member is refused from then on (`Membership::retired`), by this
-//! node and, under the raised epoch, by every host.
+//! The others may not be dead. Former members are refused from then on (`Membership::retired`), by this node
+//! and, under the raised epoch, by every host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +33,7 @@ pub struct Survivor {
     committed: Option<LogId>,
 }
 
-/// What stands in a survivor's directory.
+/// The contents of a survivor's directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Findings {
     pub node: NodeId,
@@ -176,8 +175,8 @@ impl Survivor {
             last_membership: StoredMembership::new(Some(id), membership),
         };
         let log = &self.data.log;
-        // First the vote, which forbids to help anybody of the old timeline; then the state. Whatever comes
-        // before the state in the log is dropped last: without the state it would still be needed.
+        // Save the vote first, so that this node supports no member of the old timeline; then the state.
+        // Earlier log entries are dropped last, since they are needed until the state is saved.
         log.save_vote(&Vote::from_leader_id(LeaderId::new(term, node), false))
             .await
             .map_err(RecoverError::Write)?;

@@ -1,4 +1,4 @@
-//! What a start would find in the data directory, found out without a change to it.
+//! Checks whether a replica could start from a data directory, without changing the directory.
 //!
 //! RocksDB writes into a directory that it opens, even if only to read. So a copy is opened, by the code that
 //! a start runs.
@@ -67,7 +67,7 @@ pub fn rehearse(config: &ReplicaConfig, scratch: &Path) -> Result<(), StartError
     opened.map(|data| data.log.close()).map_err(|error| error.told_of(scratch, dir))
 }
 
-/// Copies a directory of files; one that is not there stays so.
+/// Copies a directory of files, if it exists.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     let mut entries = match fs::read_dir(from) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
@@ -83,7 +83,7 @@ fn copy_file(file: &Path, into: &Path) -> io::Result<()> {
 }
 
 impl StartError {
-    /// The same of another directory than the one that was opened.
+    /// The same error, naming another directory than the one that was opened.
     fn told_of(mut self, opened: &Path, meant: &Path) -> Self {
         if let Self::DataDir { path, .. }
         | Self::InUse { path }

@@ -1,5 +1,4 @@
-//! What openraft is told about our types. Its type parameters are fixed here, once; the one that stays open
-//! is the runtime, so that a simulation can bring its own.
+//! openraft's type configuration. Only the runtime stays generic, so that a simulation can supply its own.
 
 use std::{fmt, marker::PhantomData, sync::Arc};
 
@@ -12,8 +11,8 @@ use openraft::{
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
-/// In a term, at most one leader: openraft's other form of a leader id allows two, told apart by their node
-/// ids.
+/// In a term, at most one leader: openraft's other form of a leader id allows two, distinguished by their
+/// node ids.
 pub type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub type CommittedLeaderId = leader_id_std::CommittedLeaderId<u64>;
 pub type Vote = openraft::Vote<LeaderId>;
@@ -99,8 +98,8 @@ mod marker {
     }
 }
 
-/// A command on its way through the log. Its form between replicas is its stored form, version and all: made
-/// once, by who proposes it, and written and sent as it is. Clones share it.
+/// A command in the log. The proposer encodes it once in the versioned stored form, which is then written and
+/// sent unchanged. Clones share the encoding.
 #[derive(Debug, Clone)]
 pub struct Proposal(Arc<Encoded>);
 
@@ -133,7 +132,7 @@ impl Proposal {
     }
 }
 
-/// The stored form of a newer version may say the same in other words.
+/// A newer version may encode the same command differently.
 impl PartialEq for Proposal {
     fn eq(&self, other: &Self) -> bool {
         self.command() == other.command()

@@ -1,5 +1,4 @@
-//! A host's OVSDB as far as it concerns Asterism: rows, the fence, transactions that happen whole or not at
-//! all.
+//! A model of a host's OVSDB: rows, the fence, and atomic transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,25 +14,25 @@ mod plugin_rows;
 /// One host.
 #[derive(Debug, Clone)]
 pub struct FakeHost {
-    /// BFD states in it are not kept up; see [`super::world`].
+    /// BFD states in it are not updated; see [`super::world`].
     pub rows: ObservedHost,
     /// Whether the machine runs.
     pub is_alive: bool,
     /// Whether controllers reach its OVSDB.
     pub is_reachable: bool,
-    /// Whether its switch takes over what the rows say when it is told to, not at once.
+    /// Whether the switch applies rows only on request, instead of at once.
     pub is_slow: bool,
     /// Whether its switch hangs: it keeps its ports, and applies no rows.
     pub is_stalled: bool,
-    /// What the switch still does, where that is not what the rows say.
+    /// The switch's active configuration, if it differs from the rows.
     switch: Option<ObservedHost>,
-    /// What it showed before, oldest first: a session may lag.
+    /// Earlier pictures, oldest first, for sessions that lag.
     pub earlier: Vec<ObservedHost>,
-    /// By how many pictures: no more are kept.
+    /// The maximum number of earlier pictures.
     pub lag: usize,
     /// Rows of ours that were ever written.
     pub writes: usize,
-    /// How often its switch was told to forget what it learned on a port.
+    /// How often the learned addresses of each port were flushed.
     pub forgotten: BTreeMap<RowUuid, usize>,
     /// The latest leader that ever claimed it. The host itself forgets that when it is emptied.
     pub last_epoch: u64,
@@ -65,7 +64,7 @@ impl FakeHost {
         self.is_alive && self.is_reachable
     }
 
-    /// The database is made anew, as after a reinstallation.
+    /// Re-creates the database, as a reinstallation does.
     pub fn empty(&mut self) {
         let picture = self.rows.picture;
         self.rows = ObservedHost { picture, root: self.new_row(), ..empty() };
@@ -92,7 +91,7 @@ impl FakeHost {
         ClaimOutcome::Claimed
     }
 
-    /// Carries a diff out behind the guard: the stored fence must be of the same epoch and not greater.
+    /// Applies a fenced diff: the stored fence must be of the same epoch and not greater.
     pub fn transact(&mut self, stamp: impl Into<Stamp>, diff: &HostDiff) -> Outcome {
         let stamp = stamp.into();
         let fence = stamp.fence;
@@ -126,12 +125,12 @@ impl FakeHost {
         }
     }
 
-    /// Whether the switch has yet to take over what the rows say.
+    /// Whether the switch has yet to apply the rows.
     pub fn lags(&self) -> bool {
         self.switch.is_some()
     }
 
-    /// The switch takes over what the rows say.
+    /// Makes the switch apply the rows.
     pub fn catch_up(&mut self) {
         if self.switch.take().is_some() {
             self.remember();
@@ -140,12 +139,12 @@ impl FakeHost {
         }
     }
 
-    /// What the switch does.
+    /// The switch's active configuration.
     fn carried_out(&self) -> &ObservedHost {
         self.switch.as_ref().unwrap_or(&self.rows)
     }
 
-    /// What an operator does by hand.
+    /// Changes rows as an operator would by hand.
     pub fn edit(&mut self, change: impl FnOnce(&mut ObservedHost)) {
         self.remember();
         change(&mut self.rows);
@@ -171,7 +170,7 @@ impl FakeHost {
         interfaces.find(|(_, interface)| interface.name == name).map(|(uuid, _)| *uuid)
     }
 
-    /// Between which addresses the tunnel to a peer goes, its own first.
+    /// The local and the remote address of the tunnel to a peer.
     pub fn addresses(&self, network: NetworkId, peer: HostId) -> Option<(String, String)> {
         let row = self.interface(network, peer)?;
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
@@ -179,7 +178,7 @@ impl FakeHost {
         Some((options.get("local_ip")?.clone(), options.get("remote_ip")?.clone()))
     }
 
-    /// Which of them are in which port.
+    /// The peers, grouped by port.
     pub fn layout(&self, network: NetworkId) -> Layout {
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
         let ports = ports.filter(|port| port.network == Some(network));
@@ -194,7 +193,7 @@ impl FakeHost {
         interfaces.filter_map(|it| tunnel_peer(network, &it.name)).collect()
     }
 
-    /// Whether it tells the peer not to send frames its way.
+    /// Whether the host drains its tunnel to the peer.
     pub fn drains(&self, network: NetworkId, peer: HostId) -> bool {
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
         let ports = ports.filter(|port| port.network == Some(network));
@@ -237,7 +236,7 @@ impl FakeHost {
     }
 }
 
-/// A database in which nobody has done anything yet.
+/// A new, empty database.
 pub fn empty() -> ObservedHost {
     ObservedHost {
         picture: 1,
@@ -258,8 +257,8 @@ pub fn empty() -> ObservedHost {
     }
 }
 
-/// What a diff makes of a host's rows, or why OVSDB refuses it: a row that it names is gone, foreign, or a
-/// name is taken when all is done.
+/// Applies a diff to a host's rows. Fails as OVSDB would if a row is missing or foreign, or if the result has
+/// a duplicate name.
 pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> Result<ObservedHost, String> {
     let mut rows = rows.clone();
     plugin_rows::apply_claims(&mut rows, diff)?;
@@ -269,7 +268,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
         same_name(&port.name, &removal.name)?;
         same_name(&bridge.name, &removal.bridge_name)?;
         if bridge.network.is_none() && bridge.ports.is_empty() {
-            // A foreign bridge without a port of ours is nobody's business.
+            // A foreign bridge without a port of ours is not observed.
             rows.bridges.remove(&removal.bridge);
         }
     }

@@ -1,19 +1,19 @@
-//! One leadership: a real reconciler, and the sessions that its shell would keep. Judges every action that
-//! comes out.
+//! One leadership: a real reconciler, and the sessions that its shell would keep. Checks every action of the
+//! reconciler.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{ClusterId, Fence, HostDiff, HostId, Operation, Stamp};
 use asterism_planner::{Action, Event, Reconciler, Settings, Tick};
 
-/// A leader, who may not know that it is one no longer.
+/// A leader, which may not know that it was deposed.
 pub struct Leader {
     pub reconciler: Reconciler,
     pub epoch: u64,
     /// How many states of the log it has seen.
     pub seen: usize,
     pub sessions: BTreeMap<HostId, Session>,
-    /// Told that it is deposed, or stepped down by itself.
+    /// It has learned that it is deposed, or has stepped down.
     pub is_silent: bool,
     cluster: ClusterId,
     /// Transactions without an answer, and when the reconciler may give up on them.
@@ -28,7 +28,7 @@ pub struct Session {
     pub is_up: bool,
     /// The host may show something that was not shown yet.
     pub is_stale: bool,
-    /// The number of the last picture; none goes back behind it.
+    /// The number of the last picture; older pictures are never shown afterwards.
     pub shown: u64,
 }
 
@@ -39,11 +39,11 @@ pub enum Order {
     Transact(Stamp, Box<HostDiff>),
 }
 
-/// What a leader wants of the world.
+/// A leader's request to the world.
 pub enum Wish {
     Order(HostId, Order),
     Propose(Operation),
-    /// The first word of a new session's task.
+    /// The first report of a new session's task.
     Dialling(HostId),
 }
 
@@ -62,7 +62,7 @@ impl Leader {
         }
     }
 
-    /// Hands an event over and takes the actions out.
+    /// Passes an event to the reconciler and collects its actions.
     pub fn handle(&mut self, event: Event, now: Tick) -> Vec<Wish> {
         match &event {
             Event::Transacted { host, fence, .. } => {
@@ -88,7 +88,8 @@ impl Leader {
         self.drain(now)
     }
 
-    /// P10: a fence on everything, one transaction at a time and host, silence after the end.
+    /// P10: every write is fenced, each host has one transaction at a time, and no action follows the
+    /// leadership's end.
     pub fn drain(&mut self, now: Tick) -> Vec<Wish> {
         let mut wishes = Vec::new();
         while let Some(action) = self.reconciler.poll_action() {

@@ -1,5 +1,4 @@
-//! Generators of what may stand in a host's OVSDB: what is wanted, what is left over, and what others put
-//! there.
+//! Generators of OVSDB contents: wanted, leftover and foreign rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +11,10 @@ use proptest::{collection, option, prelude::*, sample::select};
 
 use super::host::{apply_diff, empty};
 
-/// Networks and peers whose names and keys come up, so that they often meet the target's.
+/// The ids of networks and peers. The range is small so that they often collide with the target's.
 const IDS: std::ops::Range<u32> = 1..5;
 
-/// A host as it may be found that shall have `target`: some of it as it shall be, some of it otherwise.
+/// A host that partly matches `target`.
 pub fn observed(target: HostTarget) -> impl Strategy<Value = ObservedHost> {
     let wanted: Vec<TargetBridge> = target.bridges.into_values().collect();
     let drafts = wanted.into_iter().map(kept_bridge).collect::<Vec<_>>();
@@ -31,7 +30,7 @@ pub fn observed(target: HostTarget) -> impl Strategy<Value = ObservedHost> {
     )
 }
 
-/// A bridge in the making: rows have no uuid yet, and names may be taken.
+/// A draft of a bridge: rows have no uuid yet, and names may be taken.
 #[derive(Debug, Clone)]
 struct BridgeDraft {
     name: String,
@@ -62,7 +61,7 @@ impl Rows {
         RowUuid(self.last)
     }
 
-    /// Leaves out what OVSDB would not take: a name twice in one table.
+    /// Omits duplicate names within a table, which OVSDB would refuse.
     fn add(&mut self, draft: BridgeDraft) {
         let is_ours = draft.network.is_some();
         let bridges: BTreeSet<&String> = self.host.bridges.values().map(|bridge| &bridge.name).collect();
@@ -118,8 +117,7 @@ impl Rows {
     }
 }
 
-/// A wanted bridge as it may be found: not at all, as it shall be, or with some of its columns and ports
-/// otherwise.
+/// A wanted bridge that is missing, correct, or differs in some columns and ports.
 fn kept_bridge(target: TargetBridge) -> impl Strategy<Value = Option<BridgeDraft>> {
     let ports = target.ports.values().map(|port| kept_port(target.network, port)).collect::<Vec<_>>();
     let network = target.network;
@@ -237,7 +235,7 @@ fn network_id() -> impl Strategy<Value = NetworkId> {
     IDS.prop_map(NetworkId)
 }
 
-/// What a diff makes of a host. Panics where OVSDB would refuse it.
+/// Applies a diff to a host. Panics where OVSDB would refuse it.
 pub fn carry_out(rows: &ObservedHost, diff: &asterism_model::HostDiff) -> ObservedHost {
     apply_diff(rows, diff, &mut (1 << 64)).unwrap_or_else(|why| panic!("{why}: {diff:#?}\non {rows:#?}"))
 }

@@ -1,4 +1,4 @@
-//! What must hold of a world: never a ring of live links, and in the end everything as it shall be.
+//! The invariants of a world: live links never form a loop, and all hosts eventually reach their targets.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +11,7 @@ use asterism_planner::{check, diff, loop_guard::Layout, target};
 use super::{FakeHost, World};
 
 impl World {
-    /// P7: no ring of live links, whichever hosts are alive: those that are not may come back as they are.
+    /// P7: live links form no loop. Dead hosts count too, since they may return unchanged.
     pub fn check_rings(&self) {
         let networks: BTreeSet<NetworkId> = self.hosts.values().flat_map(FakeHost::networks).collect();
         for network in networks {
@@ -24,7 +24,7 @@ impl World {
         }
     }
 
-    /// Nothing is to do, everything is as it shall be, and every network is whole.
+    /// No work is pending, all hosts match their targets, and every network is connected.
     pub fn check_healed(&self) {
         let leader = self.leader();
         assert!(!leader.is_silent, "the leader stepped down:\n{}", self.describe());
@@ -71,7 +71,7 @@ impl World {
         }
     }
 
-    /// For eyes, where a test fails.
+    /// A readable description for test failures.
     pub fn describe(&self) -> String {
         let mut out = self.story.iter().map(|line| format!("{line}\n")).collect::<String>();
         writeln!(out, "at {}, epoch {}", self.now, self.state().epoch()).unwrap();
@@ -115,7 +115,7 @@ fn wanted(target: &HostTarget) -> Vec<(NetworkId, HostId)> {
     ports.flat_map(|(network, port)| port.tunnels.iter().map(move |tunnel| (network, tunnel.peer))).collect()
 }
 
-/// Looks for rings of live links that pass each of their hosts from one port to another.
+/// Looks for loops of live links that pass each of their hosts from one port to another.
 struct Rings {
     /// The ports of each host, with the peers that it is linked to.
     hosts: BTreeMap<HostId, Layout>,
@@ -138,7 +138,7 @@ impl Rings {
         Self { hosts: layouts.filter(|(_, layout)| !layout.is_empty()).collect() }
     }
 
-    /// A ring whose least host this is.
+    /// A loop in which `first` is the host with the lowest id.
     fn through(&self, first: HostId) -> Option<Vec<HostId>> {
         self.hosts[&first].peers().find_map(|peer| self.extend(&mut vec![first, peer]))
     }

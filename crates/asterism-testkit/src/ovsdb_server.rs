@@ -39,12 +39,12 @@ impl Server {
         server
     }
 
-    /// As [`Server::start`], with a database that nobody initialised.
+    /// As [`Server::start`], with an uninitialised database.
     pub fn start_uninitialised() -> Self {
         Self::start_with("tcp", &schema(), Vec::new())
     }
 
-    /// A server whose schema was changed as told.
+    /// A server with a schema modified by `change`.
     pub fn start_with_schema(change: impl Fn(&mut serde_json::Value)) -> Self {
         let mut schema = serde_json::from_str(&schema()).unwrap();
         change(&mut schema);

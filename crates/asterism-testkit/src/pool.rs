@@ -1,4 +1,4 @@
-//! A pool's XAPI in a few maps: it does what it is called to do, as a real one would, and shows what it has.
+//! An in-memory model of a pool's XAPI: executes calls and reports its objects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +10,12 @@ use asterism_model::{
 /// A pool whose hosts have a PIF on each transport that its inventory lists.
 pub struct FakePool {
     pub shows: ObservedPool,
-    /// Hosts that answer nothing, though the pool takes them for live.
+    /// Hosts that don't answer, though the pool considers them live.
     pub hanging: BTreeSet<XapiUuid>,
-    /// Calls that it refuses, in words, and why.
+    /// The descriptions of calls to refuse, with the reasons.
     pub refuses: BTreeMap<String, String>,
     last: u64,
-    /// What was called and done, in words.
+    /// The descriptions of completed calls.
     pub done: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ impl FakePool {
         ObjectRef(format!("{what}-{}", self.last))
     }
 
-    /// Does it, as far as a real one would.
+    /// Executes a call as a real pool would.
     pub fn call(&mut self, call: &PoolCall) -> CallOutcome {
         if call.host().is_some_and(|host| self.hanging.contains(&host)) {
             return CallOutcome::Unknown("no answer".into());

@@ -2,8 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
-/// So many that were free a moment ago, no two alike. On a loopback address of this process' own: on
-/// 127.0.0.1 a connection of somebody else might take one meanwhile.
+/// Distinct ports that were free a moment ago. They are on a loopback address unique to this process: on
+/// 127.0.0.1, another process's connection might take one meanwhile.
 pub fn free(count: usize) -> Vec<SocketAddr> {
     let [_, _, high, low] = std::process::id().to_be_bytes();
     let own = Ipv4Addr::new(127, 1, high, low);

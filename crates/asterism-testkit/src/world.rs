@@ -1,9 +1,8 @@
-//! Hosts, a log, and leaders around it; everything that is under way lies open, to be delivered in any order,
-//! late or never.
+//! Simulated hosts, log and leaders. Tests can deliver pending messages in any order, late or never.
 //!
-//! The log is what Raft promises: one order, seen late and in pieces. Leaders are real reconcilers, old ones
-//! that do not know it yet among them. After every write on any host, the live links of each network are
-//! looked at for a ring.
+//! The log has Raft's guarantees: one order, which leaders see late and in pieces. Leaders are real
+//! reconcilers, and some may not know that they are deposed. After every write on any host, the live links of
+//! each network are checked for a loop.
 
 mod data_plane;
 
@@ -44,17 +43,17 @@ pub struct World {
     pub cut: BTreeSet<HostId>,
     /// Pairs of hosts between which nothing passes, though all else does: the lower id first.
     pub cut_links: BTreeSet<[HostId; 2]>,
-    /// Hosts whose database server has started anew and has not heard from its switch yet.
+    /// Hosts whose database server has restarted and has not heard from its switch yet.
     pub unheard: BTreeSet<HostId>,
     /// Which uplink each host forwards over: it stays with it as long as that is up and may be used.
     pub active: BTreeMap<(HostId, NetworkId), HostId>,
     /// Interfaces whose BFD was up at some time.
     pub was_up: BTreeSet<(HostId, RowUuid)>,
-    /// What was written where, for eyes.
+    /// A readable log of the writes.
     pub story: Vec<String>,
 }
 
-/// Something under way.
+/// A message in flight.
 pub enum Mail {
     Order { leader: usize, host: HostId, order: Order },
     Proposal { leader: usize, operation: Operation },
@@ -70,7 +69,7 @@ pub enum Delivery {
     Connect(usize, HostId),
     Lose(usize, HostId),
     Show(usize, HostId),
-    /// A switch takes over what its rows say.
+    /// A switch applies its rows.
     CatchUp(HostId),
 }
 
@@ -119,7 +118,7 @@ impl World {
         reply
     }
 
-    /// A new leader; older ones live on until they are told.
+    /// Elects a new leader. Older leaders continue until they learn of it.
     pub fn elect(&mut self) {
         self.commit(Operation::ClaimEpoch { node: NodeId(self.leaders.len() as u64 + 1) });
         let (state, seen) = (self.state().clone(), self.log.len());
@@ -136,8 +135,7 @@ impl World {
         self.leaders.last().unwrap()
     }
 
-    /// A majority comes back with disks as they were after so many entries. Whoever led is gone, and somebody
-    /// else is elected.
+    /// Rolls a majority's disks back to `entries` entries. The old leader is gone, and a new one is elected.
     pub fn revert(&mut self, entries: usize) {
         for leader in 0..self.leaders.len() {
             self.handle(leader, Event::Deposed);
@@ -146,14 +144,14 @@ impl World {
         self.mail.clear();
         self.log.truncate(entries);
         for host in self.hosts.values_mut() {
-            // Leaders are counted from there again, and whoever connects now sees what is there now.
+            // Epochs continue from the reverted state, and new sessions see the current rows.
             host.last_epoch = 0;
             host.earlier.clear();
         }
         self.elect();
     }
 
-    /// An operator goes on without what was lost.
+    /// An operator accepts the loss of data.
     pub fn accept_loss(&mut self) {
         let survivor = self.state().epoch_holder().unwrap();
         self.commit(Operation::RecoverCluster { survivor, lost: BTreeSet::new() });
@@ -244,7 +242,7 @@ impl World {
         }
     }
 
-    /// Loses something under way: an order or a proposal before it is carried out, an answer after.
+    /// Loses a message: an order or a proposal before it is carried out, an answer after.
     pub fn lose(&mut self, place: usize) {
         let why = || "lost".to_owned();
         let mail = match self.mail.remove(place) {
@@ -290,7 +288,7 @@ impl World {
         self.mail.push(mail);
     }
 
-    /// The session ends, though the host may well answer: a flaw of the network between.
+    /// A network fault ends the session, though the host may still answer.
     pub fn lose_session(&mut self, leader: usize, host: HostId) {
         if let Some(session) = self.leaders[leader].sessions.get_mut(&host) {
             session.is_up = false;
@@ -406,7 +404,7 @@ impl World {
         self.changed(host);
     }
 
-    /// Cuts or mends the way between two hosts, and nothing else.
+    /// Cuts or restores the path between two hosts, and nothing else.
     pub fn set_link_cut(&mut self, one: HostId, other: HostId, is_cut: bool) {
         let link = [one.min(other), one.max(other)];
         if is_cut {
@@ -431,8 +429,8 @@ impl World {
         }
     }
 
-    /// The host's database server starts anew, and its switch goes on: until that has connected again, the
-    /// database lacks what it reports.
+    /// Restarts the host's database server but not its switch. The database lacks the switch's status until
+    /// the switch has reconnected.
     pub fn restart_database(&mut self, host: HostId) {
         self.unheard.insert(host);
         self.changed(host);
@@ -448,7 +446,7 @@ impl World {
         self.changed(host);
     }
 
-    /// What lay in the host's sockets is gone.
+    /// Drops the requests queued in the host's sockets.
     fn drop_orders(&mut self, host: HostId) {
         let is_for = |mail: &Mail| matches!(mail, Mail::Order { host: to, .. } if *to == host);
         while let Some(place) = self.mail.iter().position(is_for) {
@@ -456,7 +454,7 @@ impl World {
         }
     }
 
-    /// Lets time pass; whoever waits for it is woken.
+    /// Advances time and fires the timers that are due.
     pub fn pass(&mut self, time: Duration) {
         self.now = self.now + time;
         for leader in 0..self.leaders.len() {

@@ -132,7 +132,7 @@ impl Place {
         self.apply(Operation::AdoptNetworks { networks });
     }
 
-    /// Brings all hosts to their targets; what was told of each step.
+    /// Brings all hosts to their targets; returns the description of each step.
     fn settle(&mut self) -> Vec<String> {
         let mut told = Vec::new();
         for (host, rows) in &mut self.hosts {
@@ -183,7 +183,7 @@ fn a_star_over_two_pools_is_taken_over_and_handed_back_without_a_row_made_or_rem
     assert_eq!(place.rows(), before);
     assert!(place.find().is_empty(), "it is found no more");
 
-    // Nobody is elected anew.
+    // There is no new election.
     let evidence = testing::evidence_of(&place.state, "");
     let plan = crate::plan(&place.state, &evidence, &crate::HealthTimeouts::default(), crate::Tick(1000));
     assert!(plan.changes.is_empty(), "{:?}", plan.changes);

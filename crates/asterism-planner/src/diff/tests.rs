@@ -23,7 +23,7 @@ fn wanted() -> HostTarget {
     target(&state(SCRIPT), HostId(1))
 }
 
-/// The rows of h1 when all is as it shall be.
+/// The rows of h1 when it matches its target.
 fn settled() -> ObservedHost {
     let nothing = ObservedHost { root: RowUuid(1), ..empty() };
     apply_diff(&nothing, &diff(&wanted(), &nothing).diff, &mut 1).unwrap()

@@ -1,4 +1,4 @@
-//! What explanations say: who holds an office and why, what is waited for.
+//! What explanations say: who holds a role and why, what is waited for.
 
 use expect_test::expect;
 

@@ -41,7 +41,7 @@ impl Paths<'_> {
         })
     }
 
-    /// Tells whether a path leaves to one of two peers in different ports and returns from the other.
+    /// Whether a path leaves to one of two peers in different ports and returns from the other.
     pub fn connects(&self) -> impl FnMut(HostId, HostId) -> bool {
         let bond = self.wanted.bond();
         let mut returns: BTreeMap<HostId, BTreeSet<HostId>> = BTreeMap::new();

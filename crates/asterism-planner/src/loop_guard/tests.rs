@@ -196,8 +196,7 @@ fn a_network_at_rest_may_be_given_again_as_it_is() {
     }
 }
 
-/// 3 and 4 exchange their offices. Both at once with plain ports to one another, above both 1: that is a
-/// ring.
+/// 3 and 4 exchange roles. If both had plain ports to each other and to 1 above them, there would be a loop.
 #[test]
 fn the_standby_waits_for_the_old_center_to_turn_its_port() {
     let swapped = [&[1, 2][..], &[3], &[5]];

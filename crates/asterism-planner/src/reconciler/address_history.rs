@@ -158,7 +158,7 @@ mod tests {
 
     /// Found by the simulation: a center that lost power keeps its tunnels, one of them to a host that is
     /// removed and added again meanwhile. When it is back, that tunnel must find no other end, or it closes a
-    /// ring.
+    /// loop.
     #[test]
     fn a_host_that_is_added_again_gets_no_tunnel_that_closes_a_ring_through_a_dead_one() {
         let mut world = World::of(

@@ -125,7 +125,7 @@ mod tests {
         assert_eq!(changed(&Peers::from([(network, [center].into())])), [standby].into());
     }
 
-    /// Found by the simulation: a ring over a tunnel that waited at an address which another host had got
+    /// Found by the simulation: a loop over a tunnel that waited at an address which another host had got
     /// meanwhile.
     #[test]
     fn no_tunnel_waits_at_an_address_that_another_host_has_been_given() {

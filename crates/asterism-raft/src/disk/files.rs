@@ -61,7 +61,7 @@ impl SnapshotDisk for SnapshotFiles {
     }
 }
 
-/// Makes `dir/name` hold `content`, also after a power cut: whole or, until this returns, not at all.
+/// Writes `content` to `dir/name` atomically. The file is durable when this returns.
 pub fn write_file(dir: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     let unfinished = dir.join(format!("{name}.{UNFINISHED}"));
     let mut file = File::create(&unfinished)?;
@@ -71,8 +71,8 @@ pub fn write_file(dir: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     sync_dir(dir)
 }
 
-/// Makes a directory if absent, whose own name survives a power cut, too: with it would go all that is synced
-/// in it.
+/// Creates a directory if absent, and syncs its entry. A power cut could otherwise lose the directory with
+/// all its synced files.
 pub fn make_dir(dir: &Path) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     sync_dir(dir.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new(".")))

@@ -1,7 +1,7 @@
 //! A disk in memory that forgets what was not synced: for simulations and for tests of what survives.
 //!
-//! It crashes when told to, keeps as many of the unsynced batches as it is told, fails when it is told, and
-//! counts its syncs. The same object is opened again after a crash, as a machine boots from the same disk.
+//! The test decides when it crashes or fails, and how many unsynced batches survive. The disk counts its
+//! syncs. The same object is opened again after a crash, as a machine boots from the same disk.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -1,13 +1,12 @@
-//! Tells a write-ahead log that is damaged from one that a power cut tore, where RocksDB does not.
+//! Distinguishes a corrupt write-ahead log from one torn by a power cut, where RocksDB does not.
 //!
-//! RocksDB takes three things for the end of the log, without a word: a record that is longer than what is
-//! left of the file, a header of zeros, and a record that seems to belong to an earlier file of the same
-//! name. A power cut leaves the first two: the file ends within what was written last, or goes on with zeros.
-//! A flipped bit in a header leaves any of them anywhere, and all that was promised behind it would be
-//! forgotten. The difference is what stands there: a record that is whole but for its header, or a whole
-//! record behind it, was not torn.
+//! RocksDB silently treats three things as the end of the log: a record longer than the rest of the file, a
+//! header of zeros, and a record that seems to belong to an earlier file of the same name. A power cut causes
+//! the first two: the file ends within the last write, or continues with zeros. A flipped bit in a header can
+//! cause any of them anywhere, and all acknowledged data after it would be lost. So the log counts as corrupt
+//! if the record is intact except for its header, or if an intact record follows.
 //!
-//! What is not told to be damaged here is left to RocksDB, which refuses the rest.
+//! RocksDB itself refuses all other corruption.
 
 use std::{
     ffi::OsStr,

@@ -184,7 +184,7 @@ impl LogStore {
         self.synced().await
     }
 
-    /// Returns once the vote is durable: from then on it may be told to others.
+    /// Returns once the vote is durable: from then on it may be sent to others.
     pub async fn save_vote(&self, vote: &Vote) -> io::Result<()> {
         self.save(Slot::Vote, vote).await
     }

@@ -13,13 +13,13 @@ use tonic::transport::{Certificate, CertificateDer, Channel, ClientTlsConfig, En
 use crate::ConnectError;
 
 /// For TCP and for the TLS handshake, each. Short enough that a peer that returns is reached within seconds,
-/// since each attempt sends its first packet anew. The handshake needs a deadline of its own: a machine that
-/// was reset after its kernel had taken the connection never tells that it is gone, and the channel would
+/// since each attempt resends its first packet. The handshake needs a deadline of its own: a machine that was
+/// reset after its kernel had accepted the connection never reports that it is gone, and the channel would
 /// wait for it for ever.
 const CONNECT: Duration = Duration::from_secs(2);
 
-/// A connection on which nothing comes is asked for a sign of life, and given up without one: by HTTP/2, and
-/// by TCP where HTTP/2 does not speak yet.
+/// An idle connection is probed, and closed if there is no answer: by HTTP/2, or by TCP before HTTP/2 has
+/// started.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 const TCP_PROBES: u32 = 3;
@@ -32,7 +32,7 @@ pub trait PeerConnector: Send + Sync + 'static {
     /// The address can't be used; what happens on the network shows in the calls.
     fn channel(&self, to: NodeId, address: &str) -> Result<Channel, ConnectError>;
 
-    /// Rises when channels that were made before are to be given up for new ones: certificates were replaced.
+    /// Increases when certificates were replaced, so that existing channels must be re-created.
     fn generation(&self) -> u64 {
         0
     }
@@ -54,8 +54,8 @@ pub trait PeerConnector: Send + Sync + 'static {
 /// CA. A node's certificate carries the DNS name `node-<id>.asterism`, on both sides of a connection.
 pub struct TlsPeers {
     shown: RwLock<Shown>,
-    /// The certificate with which each node proved itself last. It comes with every message, and reading it
-    /// takes longer than all else about a heartbeat.
+    /// Caches each node's last verified certificate. It comes with every message, and parsing it takes longer
+    /// than the rest of a heartbeat.
     proved: Mutex<BTreeMap<NodeId, CertificateDer<'static>>>,
 }
 
@@ -75,7 +75,7 @@ impl TlsPeers {
         Ok(Self { shown: RwLock::new(Shown::new(ca, certificate, key)?), proved: Mutex::default() })
     }
 
-    /// Shows and trusts something else from the next connection on. Calls that are under way end on theirs.
+    /// Uses new credentials for new connections. Running calls finish on their old connections.
     ///
     /// # Errors
     /// As [`Self::new`]; what was there before stays.
@@ -239,7 +239,7 @@ mod tests {
         tokio::spawn(server.serve_with_incoming(TcpIncoming::from(listener)));
     }
 
-    /// As a machine that hangs, with its kernel alive, and is reset: nobody ever closes the connection.
+    /// Models a machine that hangs with a live kernel and is then reset: the connection is never closed.
     #[tokio::test]
     async fn a_peer_that_never_answered_a_handshake_is_reached_when_it_is_back() {
         let authority = Authority::create_timeless("a test's authority", Keys::Ecdsa).unwrap();

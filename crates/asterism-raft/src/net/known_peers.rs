@@ -82,7 +82,7 @@ impl KnownPeers {
         Ok(Self { clock, log, machine, known: Mutex::new(known) })
     }
 
-    /// Whether a node may take part with this directory. Versions that tell no history are judged by the
+    /// Whether a node may take part with this directory. Versions that send no history are judged by the
     /// directory alone.
     ///
     /// # Errors
@@ -256,7 +256,7 @@ impl Known {
     ) -> Result<(), Loss> {
         let accepted = readmitted.map(|it| it.directory).or_else(|| self.met.get(&node).copied());
         let readmissions = count(readmitted);
-        // Whoever knows of more returns knows better.
+        // The node that knows of more readmissions has the newer information.
         let is_newer = told.is_some_and(|told| told.readmissions > readmissions);
         if accepted.is_some_and(|accepted| accepted != directory) && !is_newer {
             return Err(Loss::OtherDirectory { readmissions });

@@ -206,7 +206,7 @@ impl Links {
         Ok((sender, description))
     }
 
-    /// Tells a node that lost data to set its data directory aside. `loss` is why this node refuses the
+    /// Instructs a node that lost data to set its data directory aside. `loss` is why this node refuses the
     /// directory, if it does: those whom the node asked at its start may not have known.
     pub async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), CallError> {
         let envelope = self.station.write(peer.node, &loss).map_err(refused)?;

@@ -70,7 +70,7 @@ pub enum ReadIndex {
     NoQuorum,
 }
 
-/// What a node tells about itself before the first boot.
+/// What a node reports about itself before the first boot.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Description {
     /// Node and address; empty before the first boot.

@@ -16,9 +16,8 @@ pub fn is_beyond(sender: &Vote, last: Option<&LogId>) -> bool {
     last.is_some_and(|last| last.committed_leader_id().term > sender.leader_id().term)
 }
 
-/// What was applied here is committed, and every later leader's log has it. If this one's has not, two
-/// majorities decided apart from one another. `term` is this replica's own. The inner error is the sentence
-/// for operators.
+/// Applied entries are committed, so every later leader's log must have them. If it does not, two majorities
+/// decided independently. `term` is this replica's term. The inner error is the message for operators.
 ///
 /// # Errors
 /// The log can't be read.

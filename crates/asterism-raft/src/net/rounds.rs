@@ -1,5 +1,5 @@
-//! Reads that wait share one question to the majority: a heartbeat to all for each of them would be most of
-//! what replicas say.
+//! Waiting reads share one quorum check. A heartbeat round per read would dominate the traffic between
+//! replicas.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -21,7 +21,7 @@ pub struct ReadRounds {
     raft: Raft,
     /// The round that has not begun.
     next: Arc<Mutex<Option<Round>>>,
-    /// Held by the round that has.
+    /// Held by the running round.
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 

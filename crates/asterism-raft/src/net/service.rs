@@ -229,7 +229,7 @@ impl raft_server::Raft for PeerService {
         self.answer(from, &answer)
     }
 
-    /// A leader that lost data gives its office away.
+    /// A leader that lost data gives up leadership.
     async fn transfer_leader(&self, request: Request<Envelope>) -> Answer {
         let certificates = request.peer_certs();
         let (from, message) = self.admit(certificates.as_deref(), request.get_ref(), false).await?;
@@ -269,7 +269,7 @@ impl raft_server::Raft for PeerService {
     async fn renew(&self, request: Request<Envelope>) -> Answer {
         let certificates = request.peer_certs();
         let sender = self.inner.identify(certificates.as_deref(), request.get_ref())?;
-        // Earlier versions do not tell it.
+        // Earlier versions do not send it.
         if let Some(loss) = Station::body::<Option<String>>(request.get_ref())? {
             self.inner.station.gate.refuse(&loss);
         }

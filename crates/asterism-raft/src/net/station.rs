@@ -40,7 +40,7 @@ pub struct Sender {
     pub history: Option<History>,
 }
 
-/// What a refusal tells its receiver beside its sentence.
+/// The details that accompany a refusal's message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LossTold {
     OtherDirectory {

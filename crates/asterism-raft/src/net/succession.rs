@@ -31,17 +31,17 @@ use crate::{
     types::{LogId, TokioTypes, Vote},
 };
 
-/// How long a connection, or another voter's consent, may take: beyond that an election by time is as quick.
+/// How long a connection, or another voter's consent, may take: beyond that the election timeout is as quick.
 const ANSWER: Duration = Duration::from_millis(100);
 
 type Metrics = openraft::RaftMetrics<TokioTypes>;
 
-/// A voter's question whether it may follow a leader that has ended.
+/// A voter's request to succeed a leader whose process has ended.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Claim {
     /// The vote by which that leader leads.
     vote: Vote,
-    /// The last entry of who asks.
+    /// The requester's last entry.
     last: Option<LogId>,
 }
 
@@ -65,7 +65,7 @@ impl Succession {
         self.may_lead.store(may_lead, Ordering::SeqCst);
     }
 
-    /// Looks after the leader as long as openraft runs.
+    /// Monitors the leader as long as openraft runs.
     pub async fn watch(self) {
         // Heartbeats come a little late now and then.
         let patience = self.heartbeat * 3 / 2;
@@ -97,7 +97,7 @@ impl Succession {
         }
         let own = self.links.own_node();
         let membership = &metrics.membership_config;
-        // While the members change, two majorities count; that is rare, and an election by time does.
+        // While the members change, two majorities count; that is rare, and the election timeout handles it.
         let [voters] = membership.membership().get_joint_config().as_slice() else { return Ok(()) };
         if !voters.contains(&own.0) {
             return Ok(());
@@ -121,7 +121,8 @@ impl Succession {
         self.raft.handle_transfer_leader(request).await.map(drop)
     }
 
-    /// Whether this node has `from` follow the leader: it sees the same, and would not be the better one.
+    /// Whether this node accepts `from` as successor: it also finds the leader gone, and is not the better
+    /// candidate.
     pub async fn consents(&self, from: NodeId, claim: &Claim) -> bool {
         let metrics = metrics(&self.raft);
         let Some(leader) = self.followed(&metrics).filter(|_| metrics.vote == claim.vote) else {
@@ -144,7 +145,7 @@ impl Succession {
         self.links.addresses().silence_of(peer.node)
     }
 
-    /// Whether the machine answers, and nobody listens there.
+    /// Whether the machine answers, but refuses the connection.
     async fn has_ended(&self, leader: &Peer) -> bool {
         let address = self.links.address(leader).into_owned();
         let connected = timeout(ANSWER, TcpStream::connect(address)).await;

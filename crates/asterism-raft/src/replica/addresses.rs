@@ -1,8 +1,8 @@
 //! Members that are silent or whose address changed: looking for them, and correcting the list of members.
 //!
-//! openraft warns of changing a node's address, since another node at the new one would count for it. Here a
-//! peer is believed by its certificate and by what its messages say, wherever it answers, and only where it
-//! answered is it listed.
+//! openraft warns against changing a node's address, since another node at the new address could be mistaken
+//! for it. Here a peer is identified by its certificate and its messages, and an address is listed only after
+//! the peer has answered there.
 
 use std::{sync::Arc, time::Duration};
 
@@ -70,7 +70,7 @@ fn sought(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) -> Vec<(No
     let silent = others.into_iter().filter(is_lost);
     let silent = silent.map(|(node, listed)| (node, addresses.candidates(node, listed)));
     if leads {
-        // The list says where the others and operators reach the leader. Where it does so rightly, it stays.
+        // Peers and operators reach the leader at its listed address, which is kept while it works.
         let moved = itself
             .into_iter()
             .filter(|(node, listed)| *listed != addresses.own() && addresses.current(*node, "").is_empty());
@@ -84,7 +84,7 @@ fn sought(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) -> Vec<(No
 }
 
 impl Replica {
-    /// Members that answer elsewhere than the list of members has them, with their new addresses.
+    /// Members that answer at an address other than the listed one, with their new addresses.
     pub fn moved(&self) -> Vec<Peer> {
         let metrics = metrics(&self.inner.raft);
         let listed = metrics.membership_config.nodes();

@@ -15,7 +15,7 @@ use tokio::{
 use super::Raft;
 use crate::types::{Proposal, TokioTypes};
 
-/// In how many rounds of all other tasks a request comes from its connection to its proposal.
+/// The number of scheduler rounds that a request takes from its connection to its proposal.
 const ROUNDS: usize = 3;
 
 pub type Written = Result<ClientWriteResponse<TokioTypes>, ClientWriteError<TokioTypes>>;
@@ -27,7 +27,7 @@ pub struct Batches {
 }
 
 impl Batches {
-    /// `room` is for so many proposals as are ever under way.
+    /// `room` is the maximum number of proposals in flight.
     pub fn start(raft: Raft, room: usize) -> Self {
         let (waiting, received) = mpsc::channel(room);
         Self { waiting, task: tokio::spawn(run(raft, received, room)) }

@@ -1,7 +1,7 @@
-//! Who votes: learners, voters, and their end; one change at a time.
+//! Membership changes, one at a time: adding, promoting, demoting and removing nodes.
 //!
-//! Here stands *how*. Whether a change is wise (a quorum answers after it, the id was never used) is for the
-//! caller to decide, who also knows the replicated state.
+//! This is only the mechanism. The caller knows the replicated state and decides whether a change is safe (a
+//! quorum answers afterwards, the id was never used).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -110,7 +110,7 @@ impl Replica {
         self.change(node, leave(node, is_voter), false, deadline).await
     }
 
-    /// Ends a change that a leader before left half done. Returns at once where there is none.
+    /// Completes a change that an earlier leader left unfinished, if there is one.
     ///
     /// # Errors
     /// As of any change.
@@ -120,7 +120,7 @@ impl Replica {
         }
         let own = self.inner.config.node;
         let _alone = self.alone(own)?;
-        // To what it was to lead to, and nothing besides.
+        // Moves to the change's target membership, and changes nothing else.
         self.change(own, Change::AddVoters(BTreeMap::new()), true, deadline).await
     }
 
@@ -129,8 +129,8 @@ impl Replica {
         metrics(&self.inner.raft).membership_config.membership().get_joint_config().len() > 1
     }
 
-    /// Whether the leader before left one half done: it is committed, and nobody is at it. One that is not
-    /// committed yet waits for its voters.
+    /// Whether the previous leader left a change unfinished: it is committed, and no task is completing it.
+    /// An uncommitted change still waits for its voters.
     pub fn is_left_half_done(&self) -> bool {
         let metrics = metrics(&self.inner.raft);
         let applied = metrics.last_applied.map(|id| id.index);
@@ -165,7 +165,7 @@ impl Replica {
     /// Whether a node answers under its name, and knows of no members yet.
     ///
     /// # Errors
-    /// A sentence that says what is the matter.
+    /// A message that describes the problem.
     async fn require_pristine(&self, peer: &Peer, deadline: Duration) -> Result<(), MembershipError> {
         let asked = self.inner.links.call(peer, Class::Control, Method::Describe, &(), deadline).await;
         let Description { members, .. } = asked.map_err(|error| {

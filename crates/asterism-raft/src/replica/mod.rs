@@ -1,7 +1,7 @@
-//! The front door: one replica of the cluster.
+//! The crate's main API: one replica of the cluster.
 //!
-//! [`Replica::start`] opens the data directory and starts openraft; a task of its own watches what becomes of
-//! it. The verbs stand in a file each: `propose`, `read`, `bootstrap`, `transfer`, `members`, `status`.
+//! [`Replica::start`] opens the data directory and starts openraft; a separate task monitors it. Each
+//! operation has its own file: `propose`, `read`, `bootstrap`, `transfer`, `members`, `status`.
 
 mod addresses;
 mod batches;
@@ -69,7 +69,7 @@ const MAX_PROPOSALS: usize = 1024;
 /// that is dead is given up by its keepalive, so this need not be short.
 const APPEND_DEADLINE: Duration = Duration::from_secs(1);
 
-/// How long the end may take: openraft stops at once, and a sync takes milliseconds.
+/// How long a shutdown may take: openraft stops at once, and a sync takes milliseconds.
 const SHUTDOWN: Duration = Duration::from_secs(5);
 
 /// A handle on this node's replica; clones are the same replica.
@@ -93,12 +93,12 @@ struct Inner {
     batches: Batches,
     /// Held during a membership change, since openraft leaves a change incomplete if two run at once.
     changing_members: Mutex<()>,
-    /// Set when the end is wanted, so that it isn't taken for a failure.
+    /// Set on shutdown, so that the stop isn't mistaken for a failure.
     closing: Arc<AtomicBool>,
     watcher: JoinHandle<()>,
     /// Looks for peers that moved.
     seeker: JoinHandle<()>,
-    /// Looks after the leader.
+    /// Monitors the leader.
     follower: JoinHandle<()>,
     succession: Succession,
 }
@@ -184,7 +184,7 @@ impl Replica {
             .max_encoding_message_size(MAX_MESSAGE_BYTES)
     }
 
-    /// Tells that something was applied, and up to where.
+    /// Reports the progress of applying entries.
     pub fn watch_applied(&self) -> channel::Receiver<Applied> {
         self.inner.machine.watch_applied()
     }
@@ -228,7 +228,7 @@ impl Replica {
         }
     }
 
-    /// Why openraft stopped, as the disk has it if the disk did it.
+    /// Why openraft stopped; a disk failure takes precedence.
     fn stopped(&self, error: &dyn std::error::Error) -> FatalError {
         self.check_running()
             .err()

@@ -34,7 +34,7 @@ impl Replica {
         self.propose_command(Command { caller: None, request, at: now, operation }, deadline).await
     }
 
-    /// The same for somebody who asked for it, and whom the audit trail names.
+    /// Proposes a command for a caller, who is recorded in the audit trail.
     ///
     /// # Errors
     /// All but [`ProposeError::Unknown`] say that it was not and will not be applied.
@@ -86,8 +86,9 @@ impl Replica {
         Ok(Proposed { index: written.log_id.index, reply })
     }
 
-    /// What an older replica can't read must not reach its log. This replica may lack the entry that opened
-    /// it, and then knows no better; the level never falls, so the other way round can't be.
+    /// A command that an older replica can't read must not reach its log. This replica may lack the entry
+    /// that raised the feature level, and then refuses needlessly. It never accepts wrongly, since the level
+    /// never falls.
     fn check_open(&self, operation: &Operation) -> Result<(), ProposeError> {
         let Err(refusal) = self.inner.machine.read(|state| state.check_open(operation)) else {
             return Ok(());

@@ -10,7 +10,7 @@ use crate::{
     net::{Class, Method, ReadIndex},
 };
 
-/// One attempt at finding out up to where a read has to have applied.
+/// One attempt to get the read index.
 enum Attempt {
     Index(u64),
     NoQuorum,
@@ -22,7 +22,7 @@ enum Attempt {
 }
 
 impl Replica {
-    /// The state after the last of those entries after which every replica keeps its state, for comparisons.
+    /// The state at the last checkpoint that all replicas keep for comparisons.
     pub fn marked(&self) -> Option<View> {
         self.inner.machine.marked()
     }

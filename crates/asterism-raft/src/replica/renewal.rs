@@ -62,7 +62,7 @@ impl Replica {
     }
 
     /// Resolves when the cluster has this node begin again: after [`Self::shutdown`] call
-    /// [`crate::set_aside`], then start it anew.
+    /// [`crate::set_aside`], then start it again.
     pub async fn renewal(&self) {
         let mut renewal = self.inner.service.renewal();
         // The service lives as long as `self`.
@@ -94,7 +94,7 @@ impl Replica {
                 let _ = self.inner.gate().wait_for(sent).await;
             }
         });
-        // A name that is looked up for long is no reason to wait.
+        // A slow name lookup must not delay the start.
         drop(timeout(deadline, join_all(asked)).await);
         self.inner.gate().grant();
         self.allow_election(true);

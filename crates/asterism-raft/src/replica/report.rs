@@ -1,4 +1,4 @@
-//! What a replica tells of itself.
+//! The status types of a replica.
 
 use std::{fmt, sync::Arc, time::Duration};
 

@@ -1,4 +1,5 @@
-//! Watches openraft: reports the leader, and treats its end as a failure, and a failed disk as its end.
+//! Monitors openraft: reports the leader, records a failure if openraft stops, and stops it if the disk
+//! fails.
 
 use std::sync::{
     Arc,
@@ -29,7 +30,7 @@ async fn run(raft: Raft, failure: Failure, closing: Arc<AtomicBool>, sender: wat
     loop {
         let now = metrics(&raft);
         publish(&sender, &now);
-        // What the disk did is remembered already, and goes first.
+        // A disk failure is already recorded, and takes precedence.
         if let Err(fatal) = &now.running_state {
             if !closing.load(Ordering::SeqCst) {
                 failure.stop(format!("openraft stopped: {}", chain(fatal)));

@@ -1,4 +1,4 @@
-//! What the take-over of a plugin's rows, and their return, make of a host's rows.
+//! Applies the adoption and release of the plugin's rows to a host.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use asterism_model::{
 
 use super::new_interface;
 
-/// Claims, and strays that go; before all else of a diff.
+/// Applies claims and removes stray ports; the first part of a diff.
 pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), String> {
     for claim in &diff.claim_bridges {
         let found = rows.pool_bridges.remove(&claim.bridge).ok_or("a bridge to claim is gone")?;
@@ -56,7 +56,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
     Ok(())
 }
 
-/// What is handed back; after all else of a diff.
+/// Applies releases; the last part of a diff.
 pub fn apply_releases(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), String> {
     for release in &diff.release_bridges {
         let bridge = rows.bridges.remove(&release.bridge).ok_or("a bridge to release is gone")?;

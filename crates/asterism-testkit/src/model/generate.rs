@@ -1,8 +1,8 @@
-//! Generators of histories: commands that mostly name what is there, sometimes what is not, and now and then
-//! nonsense.
+//! Generators of command histories. Most commands name existing objects, some name missing ones, and a few
+//! are invalid.
 //!
-//! A [`Step`] is a draft. It becomes a command when the state is known that it meets, so that epochs,
-//! revisions and ids are often right, and wrong by little.
+//! A [`Step`] is a draft that is resolved against the current state, so that epochs, revisions and ids are
+//! often right, and otherwise nearly right.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ const HOSTS: [&str; 4] = ["a", "b", "c", "d"];
 const NETWORKS: [&str; 5] = ["na", "nb", "nc", "nd", "ne"];
 const TRANSPORTS: [&str; 2] = ["lan", "san"];
 
-/// A command in the making.
+/// A draft of a command.
 #[derive(Debug, Clone)]
 pub struct Step {
     /// How far the leader's clock goes; backwards too, since a new leader's clock may be slow.
@@ -70,7 +70,7 @@ pub struct PlanDraft {
     pub network: usize,
     /// Where the network has none and asked for none.
     pub vni: Vni,
-    /// One for each pool of the network, in order; the host's place in its pool's list, if it shall have a
+    /// One for each pool of the network, in order; the host's index in its pool's list, if it should have a
     /// star.
     pub centers: Vec<Option<usize>>,
     pub pool_center: usize,
@@ -201,7 +201,7 @@ fn members(state: &NetworkState, network: &PrivateNetwork, pool: PoolId) -> Vec<
     state.hosts_of(pool).filter(|host: &&Host| network.spans(host)).map(|host| host.id).collect()
 }
 
-/// The item at that place, counted round; nothing of nothing.
+/// The item at that index, wrapping around; `None` if there are no items.
 fn pick<T>(items: impl Iterator<Item = T>, place: usize) -> Option<T> {
     let mut items: Vec<T> = items.collect();
     (!items.is_empty()).then(|| items.swap_remove(place % items.len()))

@@ -1,4 +1,4 @@
-//! States and replies in as few words as eyes need.
+//! Renders states and replies as compact text.
 
 use std::fmt::Write as _;
 
@@ -189,7 +189,7 @@ pub fn story(state: &NetworkState, after: u64) -> String {
     out
 }
 
-/// Sessions have no accessor, being nobody's business; their stored form shows them.
+/// Sessions are private and have no accessor, so this reads their stored form.
 fn sessions(state: &NetworkState, out: &mut String) {
     let stored: serde_json::Value = serde_json::from_slice(&asterism_model::encode_state(state)).unwrap();
     for (id, session) in stored["value"]["sessions"].as_object().unwrap() {

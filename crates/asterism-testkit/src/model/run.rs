@@ -1,10 +1,10 @@
-//! Runs scripts against a state, and holds every step to what `apply` promises.
+//! Runs scripts against a state, and checks the guarantees of `apply` at every step.
 
 use asterism_model::{Command, NetworkState, Operation, Reply, Timestamp, encode_state};
 
 use super::{render, script};
 
-/// A state that keeps its promises while commands are applied to it.
+/// A state whose invariants are checked after each command.
 #[derive(Default)]
 pub struct World {
     pub state: NetworkState,

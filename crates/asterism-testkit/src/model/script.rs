@@ -18,9 +18,9 @@
 //! In a plan, `+` is before the standby, `~` before who is drained (of its standby alone with `/standby`),
 //! `>` before the next center; `~` after the next pool says that the root is drained.
 //!
-//! A transport is `lan` with 1500 bytes unless told otherwise; an OVSDB answers at the first transport's
-//! address; pools behind a XAPI are in `xapi.rs`, and what becomes of others' networks in `adoption.rs`;
-//! `adopt` has the current epoch and revision. Panics on what it can't read: scripts are written by tests.
+//! A transport is `lan` with 1500 bytes by default; an OVSDB answers at the first transport's address; pools
+//! behind a XAPI are in `xapi.rs`, and adopted networks in `adopted_network.rs`; `adopt` has the current
+//! epoch and revision. Panics on what it can't read: scripts are written by tests.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -5,8 +5,8 @@
 //! report p1 trusts=ab|trusts-other=ab|refuses|accepts [epoch=1]
 //! inventory p1 [uuid=7] [epoch=1] a#1@10.0.0.1,xenbr1=10.1.0.1/9000 b#2@10.0.0.2,disabled,dead,cert=ab
 //! ```
-//! A pool's uuid is the number of its name's last letter unless told otherwise; a host is NAME#UUID@ADDRESS
-//! with its transports and what is unusual of it.
+//! A pool's uuid is the number of its name's last letter by default; a host is NAME#UUID@ADDRESS with its
+//! transports and options.
 
 use std::collections::BTreeSet;
 

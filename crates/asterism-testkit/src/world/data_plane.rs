@@ -1,4 +1,4 @@
-//! What the switches of a world do by themselves: BFD, bonds, and whether a way carries frames.
+//! What the switches of a world do by themselves: BFD, bonds, and whether a path carries frames.
 
 use super::*;
 
@@ -28,7 +28,7 @@ impl World {
         rows
     }
 
-    /// What bonds do: a member that is in use no longer is followed by another one that may be.
+    /// Bond failover: replaces an unusable active member by a usable one.
     pub fn follow_bonds(&mut self) {
         let mut active = BTreeMap::new();
         for (host, it) in &self.hosts {
@@ -38,7 +38,7 @@ impl World {
                 };
                 let uplinks = it.uplinks(network);
                 let known = self.active.get(&(*host, network)).filter(|peer| uplinks.contains(peer));
-                // A plain port is told in vain.
+                // A plain port ignores a drain.
                 let only = uplinks.iter().next().filter(|_| uplinks.len() == 1);
                 let in_use = only.or(known.filter(|peer| may_use(peer)));
                 if let Some(peer) = in_use.or_else(|| uplinks.iter().find(|peer| may_use(peer))) {
@@ -70,8 +70,8 @@ impl World {
         self.is_up(network, one, other) && uses(one, other) && uses(other, one)
     }
 
-    /// Whether both ends have their port. Those who look for rings ask for no more: addresses that don't
-    /// match yet may do so any moment.
+    /// Whether both ends have their port. This suffices for the loop check: addresses that don't match yet
+    /// may match at any moment.
     pub fn is_linked(&self, network: NetworkId, one: HostId, other: HostId) -> bool {
         let has = |host: HostId, peer: HostId| {
             self.hosts.get(&host).is_some_and(|it| it.peers(network).contains(&peer))

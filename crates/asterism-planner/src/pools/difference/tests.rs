@@ -420,7 +420,7 @@ fn tunnels_stay_while_the_pool_is_protected() {
     "#]]);
 }
 
-/// Whoever has adopted a network before is helped too.
+/// This also covers networks that were adopted earlier.
 #[test]
 fn an_adopted_network_is_hidden_from_the_plugin_and_given_back_when_it_is_released() {
     let adopted = "\ntake n vni=7 x1:10:xapi0:xenbr1:a";

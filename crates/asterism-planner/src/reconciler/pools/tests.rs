@@ -1,4 +1,4 @@
-//! A reconciler between the log, which says what it is told, and a pool of a few maps. No host answers here.
+//! Tests a reconciler with a scripted log and an in-memory pool. No host answers here.
 
 use asterism_model::{Command, NetworkState, Reply, XapiUuid};
 use asterism_testkit::{model::script, pool::FakePool};
@@ -370,7 +370,7 @@ fn a_pool_that_leaves_is_emptied_and_its_session_ends() {
     assert_eq!(story.said(), ["disconnect h1", "disconnect h2", "disconnect p1"]);
 }
 
-/// Whoever is added by mistake goes again.
+/// An addition made by mistake can be undone.
 #[test]
 fn a_pool_that_never_had_a_network_is_removed_though_its_hosts_listen_to_nobody() {
     let mut story = Story::of(

@@ -91,7 +91,7 @@ fn news(known: &XapiPool, lane: &PoolLane) -> Option<PoolReport> {
     let (own, authority) = (picture.own_authority?, known.authority.as_ref());
     match picture.authority {
         ObservedAuthority::Installed => {
-            // A version that does not tell which one it has may have the one before.
+            // A version that does not report which one it has may have the one before.
             let is_certain = picture.installed_authority.is_some()
                 || lane.given_authority == Some(own)
                 || authority.is_none();

@@ -1,4 +1,4 @@
-//! Of a host whose database server has started anew.
+//! Tests with a host whose database server has restarted.
 
 use asterism_model::{HostId, NetworkId};
 use asterism_testkit::World;

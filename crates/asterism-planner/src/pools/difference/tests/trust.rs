@@ -1,4 +1,4 @@
-//! Whom a pool's hosts are told to believe, and when that is changed.
+//! Which CA a pool's hosts trust, and when it is replaced.
 
 use asterism_model::CertificateFingerprint;
 
@@ -64,7 +64,7 @@ fn no_ca_is_replaced_while_a_host_is_down() {
 fn the_clusters_former_ca_is_replaced() {
     let story = Story::distrusting("\nreport x1 trusts=cd");
     assert_eq!(story.difference().calls, [PoolCall::ReplaceAuthority]);
-    // The same for a pool that tells names only.
+    // The same for a pool that reports names only.
     let mut story = Story::distrusting("\nreport x1 trusts=cd");
     story.pool.shows.authority = ObservedAuthority::Installed;
     story.pool.shows.installed_authority = None;

@@ -8,7 +8,7 @@ const OURS: CertificateFingerprint = CertificateFingerprint([0xab; 32]);
 const OTHER: CertificateFingerprint = CertificateFingerprint([0xcd; 32]);
 
 impl Story {
-    /// The pool's hosts are told to trust another CA; what is replied to that is done.
+    /// Makes the pool's hosts trust another CA, and carries out the reconciler's response.
     fn replace_authority(&mut self) {
         self.pool.shows.authority = ObservedAuthority::Other;
         self.pool.shows.installed_authority = Some(OTHER);
@@ -41,7 +41,7 @@ fn our_ca_is_put_back_where_somebody_replaces_it_but_not_for_ever() {
     assert_eq!(story.lane().obstacles, [Obstacle::Contested]);
     assert_eq!(story.events().len(), 1 + 3 * 2 + 1);
 
-    // The next leader does not begin anew.
+    // The next leader does not start over.
     let mut next = Story::of(&format!("\nlevel 3{CARRYING}"));
     let state = Arc::new(story.state.clone());
     next.state = story.state;
@@ -56,7 +56,7 @@ fn our_ca_is_put_back_where_somebody_replaces_it_but_not_for_ever() {
     next.drain();
     next.settle();
     assert_eq!(next.pool.shows.authority, ObservedAuthority::Other);
-    // Somebody has taken the other's away.
+    // The other CA has been removed.
     next.pool.shows.authority = ObservedAuthority::Absent;
     next.pool.shows.picture += 1;
     next.settle();

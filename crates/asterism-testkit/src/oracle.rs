@@ -12,10 +12,10 @@ use super::{FakeHost, World};
 
 impl World {
     /// P7: live links form no loop. Dead hosts count too, since they may return unchanged.
-    pub fn check_rings(&self) {
+    pub fn check_loops(&self) {
         let networks: BTreeSet<NetworkId> = self.hosts.values().flat_map(FakeHost::networks).collect();
         for network in networks {
-            let rings = Rings::of(self, network);
+            let rings = Loops::of(self, network);
             for host in rings.hosts.keys() {
                 if let Some(ring) = rings.through(*host) {
                     panic!("{ring:?} of {network} is a ring:\n{}", self.describe());
@@ -116,12 +116,12 @@ fn wanted(target: &HostTarget) -> Vec<(NetworkId, HostId)> {
 }
 
 /// Looks for loops of live links that pass each of their hosts from one port to another.
-struct Rings {
+struct Loops {
     /// The ports of each host, with the peers that it is linked to.
     hosts: BTreeMap<HostId, Layout>,
 }
 
-impl Rings {
+impl Loops {
     fn of(world: &World, network: NetworkId) -> Self {
         let linked = |host: HostId, layout: &Layout| -> Layout {
             let ports: BTreeSet<HostId> = layout.entries().map(|(_, port)| port).collect();

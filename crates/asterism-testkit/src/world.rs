@@ -322,7 +322,7 @@ impl World {
     fn data_plane_changed(&mut self, host: HostId) {
         self.follow_bonds();
         self.changed(host);
-        self.check_rings();
+        self.check_loops();
     }
 
     fn tell(&mut self, host: HostId, event: &Event) {

@@ -238,8 +238,7 @@ impl Succession<'_> {
         let is_cut = star.drained.is_some_and(|drain| drain.extent == DrainExtent::Cut);
         let Some(host) = current.and_then(|host| self.host(host)) else {
             if let (true, Some(to)) = (is_cut && star.standby == wanted, wanted) {
-                let wait =
-                    if self.is_in_office(pool, star) { self.settling() } else { Some(self.just_now()) };
+                let wait = if self.has_role(pool, star) { self.settling() } else { Some(self.just_now()) };
                 if let Some(wait) = wait {
                     return Some((Motion::Standby { pool, from: to, to: wanted }, wait));
                 }
@@ -253,7 +252,7 @@ impl Succession<'_> {
         let with = self.with_star(pool, star);
         let tunnel_states = self.tunnel_states(&with);
         let stuck = tunnel_states.without_other_path(host);
-        let wait = if is_cut && !self.is_in_office(pool, star) {
+        let wait = if is_cut && !self.has_role(pool, star) {
             self.just_now()
         } else if !is_cut && star.drained != all && !self.election.evidence.answers(host.id) {
             star.drained = None;
@@ -375,7 +374,7 @@ impl Succession<'_> {
     }
 
     /// Whether the center is the one in the log, and not one from this plan.
-    fn is_in_office(&self, pool: PoolId, star: &Star) -> bool {
+    fn has_role(&self, pool: PoolId, star: &Star) -> bool {
         let known = self.members.state().topologies().get(&self.network.id);
         let known = known.and_then(|topology| topology.stars.get(&pool));
         known.is_some_and(|known| known.center.holder == star.center.holder)

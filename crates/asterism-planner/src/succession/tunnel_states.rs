@@ -36,14 +36,14 @@ impl TunnelStates<'_> {
     }
 
     /// Whether the host reports how it forwards the network's frames.
-    fn can_tell(&self, host: HostId) -> bool {
+    fn reports(&self, host: HostId) -> bool {
         self.election.evidence.answers(host) && self.election.failure(host).is_none()
     }
 
     /// Whether the host reports this, and has more than one uplink.
     fn has_choice(&self, host: HostId) -> bool {
         let has_bonds = |host: &Host| host.uplinks == Uplinks::Several;
-        self.members.get(host).is_some_and(has_bonds) && self.can_tell(host)
+        self.members.get(host).is_some_and(has_bonds) && self.reports(host)
     }
 
     /// The peers to which the tunnels of a future center do not work yet: the hosts below it, the hosts above
@@ -51,12 +51,11 @@ impl TunnelStates<'_> {
     pub fn not_ready(&self, standby: &Host, center: HostId) -> Vec<HostId> {
         let fabric = self.fabric();
         let below = fabric.downlinks(standby).into_iter().filter(|peer| self.has_choice(*peer));
-        let above =
-            fabric.uplinks(standby).into_iter().filter(|peer| *peer != center && self.can_tell(*peer));
+        let above = fabric.uplinks(standby).into_iter().filter(|peer| *peer != center && self.reports(*peer));
         let mut missing: Vec<HostId> =
             below.chain(above).filter(|peer| !self.is_up(standby.id, *peer)).collect();
         let is_below = fabric.uplinks(standby).contains(&center);
-        if is_below && self.can_tell(center) && !self.lives(standby.id, center) {
+        if is_below && self.reports(center) && !self.lives(standby.id, center) {
             missing.push(center);
         }
         missing
@@ -107,7 +106,7 @@ impl TunnelStates<'_> {
             let mut missing: Vec<HostId> =
                 below.filter(|peer| self.has_choice(*peer) && !self.is_up(head.id, *peer)).collect();
             let is_center = heads[0].is_some_and(|center| center.id == head.id);
-            if is_center && self.can_tell(root) && !self.is_up(head.id, root) {
+            if is_center && self.reports(root) && !self.is_up(head.id, root) {
                 missing.push(root);
             }
             if !missing.is_empty() {

@@ -36,7 +36,7 @@ rpm: ## RPM packages with the same files, in target/rpm
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
 	scripts/rpm.sh --binaries $(PACKAGED)
 
-# Not optimised, as in the tests: the first build takes less than half as long.
+# Not optimised, as in the tests, to shorten the first build.
 demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
 	cargo build --bin asterismd --bin asterctl --bin asterism-lab
 	cargo run --bin asterism-lab -- demo

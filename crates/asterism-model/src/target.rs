@@ -3,13 +3,14 @@
 use std::{
     collections::BTreeMap,
     fmt::{self, Display, Write as _},
-    net::IpAddr,
+    net::{IpAddr, Ipv6Addr},
 };
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Datapath, Encapsulation, HostId, NetworkId, Protection, TunnelKind, Vni, XapiUuid, encryption::GUARD_MARK,
+    Datapath, Encapsulation, HostId, Name, NetworkId, Protection, SecretId, TunnelKind, Vni, XapiUuid,
+    encryption::GUARD_MARK,
 };
 
 /// The key in `external_ids` of Bridge, Port and Interface that makes a row ours; its value is the network's
@@ -194,7 +195,7 @@ impl Bfd {
             && shows_all(column, self.pairs())
     }
 
-    fn pairs(&self) -> [(&'static str, &dyn Display); 3] {
+    fn pairs(&self) -> [(&'static str, &dyn ColumnValue); 3] {
         [("enable", &true), ("min_rx", &self.interval_ms), ("min_tx", &self.interval_ms)]
     }
 }
@@ -225,7 +226,7 @@ impl Tunnel {
         self.bfd.map_or(column.is_empty(), |bfd| bfd.is_shown_by(column))
     }
 
-    fn protecting(&self) -> Option<(&'static str, &dyn Display)> {
+    fn protecting(&self) -> Option<(&'static str, &dyn ColumnValue)> {
         match &self.protection {
             Protection::None => None,
             Protection::Marked => Some((MARK_OPTION, &GUARD_MARK)),
@@ -238,20 +239,22 @@ impl Tunnel {
     /// plugin's tunnels. Adding the address would make the switch re-create the tunnel, which can lose a
     /// packet.
     pub fn is_carried_by(&self, options: &BTreeMap<String, String>) -> bool {
-        let pairs: [(&'static str, &dyn Display); 2] = [("key", &self.key), ("remote_ip", &self.remote_ip)];
+        let pairs: [(&'static str, &dyn ColumnValue); 2] =
+            [("key", &self.key), ("remote_ip", &self.remote_ip)];
         is_shown(options, pairs) || self.is_shown_by(options)
     }
 
     /// Whether these are a tunnel between the same ends, of the same kind and key: two such can't be on one
     /// host.
     pub fn is_at(&self, kind: &str, options: &BTreeMap<String, String>) -> bool {
-        let pairs: [(&'static str, &dyn Display); 2] = [("key", &self.key), ("remote_ip", &self.remote_ip)];
+        let pairs: [(&'static str, &dyn ColumnValue); 2] =
+            [("key", &self.key), ("remote_ip", &self.remote_ip)];
         kind.parse().is_ok_and(|kind: TunnelKind| kind.encapsulation() == self.kind.encapsulation())
             && shows_all(options, pairs)
             && options.get("local_ip").is_none_or(|local| *local == self.local_ip.to_string())
     }
 
-    fn pairs(&self) -> [(&'static str, &dyn Display); 3] {
+    fn pairs(&self) -> [(&'static str, &dyn ColumnValue); 3] {
         [("key", &self.key), ("local_ip", &self.local_ip), ("remote_ip", &self.remote_ip)]
     }
 }
@@ -266,14 +269,14 @@ pub const SECRET_OPTION: &str = "psk";
 /// The option in its place that names the peer in its certificate.
 pub const CERTIFIED_OPTION: &str = "remote_name";
 
-fn to_column<const N: usize>(pairs: [(&'static str, &dyn Display); N]) -> BTreeMap<String, String> {
+fn to_column<const N: usize>(pairs: [(&'static str, &dyn ColumnValue); N]) -> BTreeMap<String, String> {
     pairs.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).collect()
 }
 
 /// Compares without making texts: a leader asks this of every tunnel of every host.
 fn is_shown<const N: usize>(
     column: &BTreeMap<String, String>,
-    pairs: [(&'static str, &dyn Display); N],
+    pairs: [(&'static str, &dyn ColumnValue); N],
 ) -> bool {
     column.len() == N && shows_all(column, pairs)
 }
@@ -285,12 +288,35 @@ fn lookup<'a>(column: &'a BTreeMap<String, String>, key: &str) -> Option<&'a str
 
 fn shows_all<const N: usize>(
     column: &BTreeMap<String, String>,
-    pairs: [(&'static str, &dyn Display); N],
+    pairs: [(&'static str, &dyn ColumnValue); N],
 ) -> bool {
-    pairs.into_iter().all(|(key, value)| {
-        let mut left = lookup(column, key).map(Left);
-        left.as_mut().is_some_and(|left| write!(left, "{value}").is_ok() && left.0.is_empty())
-    })
+    pairs.into_iter().all(|(key, value)| lookup(column, key).is_some_and(|text| value.is_written_as(text)))
+}
+
+/// A value in `Interface.options` or `Interface.bfd`.
+trait ColumnValue: Display {
+    /// Equal to `self.to_string() == text`, and faster.
+    fn is_written_as(&self, text: &str) -> bool {
+        let mut left = Left(text);
+        write!(left, "{self}").is_ok() && left.0.is_empty()
+    }
+}
+
+impl ColumnValue for bool {}
+impl ColumnValue for Name {}
+impl ColumnValue for SecretId {}
+impl ColumnValue for u32 {}
+impl ColumnValue for Vni {}
+impl ColumnValue for Ipv6Addr {}
+
+impl ColumnValue for IpAddr {
+    fn is_written_as(&self, text: &str) -> bool {
+        match self {
+            // The parser accepts one spelling of each address.
+            Self::V4(address) => text.parse() == Ok(*address),
+            Self::V6(address) => address.is_written_as(text),
+        }
+    }
 }
 
 /// A writer that strips what is written from the front of a text, and fails on a mismatch.

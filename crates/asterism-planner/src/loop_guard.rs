@@ -136,8 +136,9 @@ impl Ledger {
         let mut networks: BTreeSet<NetworkId> =
             held.iter().flat_map(|layouts| layouts.keys()).copied().collect();
         let mut changed = BTreeSet::new();
+        let mut layouts: Vec<&Layout> = Vec::with_capacity(held.len());
         networks.retain(|network| {
-            let mut layouts: Vec<&Layout> = Vec::with_capacity(held.len());
+            layouts.clear();
             for layout in held.iter().filter_map(|layouts| layouts.get(network)) {
                 if !layouts.contains(&layout) {
                     layouts.push(layout);
@@ -259,7 +260,8 @@ impl Ledger {
         let may_close_any = paths.come_back_elsewhere();
         let ring = Paths { live: &there, passes_unknown: false, ..paths };
         let ring = (may_close_any && may_be_in_loop && ring.come_back_elsewhere()).then_some(ring);
-        if ring.is_none() && !sets_apart {
+        let is_safe = || !may_close_any && peers.iter().all(|peer| self.is_known(*peer));
+        if (ring.is_none() && !sets_apart) || is_safe() {
             return BTreeSet::new();
         }
         let are_linked = wants.iter().all(|(peer, want)| match want {

@@ -59,11 +59,15 @@ impl Picture {
         });
         let contents: Vec<Arc<Contents>> = contents.collect();
         let mut places = Vec::with_capacity(contents.len());
-        let mut ends = Vec::new();
+        let mut ends: Vec<(HostId, IpAddr)> = Vec::new();
         for (index, (uuid, contents)) in shown.bridges.keys().zip(&contents).enumerate() {
             places.extend(contents.layouts.iter().map(|(network, _)| (*network, index, *uuid)));
             for end in contents.tunnels.iter().filter_map(|tunnel| Some((tunnel.peer, tunnel.remote?))) {
-                if let Err(place) = ends.binary_search(&end) {
+                // Most peers have one address, and ids are quicker to compare.
+                let first = ends.partition_point(|(peer, _)| *peer < end.0);
+                if ends.get(first) != Some(&end)
+                    && let Err(place) = ends.binary_search(&end)
+                {
                     ends.insert(place, end);
                 }
             }
@@ -105,14 +109,15 @@ impl Picture {
 
     /// The tunnels in each port, including carriers.
     pub fn layouts(&self) -> Layouts {
-        let mut layouts = Layouts::new();
-        for (network, layout) in self.contents.iter().flat_map(|contents| &contents.layouts) {
-            match layouts.get_mut(network) {
-                Some(known) => known.extend(layout),
-                None => drop(layouts.insert(*network, layout.clone())),
-            }
-        }
-        layouts
+        let of_network = |places: &[(NetworkId, usize, RowUuid)]| {
+            let (network, ..) = *places.first()?;
+            let all = places.iter().flat_map(|(_, index, _)| &self.contents[*index].layouts);
+            let mut parts = all.filter(|(other, _)| *other == network).map(|(_, layout)| layout);
+            let mut layout = parts.next()?.clone();
+            parts.for_each(|part| layout.extend(part));
+            Some((network, layout))
+        };
+        self.places.chunk_by(|one, other| one.0 == other.0).filter_map(of_network).collect()
     }
 
     /// The peers of all tunnels, including carriers.

@@ -130,7 +130,8 @@ impl<'a> Planner<'a> {
     fn round(&mut self, network: &PrivateNetwork, topology: &mut Cow<'_, Topology>) -> Round {
         let mut round = Round::default();
         for pool in network.pools.keys() {
-            let step = self.succession(network, topology).step_star(*pool);
+            let nearby = self.members.of_star(network, *pool);
+            let step = Succession { nearby, ..self.succession(network, topology) }.step_star(*pool);
             let star = round.take(step);
             if star.as_ref() != topology.stars.get(pool) {
                 round.has_changed = true;
@@ -164,7 +165,7 @@ impl<'a> Planner<'a> {
     fn succession<'b>(&'b self, network: &'b PrivateNetwork, topology: &'b Topology) -> Succession<'b> {
         let Self { evidence, verdicts, timeouts, now, load, members, .. } = self;
         let election = Election { network: network.id, evidence, verdicts, timeouts, now: *now, load };
-        Succession { election, members, network, topology }
+        Succession { election, members, network, topology, nearby: &[] }
     }
 }
 

@@ -61,6 +61,8 @@ pub struct Succession<'a> {
     pub members: &'a Participants<'a>,
     pub network: &'a PrivateNetwork,
     pub topology: &'a Topology,
+    /// The hosts that the step most likely asks about, ordered by id. All of them take part in the network.
+    pub nearby: &'a [&'a Host],
 }
 
 /// The result of one step.
@@ -92,7 +94,10 @@ impl Succession<'_> {
 
     /// The host, if it takes part in the network.
     fn host(&self, host: HostId) -> Option<&Host> {
-        self.members.get(host).filter(|host| self.network.spans(host))
+        match self.nearby.binary_search_by_key(&host, |host| host.id) {
+            Ok(place) => Some(self.nearby[place]),
+            Err(_) => self.members.get(host).filter(|host| self.network.spans(host)),
+        }
     }
 
     /// Whether a host of that pool takes part and has not failed.

@@ -97,7 +97,7 @@ impl<'a> Targets<'a> {
     }
 
     fn ports(&self, host: &Host, network: &PrivateNetwork, fabric: &Fabric<'_>) -> Vec<TargetPort> {
-        let end = |peer: HostId, is_drained| self.tunnel(host, network, fabric.topology(), peer, is_drained);
+        let end = self.tunnels(host, network, fabric.topology());
         let uplinks: Vec<Tunnel> =
             fabric.uplinks(host).into_iter().filter_map(|peer| end(peer, false)).collect();
         let uplink_port = (!uplinks.is_empty()).then(|| TargetPort {
@@ -117,30 +117,28 @@ impl<'a> Targets<'a> {
         uplink_port.into_iter().chain(downlinks.map(downlink_port)).collect()
     }
 
-    fn tunnel(
+    /// Makes the host's end of a tunnel to a peer, drained or not.
+    fn tunnels(
         &self,
         host: &Host,
         network: &PrivateNetwork,
         topology: &Topology,
-        peer: HostId,
-        is_drained: bool,
-    ) -> Option<Tunnel> {
-        let (peer, level) = (self.members.get(peer)?, self.members.state().level());
-        let local_ip = network.transport_of(host)?.address;
-        Some(Tunnel {
-            name: tunnel_name(network.id, peer.id),
-            peer: peer.id,
-            kind: TunnelKind::of(network.encapsulation, local_ip, host.datapath, level),
-            local_ip,
-            remote_ip: network.transport_of(peer)?.address,
-            key: topology.vni,
-            protection: if network.is_encrypted { Protection::Marked } else { Protection::None },
-            bfd: Some(Bfd {
-                interval_ms: self.budget().host(host.id).interval(network.detection),
-                is_drained,
-                has_address: level >= FeatureLevel::GUESTS_BFD,
-            }),
-        })
+    ) -> impl Fn(HostId, bool) -> Option<Tunnel> {
+        let (transport, level) = (network.transport_of(host), self.members.state().level());
+        let interval_ms = self.budget().host(host.id).interval(network.detection);
+        move |peer, is_drained| {
+            let (peer, local_ip) = (self.members.get(peer)?, transport?.address);
+            Some(Tunnel {
+                name: tunnel_name(network.id, peer.id),
+                peer: peer.id,
+                kind: TunnelKind::of(network.encapsulation, local_ip, host.datapath, level),
+                local_ip,
+                remote_ip: network.transport_of(peer)?.address,
+                key: topology.vni,
+                protection: if network.is_encrypted { Protection::Marked } else { Protection::None },
+                bfd: Some(Bfd { interval_ms, is_drained, has_address: level >= FeatureLevel::GUESTS_BFD }),
+            })
+        }
     }
 }
 
@@ -164,7 +162,7 @@ impl Targets<'_> {
     ) -> Option<Tunnel> {
         let state = self.members.state();
         let (network, topology) = (state.networks().get(&network)?, state.topologies().get(&network)?);
-        self.tunnel(self.members.get(host)?, network, topology, peer, is_drained)
+        self.tunnels(self.members.get(host)?, network, topology)(peer, is_drained)
     }
 
     /// The peers of a host in one network, over uplinks and downlinks.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 use asterism_model::HostId;
 
 /// The peers of a host's tunnels, grouped by port.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Eq, Default)]
 pub struct Layout {
     /// For each peer, the lowest peer in the same port, so that equal layouts are equal values. Sorted by
     /// peer, and shared between the picture and the ledger.
@@ -73,6 +73,12 @@ impl Layout {
             (Some(one), Some(other)) => one != other,
             (Some(_) | None, None) | (None, Some(_)) => false,
         }
+    }
+}
+
+impl PartialEq for Layout {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.ports, &other.ports) || self.ports == other.ports
     }
 }
 

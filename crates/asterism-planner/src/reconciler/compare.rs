@@ -32,8 +32,6 @@ impl Reconciler {
             if found.diff.is_empty() {
                 found.scope = Scope::none();
             }
-            let mut layouts = layouts(&target);
-            keep_members(withholding, state, &picture, &target, &mut found.diff, &mut layouts);
 
             // One transaction for all of them.
             let Some(lane) = lanes.get_mut(host) else { continue };
@@ -48,6 +46,8 @@ impl Reconciler {
                     outbox.propose_end(context, host, now);
                 }
             } else {
+                let mut layouts = layouts(&target);
+                keep_members(withholding, state, &picture, &target, &mut found.diff, &mut layouts);
                 let deadline = now + context.settings.answer;
                 let fence = lane.send(context.leadership, target.revision, layouts, deadline);
                 withholding.record_sent(host, lane.holding.sent());

@@ -125,7 +125,7 @@ impl Succession<'_> {
 
     /// Whether a host can still take the role that it was chosen for.
     fn is_fit(&self, host: HostId, pool: PoolId) -> bool {
-        self.works(host, pool) && self.members.get(host).is_some_and(Host::is_eligible)
+        self.works(host, pool) && self.host(host).is_some_and(Host::is_eligible)
     }
 
     /// The center works.
@@ -170,7 +170,7 @@ impl Succession<'_> {
     /// The host that should replace a working center, and why.
     fn goal(&self, pool: PoolId, star: &Star, step: &mut Step<Option<Star>>) -> Option<NextCenter> {
         let network = self.network.id;
-        let (hosts, center) = (self.members.of_star(self.network, pool), star.center.holder);
+        let center = star.center.holder;
         let holder = self.host(center);
         let standing = holder.map(|host| self.election.eligibility(host));
         let is_disabled = holder.is_some_and(|host| !host.is_eligible());
@@ -198,6 +198,7 @@ impl Succession<'_> {
             return asked;
         }
         if is_disabled {
+            let hosts = self.members.of_star(self.network, pool);
             let is_able =
                 |host: &HostId| self.host(*host).is_some_and(|it| self.election.eligibility(it).is_ok());
             let successor = star.standby.filter(is_able).or_else(|| self.election.best(hosts, Some(center)));

@@ -15,7 +15,7 @@ PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb rpm demo test upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm demo check test upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -40,6 +40,10 @@ rpm: ## RPM packages with the same files, in target/rpm
 demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
 	cargo build --bin asterismd --bin asterctl --bin asterism-lab
 	cargo run --bin asterism-lab -- demo
+
+check: ## lint, and the tests that need no laboratory
+	@scripts/setup.sh dpkg-dev rpm
+	scripts/test.sh --quick
 
 test: ## all that CI runs: lint, then every test there is
 	@scripts/setup.sh $(EMULATION) dpkg-dev rpm
@@ -66,13 +70,11 @@ e2e-kernel: build ## plain and encrypted networks in an emulated machine with a 
 	e2e-kernel/run.sh plain
 	e2e-kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 
-bench: build cost ## measure planning, memory of the state, agreement, and every promise ten times in the laboratory (hours)
-	cargo bench --package asterism-planner --bench scale
-	cargo run --release --bin asterism-lab -- scenario crates/asterism-lab/scenarios --runs 10 --long --out target/bench
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner cost failures moves scale" selects
+	scripts/bench.sh $(ONLY)
 
-cost: ## three asterismd beside three etcd: writes, reads, failover, memory (two minutes)
-	scripts/setup.sh etcd-server
-	cargo bench --profile dist --package asterismd --bench cost
+cost: setup ## three asterismd beside three etcd: writes, reads, failover, memory (two minutes)
+	scripts/bench.sh cost
 
 chaos: build ## whole clusters in virtual time, then real ones in the laboratory: eight minutes of seeds that nobody has tried
 	cargo run --release --bin asterism-chaos -- sim --fresh 300

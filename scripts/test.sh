@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# All that CI runs. Nothing is skipped: what a machine can't do is a failure that says what is missing.
+# Runs everything that CI runs. Nothing is skipped: a test that can't run fails and names what is missing.
+# With --quick: only lint and the tests that need no laboratory.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -14,6 +15,16 @@ step scripts/lint.sh
 # The laboratory's tests start the real programs. Built together with the tests: alone they would have their dependencies
 # without what tests need of them, and everything would be compiled twice.
 step cargo build --workspace --bins --tests --locked
+if [ "${1:-}" = --quick ]; then
+    cargo nextest --version >/dev/null 2>&1 || {
+        echo "test.sh: cargo nextest is missing; install it with: cargo install --locked cargo-nextest" >&2
+        exit 1
+    }
+    # Half of these tests' time is spent waiting for timers.
+    step cargo nextest run --workspace --locked --profile quick --test-threads $((3 * $(nproc)))
+    echo "== done in ${SECONDS} s"
+    exit
+fi
 step cargo test --workspace --doc --locked
 if cargo nextest --version >/dev/null 2>&1; then
     step cargo nextest run --workspace --locked

@@ -1,0 +1,63 @@
+#!/usr/bin/env bash
+# Runs benchmarks and writes their tables into docs/BENCHMARKS.md: scripts/bench.sh [SECTION...]
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+sections=(planner cost failures moves scale)
+page=docs/BENCHMARKS.md
+out=target/bench
+
+main() {
+    [ $# -gt 0 ] || set -- "${sections[@]}"
+    local section status=0
+    for section in "$@"; do
+        [[ " ${sections[*]} " == *" $section "* ]] || {
+            echo "bench.sh: unknown section $section; expected one of: ${sections[*]}" >&2
+            exit 2
+        }
+    done
+    mkdir -p $out
+    for section in "$@"; do
+        # A scenario that misses a limit fails, and its table says so. A failed build prints no table.
+        measure "$section" | tee "$out/$section.out" || status=1
+        [ ! -s "$out/$section.out" ] || record "$section"
+    done
+    return $status
+}
+
+measure() {
+    case $1 in
+        planner) cargo bench --package asterism-planner --bench scale -- memory leader ;;
+        cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
+        failures | moves | scale) run_scenarios "$1" ;;
+    esac
+}
+
+run_scenarios() {
+    local file section files=()
+    for file in crates/asterism-lab/scenarios/*.txt; do
+        case ${file##*/} in
+            drain.txt | move-* | few-hosts.txt | resilience.txt) section=moves ;;
+            hosts-* | networks-*) section=scale ;;
+            *) section=failures ;;
+        esac
+        [ $section != "$1" ] || files+=("$file")
+    done
+    cargo build --release --workspace --bins &&
+        cargo run --release --bin asterism-lab -- scenario "${files[@]}" --runs 10 --long --out "$out/$1"
+}
+
+# Replaces the lines between the section's marker and the next end marker.
+record() {
+    {
+        sed "/^<!-- bench $1 -->$/q" $page
+        echo '```text'
+        sed '/./,$!d; s/ *$//' "$out/$1.out"
+        printf '\n%s, %s cores:%s\n' "$(date -u +%F)" "$(nproc)" "$(grep -m1 '^model name' /proc/cpuinfo | cut -d: -f2)"
+        echo '```'
+        sed "1,/^<!-- bench $1 -->$/d" $page | sed -n '/^<!-- end -->$/,$p'
+    } >$out/page.md
+    cp $out/page.md $page
+}
+
+main "$@"

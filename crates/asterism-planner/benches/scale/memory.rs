@@ -1,6 +1,6 @@
 //! What the replicated state weighs, stored and in memory.
 
-use asterism_model::{NetworkState, Resilience, encode_state};
+use asterism_model::{NetworkState, Resilience, decode_state, encode_state};
 use asterism_planner::{HealthTimeouts, plan};
 
 use crate::setup;
@@ -36,12 +36,13 @@ struct Weight {
 
 impl Weight {
     fn of(state: &NetworkState) -> Self {
-        let stored = encode_state(state).len();
+        let bytes = encode_state(state);
         let before = resident();
-        let copies: Vec<NetworkState> = vec![state.clone(); COPIES];
+        // Clones would share their content.
+        let copies: Vec<NetworkState> = (0..COPIES).map(|_| decode_state(&bytes).unwrap()).collect();
         let resident = resident().saturating_sub(before) / COPIES;
         drop(copies);
-        Self { stored, resident }
+        Self { stored: bytes.len(), resident }
     }
 }
 

@@ -38,8 +38,8 @@ rpm: ## RPM packages with the same files, in target/rpm
 
 # Not optimised, as in the tests, to shorten the first build.
 demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
-	cargo build --bin asterismd --bin asterctl --bin asterism-lab
-	cargo run --bin asterism-lab -- demo
+	cargo build --release --bin asterismd --bin asterctl --bin asterism-lab
+	$(or $(CARGO_TARGET_DIR),target)/release/asterism-lab demo
 
 check: ## lint, and the tests that need no laboratory
 	@scripts/setup.sh dpkg-dev rpm

@@ -36,7 +36,6 @@ rpm: ## RPM packages with the same files, in target/rpm
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
 	scripts/rpm.sh --binaries $(PACKAGED)
 
-# Optimised: the demo counts lost packets, and its programs share the processors with the switches.
 demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
 	cargo build --release --bin asterismd --bin asterctl --bin asterism-lab
 	$(or $(CARGO_TARGET_DIR),target)/release/asterism-lab demo

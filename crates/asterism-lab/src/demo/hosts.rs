@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use asterism_lab::{Daemons, HostName, wait};
+use asterism_lab::{Daemons, HostName, probe::DEVICE_CHANGE_GAP, wait};
 
 use super::{
     report::StepResult,
@@ -15,10 +15,6 @@ const RED: &str = "red";
 /// A pool whose hosts are listed by the operator.
 const STATIC_POOL: u8 = 3;
 
-/// Longest gap that adding or removing a bridge may cause in the host's other networks. The userspace switch
-/// drops a packet or two then, even with plain `ovs-vsctl`.
-const BRIDGE_GAP: Duration = Duration::from_millis(100);
-
 /// Registers a host whose OVSDB never answers. The other hosts must still be programmed.
 pub(super) fn mute(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
@@ -29,7 +25,7 @@ pub(super) fn mute(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.asterctl_ok(&["host", "remove", &name.to_string(), "--force", "--wait", "committed"])?;
     testbed.wait_until_calm(&before)?;
     let probes = testbed.probes_since(&before)?;
-    Ok(StepResult::new(&probes).no_gap_above(BRIDGE_GAP).took("other hosts programmed", took, None))
+    Ok(StepResult::new(&probes).no_gap_above(DEVICE_CHANGE_GAP).took("other hosts programmed", took, None))
 }
 
 /// Pauses a host's database. The other hosts must be programmed, and this host after it resumes.
@@ -48,7 +44,7 @@ pub(super) fn frozen(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.wait_until_calm(&before)?;
     let probes = testbed.probes_since(&before)?;
     Ok(StepResult::new(&probes)
-        .no_gap_above(BRIDGE_GAP)
+        .no_gap_above(DEVICE_CHANGE_GAP)
         .took("resumed host programmed", took, None)
         .note(format!("{name} was frozen")))
 }

@@ -27,7 +27,7 @@ use crate::{
 
 use engine::{Engine, EngineFlow};
 use flow_log::FlowLog;
-pub use report::{FlowReport, OUTAGE, ProbeReport, ProbeTotals};
+pub use report::{DEVICE_CHANGE_GAP, FlowReport, OUTAGE, ProbeReport, ProbeTotals};
 
 /// UDP port of the probes inside the VMs.
 const PROBE_PORT: u16 = 7401;

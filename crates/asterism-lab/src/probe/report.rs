@@ -13,6 +13,13 @@ use super::Flow;
 /// is required only on an idle machine: in the demo and in benchmarks.
 pub const OUTAGE: Duration = Duration::from_millis(250);
 
+/// Longest gap that a new, changed or removed network device may cause in the tunnels of its host.
+///
+/// On every link or route change, `ovs-vswitchd` empties its copy of the routing table and reads it again.
+/// The userspace datapath needs this copy for tunnels: a flow that is revalidated meanwhile drops packets
+/// until its next revalidation. Bridges and VM ports are network devices; tunnel ports are not.
+pub const DEVICE_CHANGE_GAP: Duration = Duration::from_millis(100);
+
 /// One pair of VMs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FlowReport {

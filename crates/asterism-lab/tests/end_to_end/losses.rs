@@ -18,7 +18,8 @@ fn changes_that_all_controllers_lost_are_named_and_nothing_is_written_until_the_
 
         on_all_disks(&mut lab, "data", "saved")?;
         stage::create(&lab, "lost", &[1], &["--wait", "verified"])?;
-        let before = Before::look(&lab)?;
+        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
+        let (before, reverted) = (Before::look(&lab)?, probe.mark());
         on_all_disks(&mut lab, "saved", "data")?;
 
         wait::until("the loss is told", PATIENCE, || {
@@ -33,6 +34,9 @@ fn changes_that_all_controllers_lost_are_named_and_nothing_is_written_until_the_
         let shown = lab.asterctl(&["cluster", "accept-data-loss"])?;
         assert!(shown.stdout.contains("--yes") || shown.stderr.contains("--yes"), "{shown:?}");
         before.assert_untouched(&lab)?;
+        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
+        stage::assert_nothing_lost(&probe, reverted);
+
         lab.asterctl_ok(&["cluster", "accept-data-loss", "--yes"])?;
         lab.asterctl_ok(&["pool", "add", "p9", "--wait", "committed"])?;
         wait::until("hosts are as they should be", PATIENCE, || {
@@ -41,7 +45,8 @@ fn changes_that_all_controllers_lost_are_named_and_nothing_is_written_until_the_
         let networks = lab.asterctl_ok(&["network", "list"])?;
         assert!(networks.contains("blue") && !networks.contains("lost"), "{networks}");
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-        stage::assert_nothing_lost(&probe, began);
+        // This period includes the creation and removal of the lost network's bridges.
+        stage::assert_no_outage(&probe, began, |_| true);
         Ok(())
     });
 }

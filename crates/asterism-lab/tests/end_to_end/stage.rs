@@ -123,8 +123,10 @@ impl Before {
     }
 }
 
-/// No probe was lost or answered twice since. Where the prober itself was late by whole probes, the machine
-/// is no judge of single frames, and nobody may have been cut off.
+/// No probe was lost or answered twice. If the machine was too busy to send all probes, only outages count.
+///
+/// Not for periods in which a host gains or loses a bridge or a VM: see
+/// [`DEVICE_CHANGE_GAP`](asterism_lab::probe::DEVICE_CHANGE_GAP).
 pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) {
     let report = probe.report(since);
     let totals = report.totals();

@@ -178,6 +178,13 @@ pub enum Operation {
         network: NetworkId,
         epoch: u64,
     },
+    /// The leader has seen a VM of the network arrive in a pool that the network does not span.
+    ExtendNetwork {
+        network: NetworkId,
+        pool: PoolId,
+        transport: TransportName,
+        epoch: u64,
+    },
     /// Makes a host the star-center of its pool, make before break. It stays so until something befalls it.
     MoveCenter {
         network: Name,

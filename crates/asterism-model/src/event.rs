@@ -137,6 +137,10 @@ pub enum EventKind {
     NetworkUpdated {
         network: Name,
     },
+    NetworkExtended {
+        network: Name,
+        pool: Name,
+    },
     NetworkDeleted {
         network: Name,
     },
@@ -308,8 +312,9 @@ impl fmt::Display for EventKind {
                 write!(f, "host {pool}/{host} no longer has a certificate for IPsec")
             }
             Self::TunnelKeysTurned => f.write_str("encrypted networks have new keys"),
-            Self::SettingsChanged { settings: ClusterSettings { bfd_budget, mode } } => {
-                write!(f, "settings: BFD budget {bfd_budget} packets/s, mode {mode}")
+            Self::SettingsChanged { settings: ClusterSettings { bfd_budget, mode, auto_extend } } => {
+                let auto_extend = if *auto_extend { ", auto-extend on" } else { "" };
+                write!(f, "settings: BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}")
             }
             Self::LevelRaised { level } => write!(f, "the cluster's feature level is {level}"),
             Self::SecretsKeyChanged { key_id } => {
@@ -326,6 +331,9 @@ impl fmt::Display for EventKind {
             Self::HostForgotten { pool, host } => write!(f, "host {pool}/{host} removed"),
             Self::NetworkCreated { network } => write!(f, "network {network} created"),
             Self::NetworkUpdated { network } => write!(f, "network {network} updated"),
+            Self::NetworkExtended { network, pool } => {
+                write!(f, "network {network} extended to pool {pool}, where one of its VMs has arrived")
+            }
             Self::NetworkDeleted { network } => write!(f, "network {network} deleted"),
             Self::NetworkAdopted { network } => write!(f, "network {network} adopted"),
             Self::NetworkReleasing { network } => write!(f, "network {network} is being released"),

@@ -23,7 +23,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Authentication, Guard, NetworkState, Operation, Refusal};
+use crate::{Authentication, Guard, NetworkState, Operation, Refusal, SettingsChange};
 
 /// A number that every release raises which writes something new into the log. A value is never above
 /// [`Self::HIGHEST`]: a replica that meets a higher one in its log or in a snapshot can't read it, and stops
@@ -115,6 +115,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel(3), name: "noticing a part of a certificate on hosts", is_used_by: |operation| matches!(operation, Operation::RecordGuard { guard: Guard::PartialCertificate, .. }) },
     Feature { level: FeatureLevel::HOST_UPDATES, name: "changing a host in place", is_used_by: |operation| matches!(operation, Operation::UpdateHost { .. }) },
     Feature { level: FeatureLevel::POOL_REPORTS, name: "repair of a replaced CA in XCP-ng pools", is_used_by: |operation| matches!(operation, Operation::RecordPoolReport { .. }) },
+    Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
     // No operation needs these: the leader writes them to the hosts' tunnels, and one of an older version
     // would take them away.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },

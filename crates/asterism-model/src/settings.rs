@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::network::is_default;
+
 /// In force on every controller and for every host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSettings {
@@ -11,6 +13,9 @@ pub struct ClusterSettings {
     /// keep it.
     pub bfd_budget: u32,
     pub mode: Mode,
+    /// Whether a network is extended to an XCP-ng pool when one of its VMs arrives there.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub auto_extend: bool,
 }
 
 impl ClusterSettings {
@@ -22,7 +27,7 @@ impl ClusterSettings {
 impl Default for ClusterSettings {
     fn default() -> Self {
         // 400 tunnels at the default interval.
-        Self { bfd_budget: 4000, mode: Mode::Active }
+        Self { bfd_budget: 4000, mode: Mode::Active, auto_extend: false }
     }
 }
 
@@ -59,4 +64,6 @@ pub struct SettingsChange {
     pub bfd_budget: Option<u32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<Mode>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auto_extend: Option<bool>,
 }

@@ -6,12 +6,14 @@
 //! objects.
 
 mod difference;
+mod extension;
 mod hindered;
 mod lane;
 mod leftovers;
 mod target;
 
 pub use difference::{Obstacle, PoolDifference, difference, down};
+pub(crate) use extension::extension;
 pub use hindered::Hindered;
 pub use lane::{PoolLane, PoolSession};
 pub use leftovers::{Keeper, Leftover, UnservedVms, leftovers};

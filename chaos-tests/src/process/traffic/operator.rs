@@ -95,7 +95,7 @@ impl Operator {
 
     async fn change(&mut self) {
         let budget = NEXT_BUDGET.fetch_add(1, Ordering::SeqCst);
-        let change = v1::ChangeSettings { bfd_budget: Some(budget), mode: 0 };
+        let change = v1::ChangeSettings { bfd_budget: Some(budget), ..Default::default() };
         let operation = Operation::ChangeSettings(change);
         let (written, begun) = self.caller.write(format!("set {budget}"), operation, &mut self.rng).await;
         let ended = match written {

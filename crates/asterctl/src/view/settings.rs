@@ -11,11 +11,17 @@ pub struct SettingsView {
     /// In packets per second and host.
     pub bfd_budget: u32,
     pub mode: String,
+    /// Whether a network is extended to an XCP-ng pool when one of its VMs arrives there.
+    pub auto_extend: bool,
 }
 
 impl From<v1::Settings> for SettingsView {
     fn from(settings: v1::Settings) -> Self {
-        Self { bfd_budget: settings.bfd_budget, mode: word!(Mode, "MODE_", settings.mode) }
+        Self {
+            bfd_budget: settings.bfd_budget,
+            mode: word!(Mode, "MODE_", settings.mode),
+            auto_extend: settings.auto_extend,
+        }
     }
 }
 
@@ -31,6 +37,7 @@ impl View for SettingsView {
         pairs(&[
             ("BFD budget", format!("{} packets/s per host", self.bfd_budget)),
             ("mode", self.mode.replace('_', "-")),
+            ("auto-extend", if self.auto_extend { "on" } else { "off" }.into()),
         ])
     }
 }

@@ -417,7 +417,8 @@ test!(settings_are_shown_and_changed, 1, |setup| {
           "kind": "Settings",
           "index": 3,
           "bfd_budget": 4000,
-          "mode": "read_only"
+          "mode": "read_only",
+          "auto_extend": false
         }
     "#]],
         )

@@ -120,6 +120,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::TurnTunnelKeys { .. }
         | Operation::AdoptNetworks { .. }
         | Operation::ForgetNetwork { .. }
+        | Operation::ExtendNetwork { .. }
         | Operation::ReportDivergence { .. }
         | Operation::CorrectClock { .. }
         | Operation::RaiseLevel { .. }

@@ -9,17 +9,21 @@ use crate::v1;
 
 /// The settings in force.
 pub fn settings(settings: &ClusterSettings) -> v1::Settings {
-    v1::Settings { bfd_budget: settings.bfd_budget, mode: v1::Mode::from(settings.mode).into() }
+    v1::Settings {
+        bfd_budget: settings.bfd_budget,
+        mode: v1::Mode::from(settings.mode).into(),
+        auto_extend: settings.auto_extend,
+    }
 }
 
 pub(super) fn change_from_proto(message: v1::ChangeSettings) -> Result<SettingsChange, FieldError> {
     let mode = known::<v1::Mode>("mode", message.mode)?;
-    Ok(SettingsChange { bfd_budget: message.bfd_budget, mode })
+    Ok(SettingsChange { bfd_budget: message.bfd_budget, mode, auto_extend: message.auto_extend })
 }
 
 pub(super) fn change_to_proto(change: SettingsChange) -> v1::ChangeSettings {
     let mode = change.mode.map_or(v1::Mode::Unspecified, v1::Mode::from);
-    v1::ChangeSettings { bfd_budget: change.bfd_budget, mode: mode.into() }
+    v1::ChangeSettings { bfd_budget: change.bfd_budget, mode: mode.into(), auto_extend: change.auto_extend }
 }
 
 /// With which keys the state's secrets are sealed.

@@ -58,8 +58,8 @@ fn detection() -> impl Strategy<Value = Detection> {
 
 fn settings_change() -> impl Strategy<Value = SettingsChange> {
     let mode = prop_oneof![Just(Mode::Active), Just(Mode::ReadOnly)];
-    (option::of(any::<u32>()), option::of(mode))
-        .prop_map(|(bfd_budget, mode)| SettingsChange { bfd_budget, mode })
+    (option::of(any::<u32>()), option::of(mode), option::of(any::<bool>()))
+        .prop_map(|(bfd_budget, mode, auto_extend)| SettingsChange { bfd_budget, mode, auto_extend })
 }
 
 fn authentication() -> impl Strategy<Value = Authentication> {
@@ -350,7 +350,7 @@ fn an_error_names_the_field_and_what_would_be_valid() {
         expect!["move_center.host: `a` is not a host: expected POOL/HOST"],
     );
     check_error(
-        Message::ChangeSettings(v1::ChangeSettings { bfd_budget: None, mode: 7 }),
+        Message::ChangeSettings(v1::ChangeSettings { mode: 7, ..Default::default() }),
         expect!["change_settings.mode: 7 is not known: expected active, read_only"],
     );
     check_error(

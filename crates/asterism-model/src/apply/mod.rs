@@ -120,6 +120,9 @@ impl NetworkState {
             Operation::AdoptNetworks { networks } => self.adopt_networks(networks),
             Operation::ReleaseNetwork { network } => self.release_network(network),
             Operation::ForgetNetwork { network, epoch } => self.forget_network(*network, *epoch),
+            Operation::ExtendNetwork { network, pool, transport, epoch } => {
+                self.extend_network(*network, *pool, transport, *epoch)
+            }
             Operation::MoveCenter { network, host } => self.move_center(network, host),
             Operation::MovePoolCenter { network, pool } => self.move_pool_center(network, pool),
             Operation::ChangeMembers(change) => self.change_members(change),
@@ -207,6 +210,9 @@ impl NetworkState {
         }
         if let Some(mode) = change.mode {
             settings.mode = mode;
+        }
+        if let Some(auto_extend) = change.auto_extend {
+            settings.auto_extend = auto_extend;
         }
         if settings != self.settings {
             self.settings = settings;

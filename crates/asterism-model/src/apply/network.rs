@@ -122,6 +122,28 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Does nothing if an operator has changed the setting, the network or the pool in the meantime.
+    pub(super) fn extend_network(
+        &mut self,
+        network: NetworkId,
+        pool: PoolId,
+        transport: &TransportName,
+        epoch: u64,
+    ) -> Applied {
+        self.require_epoch(epoch)?;
+        let network = self.networks.get(&network).filter(|network| !network.pools.contains_key(&pool));
+        let (true, Some(network), Some(pool)) = (self.settings.auto_extend, network, self.pools.get(&pool))
+        else {
+            return Ok(Effect::Done);
+        };
+        let (network, pool) = (network.name.clone(), pool.name.clone());
+        let attachment = PoolAttachmentSpec { transport: transport.clone(), preferred_host: None };
+        let change = NetworkChange { set_pools: [(pool.clone(), attachment)].into(), ..Default::default() };
+        self.update_network(&network, &change)?;
+        self.record(EventKind::NetworkExtended { network, pool });
+        Ok(Effect::Done)
+    }
+
     pub(super) fn delete_network(&mut self, name: &Name) -> Applied {
         let id = self.find_held_network(name)?.id;
         self.bump();

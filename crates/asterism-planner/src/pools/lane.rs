@@ -52,7 +52,7 @@ pub struct PoolLane {
     calls: BTreeMap<PoolCall, Progress>,
     last_ticket: u64,
     pub obstacles: Vec<Obstacle>,
-    /// An inventory was proposed, or refused: not again before this.
+    /// An inventory or an extension was proposed, or refused: not again before this.
     pub(crate) reported_until: Option<Tick>,
     /// Since when the pool has shown our CA.
     pub(crate) authority_since: Option<Tick>,

@@ -124,7 +124,7 @@ impl Leftover<'_> {
 
 /// The transport over which an operator would most likely have a network in a pool: that of the pool's other
 /// networks, else that of the network elsewhere, where the pool has it too.
-fn likely_transport(
+pub(super) fn likely_transport(
     state: &NetworkState,
     pool: PoolId,
     network: &PrivateNetwork,

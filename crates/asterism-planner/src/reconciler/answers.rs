@@ -16,8 +16,8 @@ impl Reconciler {
         // this sense, too.
         let is_heard =
             matches!(outcome, ProposalOutcome::Applied | ProposalOutcome::Refused(Refusal::StalePlan { .. }));
-        if let Operation::RecordInventory { pool, .. } = operation {
-            self.pools.take_inventory_outcome(&self.context, *pool, &outcome, now);
+        if let Operation::RecordInventory { pool, .. } | Operation::ExtendNetwork { pool, .. } = operation {
+            self.pools.take_report_outcome(&self.context, *pool, &outcome, now);
         } else if let Operation::RecordPoolReport { pool, report, .. } = operation {
             self.pools.take_trust_outcome(&self.context, *pool, *report, &outcome, now);
         } else if let Operation::ForgetNetwork { .. } = operation {

@@ -16,7 +16,7 @@ use asterism_model::{
 use super::{Action, ProposalOutcome, Settings, context::Context, lane::Lane, lanes::Lanes, outbox::Outbox};
 use crate::{
     SessionEvidence, Tick,
-    pools::{Obstacle, PoolLane, PoolSession, difference, down, pool_target},
+    pools::{Obstacle, PoolLane, PoolSession, difference, down, extension, pool_target},
 };
 
 /// How long a host must be silent before it gets our CA again. Longer than a new leader needs to reach all
@@ -123,6 +123,7 @@ impl Pools {
         while let Some(pool) = self.due.pop_first() {
             self.report_inventory(context, outbox, pool, now);
             self.report_trust(context, outbox, pool, now);
+            self.extend_network(context, outbox, pool, now);
             self.step_pool(context, outbox, lanes, pool, now);
         }
     }
@@ -148,8 +149,19 @@ impl Pools {
         outbox.push(Action::Propose(Operation::RecordInventory { pool, epoch, inventory }));
     }
 
-    /// The log has answered to an inventory.
-    pub fn take_inventory_outcome(
+    /// Waits for the pool's inventory, since the log checks an extension against it.
+    fn extend_network(&mut self, context: &Context, outbox: &mut Outbox, pool: PoolId, now: Tick) {
+        let Some(lane) = self.pools.get_mut(&pool).filter(|lane| lane.reported_until.is_none()) else {
+            return;
+        };
+        if let Some(operation) = lane.picture.as_ref().and_then(|it| extension(&context.state, pool, it)) {
+            lane.reported_until = Some(now + context.settings.answer);
+            outbox.push(Action::Propose(operation));
+        }
+    }
+
+    /// The log has answered to an inventory or an extension.
+    pub fn take_report_outcome(
         &mut self,
         context: &Context,
         pool: PoolId,

@@ -217,6 +217,7 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::TimelineBegun { .. }
             | EventKind::NetworkCreated { .. }
             | EventKind::NetworkUpdated { .. }
+            | EventKind::NetworkExtended { .. }
             | EventKind::NetworkDeleted { .. } => {}
         }
     }

@@ -41,8 +41,9 @@ pub fn part(state: &NetworkState, what: &str) -> String {
         out.push_str(&story(state, 0));
     }
     if what == "settings" {
-        let ClusterSettings { bfd_budget, mode } = state.settings();
-        line(&mut out, format_args!("settings bfd {bfd_budget} mode {mode}"));
+        let ClusterSettings { bfd_budget, mode, auto_extend } = state.settings();
+        let auto_extend = if *auto_extend { " auto-extend" } else { "" };
+        line(&mut out, format_args!("settings bfd {bfd_budget} mode {mode}{auto_extend}"));
     }
     if what == "sessions" {
         sessions(state, &mut out);

@@ -129,7 +129,14 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
         "settings" => Operation::ChangeSettings(SettingsChange {
             bfd_budget: option(words, "bfd").map(parse_as),
             mode: option(words, "mode").map(parse_mode),
+            auto_extend: option(words, "auto-extend").map(parse_as),
         }),
+        "extend" => Operation::ExtendNetwork {
+            network: NetworkId(parse_as(first())),
+            pool: PoolId(parse_as(option(words, "pool").expect("a pool id"))),
+            transport: parse_as(option(words, "transport").expect("a transport")),
+            epoch: option(words, "epoch").map_or(state.epoch(), parse_as),
+        },
         "level" => {
             Operation::RaiseLevel { level: parse_as::<u32>(first()).try_into().expect("a known level") }
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use asterism_api::v1;
 use asterism_model::{
     Authentication, Detection, Encapsulation, Name, NetworkChange, NetworkSpec, Operation,
-    PoolAttachmentSpec, Resilience,
+    PoolAttachmentSpec, Resilience, SettingsChange,
 };
 use asterism_xapi_sim::{ImportOptions, Simulator};
 
@@ -113,6 +113,36 @@ async fn a_vm_that_is_copied_to_another_pool_keeps_its_interface_and_is_connecte
     assert_eq!(found.vifs[0].to_network, uuid(&other, "network", network));
     let nobody = replica.call(v1::MapVifsRequest { vm: "nobody".into(), ..map }).await.unwrap_err();
     assert_eq!(nobody.class, asterism_api::Class::NotFound, "{nobody}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_extend_connects_an_arriving_vm_but_does_not_undo_the_removal_of_a_pool() {
+    let (one, other) = (pool(91, 2), pool(92, 2));
+    let mut replica = replica_with([("one", &one), ("other", &other)]).await;
+    let has_tunnels = |pool: &Simulator, network: &str| {
+        pool.database().find_by_name("network", network).is_some_and(|it| tunnels(pool, &it) == 2)
+    };
+    for (network, vm) in [("blue", "web"), ("red", "db")] {
+        replica.client.write(&create(network, "one")).await.unwrap();
+        replica.until("the network is created", || has_tunnels(&one, network)).await;
+        one.create_vm(vm, &[network]);
+    }
+    other.import_vm(&one.export_vm("web"), ImportOptions::default()).unwrap();
+    let had = interfaces(&other, "web");
+    replica.pool_where("other", "there is a warning", |xapi| leftover(xapi, "blue").is_some()).await;
+
+    let enable = SettingsChange { auto_extend: Some(true), ..Default::default() };
+    replica.client.write(&Operation::ChangeSettings(enable)).await.unwrap();
+    replica.until("the waiting VM gets its network", || has_tunnels(&other, "blue")).await;
+    assert_eq!(interfaces(&other, "web"), had);
+    // The leader sees this VM after blue's tunnels.
+    other.import_vm(&one.export_vm("db"), ImportOptions::default()).unwrap();
+    replica.until("the next VM gets its network", || has_tunnels(&other, "red")).await;
+
+    let change = NetworkChange { remove_pools: vec![name("other")], ..Default::default() };
+    replica.client.write(&Operation::UpdateNetwork { network: name("blue"), change }).await.unwrap();
+    tokio::time::sleep(PAUSE).await;
+    replica.pool_where("other", "the pool stays removed", |xapi| leftover(xapi, "blue").is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use asterism_api::v1;
 use asterism_model::{ClusterSettings, Mode, Operation, SettingsChange};
-use clap::{Args, ValueEnum};
+use clap::{Args, ValueEnum, builder::BoolishValueParser};
 
 use crate::{
     args::{ConsistencyArgs, WriteArgs},
@@ -21,6 +21,7 @@ use crate::{
 Examples:
   asterctl cluster settings
   asterctl cluster settings --bfd-budget 8000
+  asterctl cluster settings --auto-extend on
   asterctl cluster settings --mode read-only && asterctl verify
   asterctl cluster settings --mode active")]
 pub struct Settings {
@@ -31,6 +32,10 @@ pub struct Settings {
     /// Whether the leader configures hosts
     #[arg(long, value_enum)]
     mode: Option<ModeArg>,
+
+    /// Extend a network to an XCP-ng pool when one of its VMs is restored, copied or migrated there
+    #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    auto_extend: Option<bool>,
 
     #[command(flatten)]
     consistency: ConsistencyArgs,
@@ -64,7 +69,7 @@ impl Settings {
             ModeArg::Active => Mode::Active,
             ModeArg::ReadOnly => Mode::ReadOnly,
         });
-        let change = SettingsChange { bfd_budget: self.bfd_budget, mode };
+        let change = SettingsChange { bfd_budget: self.bfd_budget, mode, auto_extend: self.auto_extend };
         (change != SettingsChange::default()).then_some(Operation::ChangeSettings(change))
     }
 }

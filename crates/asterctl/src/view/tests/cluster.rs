@@ -44,7 +44,11 @@ fn message() -> v1::ClusterStatus {
         name: Some("lab".into()),
         node: 1,
         leader: Some(1),
-        settings: Some(v1::Settings { bfd_budget: 4000, mode: v1::Mode::ReadOnly.into() }),
+        settings: Some(v1::Settings {
+            bfd_budget: 4000,
+            mode: v1::Mode::ReadOnly.into(),
+            auto_extend: false,
+        }),
         replicas: vec![
             replica(1, reachable(v1::Role::Leader, 120, "0123456789abcdef")),
             replica(2, reachable(v1::Role::Follower, 118, "fedcba9876543210")),

@@ -31,6 +31,10 @@ impl Withholding {
         let mut withheld = Peers::new();
         for bridge in target.bridges.values_mut() {
             let network = bridge.network;
+            // No loop goes through a host with one port.
+            if bridge.ports.len() < 2 && !self.contested.contains(&network) {
+                continue;
+            }
             let ledger = self.ledger.within(network);
             let tunnels = bridge
                 .ports

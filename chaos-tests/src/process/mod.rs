@@ -1,4 +1,4 @@
-//! Chaos with real processes: real controllers, real Open vSwitch and pools behind a XAPI, in the laboratory.
+//! Chaos with real processes: real controllers, real Open vSwitch and XAPI pools, in the laboratory.
 //!
 //! A seed determines the fault plan ([`Planned`]). [`nemesis`] injects and heals the faults while operators
 //! use the real client and VMs probe each other. The cluster must then converge, and all oracles run. The

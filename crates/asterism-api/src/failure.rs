@@ -29,7 +29,7 @@ pub struct Failure {
     pub class: Class,
     /// See `ErrorDetail.reason`; empty when no replica said it.
     pub reason: String,
-    /// The field that is wrong; empty where it is none.
+    /// The invalid field, or an empty string.
     pub field: String,
     /// A sentence for people; names the field where there is one.
     pub message: String,
@@ -60,7 +60,7 @@ impl Failure {
         Self { message: format!("{}; {hint}", self.message), ..self }
     }
 
-    /// What a status tells.
+    /// Decodes a gRPC status.
     pub fn from_status(status: &Status) -> Self {
         let detail = status::detail(status);
         let class = class_of(status, detail.as_ref());

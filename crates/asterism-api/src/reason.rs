@@ -58,7 +58,7 @@ reasons! {
     ChangesLost = "changes_lost",
     NothingLost = "nothing_lost",
     TimelineUnlikely = "timeline_unlikely",
-    // Pools behind a XAPI, and the keys for their passwords.
+    // XAPI pools, and the keys for their passwords.
     KeyMissing = "key_missing",
     LabelAmbiguous = "label_ambiguous",
     LabelsUnknown = "labels_unknown",

@@ -118,7 +118,7 @@ fn a_broadcast_comes_once_to_each_in_a_star_and_a_ring_is_called_a_storm() {
                 assert!(copies.iter().all(|copies| *copies == 1), "{vm}: {heard:?}");
                 assert!(heard[vm].len() >= 2, "{vm}: {heard:?}");
             }
-            // Close a ring between the leaves: the witness must see it.
+            // Close a loop between the leaves: the witness must see it.
             let (b, c) = (lab.host(HostName::new(1, 2))?, lab.host(HostName::new(1, 3))?);
             b.vsctl().add_tunnel("net", "ring", "vxlan", c, VNI)?;
             c.vsctl().add_tunnel("net", "ring", "vxlan", b, VNI)?;

@@ -1,4 +1,4 @@
-//! Every scenario once, in its short form: that all heals, that no ring is closed, and that no needless row
+//! Every scenario once, in its short form: that all heals, that no loop is closed, and that no needless row
 //! is written. Figures are printed and not judged here: `make bench` repeats the scenarios and holds them to
 //! their promises.
 
@@ -12,7 +12,7 @@ use asterism_lab::sandbox::cannot_run;
 use asterism_lab::scenario::{self, RunOptions, Scenario};
 use asterism_lab::{LabError, Result, find_program, in_sandbox};
 
-/// Copies of frames that are no slip of a switch that turns to another uplink any more. A ring makes
+/// Copies of frames that are no slip of a switch that turns to another uplink any more. A loop makes
 /// thousands in a second.
 const STORM: u64 = 1000;
 

@@ -1,4 +1,4 @@
-//! Pools behind a XAPI: what a pool's XAPI is asked for happens on its real hosts. No controller runs.
+//! XAPI pools: what a pool's XAPI is asked for happens on its real hosts. No controller runs.
 
 #![allow(clippy::unwrap_used)]
 

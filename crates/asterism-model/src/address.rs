@@ -1,4 +1,4 @@
-//! Where programs answer, as people write it: `HOST:PORT`.
+//! Parses addresses of the form `HOST:PORT`.
 //!
 //! The one reader of machines' names and of their ports, for configurations, arguments, requests and
 //! certificates. What one place takes all others take. (OVSDB's addresses have a form of their own:
@@ -85,7 +85,7 @@ fn is_name(text: &str) -> bool {
             && !label.starts_with('-')
             && !label.ends_with('-')
     };
-    // A name of digits and dots alone is an IPv4 address that is none.
+    // A name of only digits and dots is an invalid IPv4 address.
     let is_numeric = text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     text.len() <= MAX_NAME && !is_numeric && text.split('.').all(is_label)
 }
@@ -177,7 +177,7 @@ impl FromStr for HostPort {
     }
 }
 
-/// Reads where to listen: an address of this machine, or one that stands for all of them.
+/// Parses a listen address: a local or a wildcard address.
 ///
 /// # Errors
 /// It is no `IP:PORT`.

@@ -26,9 +26,9 @@ pub struct AuditEntry {
     pub sequence: u64,
     pub at: Timestamp,
     pub caller: Caller,
-    /// Which operation, by the name of its stored form: `create_network`.
+    /// The operation's name in the stored form, such as `create_network`.
     pub operation: String,
-    /// The network, host or pool that it is about; empty where it is none.
+    /// The affected network, host or pool, or an empty string.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
     /// The operation in JSON, without secrets; cut at 400 bytes.
@@ -37,7 +37,7 @@ pub struct AuditEntry {
     pub result: AuditResult,
 }
 
-/// What came of it.
+/// The result of an audited request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AuditResult {

@@ -34,13 +34,13 @@ pub struct BackupHead {
     pub members: BTreeMap<NodeId, String>,
     /// The index of the last log entry in the state.
     pub index: u64,
-    /// In which that replica was.
+    /// The Raft term of that replica.
     pub term: u64,
     pub epoch: u64,
     pub revision: u64,
     /// The state's [`crate::stored::digest`].
     pub digest: String,
-    /// By that replica's clock.
+    /// The time on that replica's clock.
     pub taken_at: Timestamp,
     /// Version of the program.
     pub program: String,

@@ -1,4 +1,4 @@
-//! Whose clock is believed: the voters compare theirs, and the majority is right.
+//! Finds wrong clocks: the voters compare their clocks, and the majority decides.
 //!
 //! Consensus needs no clocks that agree. The times of events, the life of sessions and the validity of
 //! certificates do, so a voter whose clock is far from the majority's does not lead, and writes the
@@ -79,7 +79,7 @@ mod tests {
 
     const DAY: i64 = 86_400_000;
 
-    /// Of clocks of nodes 1 and following: the agreed one, and who is off.
+    /// Compares the clocks of nodes 1, 2 and so on. Returns the agreed time and the nodes that differ.
     fn compare(clocks: &[i64], voters: usize) -> Option<(i64, Vec<u64>)> {
         let ahead = (1..).map(NodeId).zip(clocks.iter().copied()).collect();
         ComparedClocks::of(&ahead, voters)

@@ -24,8 +24,7 @@ pub struct Command {
     /// Makes a retry take effect once; absent on what the controllers propose themselves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<RequestId>,
-    /// The proposing leader's clock. Whatever stands here, the state's own time goes back by
-    /// [`Operation::CorrectClock`] alone.
+    /// The proposing leader's clock. Only [`Operation::CorrectClock`] turns the state's time back.
     pub at: Timestamp,
     pub operation: Operation,
 }
@@ -55,7 +54,7 @@ pub enum Operation {
     AddPool {
         name: Name,
     },
-    /// A pool behind a XAPI, whose hosts come as it lists them.
+    /// Adds a XAPI pool. Its hosts come from its inventory.
     AddXapiPool {
         name: Name,
         /// `pool.uuid`, as it was seen when the operator's password was tried.
@@ -67,8 +66,8 @@ pub enum Operation {
         pool: Name,
         access: Box<XapiAccess>,
     },
-    /// A static pool must be without hosts; the hosts of one behind a XAPI leave with it. `force` forgets
-    /// them at once.
+    /// A static pool must be empty. The hosts of a XAPI pool are removed with it; `force` does not wait for
+    /// their cleanup.
     RemovePool {
         pool: Name,
         #[serde(default, skip_serializing_if = "is_default")]
@@ -130,7 +129,7 @@ pub enum Operation {
     /// Gives the keys of encrypted networks another secret to come from.
     TurnTunnelKeys {
         secret: SealedSecret,
-        /// Only if there is none yet.
+        /// An existing secret is kept.
         #[serde(default, skip_serializing_if = "is_default")]
         is_first: bool,
     },
@@ -185,12 +184,13 @@ pub enum Operation {
         transport: TransportName,
         epoch: u64,
     },
-    /// Makes a host the star-center of its pool, make before break. It stays so until something befalls it.
+    /// Makes a host the star-center of its pool, make before break. The host keeps the role until it becomes
+    /// unavailable.
     MoveCenter {
         network: Name,
         host: HostRef,
     },
-    /// Makes a pool the pool-center, make before break. It stays so until something befalls it.
+    /// Makes a pool the pool-center, make before break. The pool keeps the role until it becomes unavailable.
     MovePoolCenter {
         network: Name,
         pool: Name,

@@ -84,11 +84,11 @@ impl fmt::Display for IpsecDaemon {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Authentication {
-    /// By a key for each pair of hosts, which the controllers make and write into the hosts' databases.
+    /// A pre-shared key for each pair of hosts. The controllers derive it and write it to the hosts'
+    /// databases.
     #[default]
     Keys,
-    /// By certificates that operators have installed on the hosts. Nothing that is secret passes the
-    /// controllers.
+    /// Certificates that operators have installed on the hosts. The controllers see no secret.
     Certificates,
 }
 
@@ -107,7 +107,7 @@ impl fmt::Display for Authentication {
     }
 }
 
-/// Why a host can't be in an encrypted network, and what would mend it.
+/// Why a host can't be in an encrypted network, and the fix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub enum EncryptionObstacle {

@@ -1,4 +1,4 @@
-//! Where a host's OVSDB answers.
+//! The endpoint of a host's OVSDB.
 
 use std::{
     fmt,

@@ -205,10 +205,10 @@ pub enum EventKind {
 pub enum TimelineCause {
     /// A backup was put in place.
     Restored {
-        /// Of the state in it.
+        /// When the backup's state was saved.
         taken_at: Timestamp,
     },
-    /// All other controllers, or changes that hosts still had, were given up for good.
+    /// All other controllers, or changes that hosts still had, were permanently abandoned.
     Recovered { survivor: NodeId },
 }
 

@@ -60,7 +60,7 @@ impl FromStr for Fence {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stamp {
     pub fence: Fence,
-    /// Of the state that was written from; what the host stores of it stays where it is absent.
+    /// The version of the state behind this write. If absent, the host keeps its stored version.
     pub state: Option<StateVersion>,
 }
 

@@ -37,17 +37,17 @@ impl FeatureLevel {
     pub const FIRST: Self = Self(1);
     /// The highest that this program understands.
     pub const HIGHEST: Self = Self(3);
-    /// From which on tunnels leave guests' BFD alone.
+    /// From this level on, tunnels ignore guests' BFD packets.
     pub const GUESTS_BFD: Self = Self(3);
-    /// From which on the kernel's GRE over IPv6 has its own kind of tunnel.
+    /// From this level on, GRE over IPv6 has its own tunnel type on the kernel datapath.
     pub const GRE_OVER_IPV6: Self = Self(3);
-    /// From which on hosts are changed in place.
+    /// From this level on, hosts can be changed in place.
     pub(crate) const HOST_UPDATES: Self = Self(3);
-    /// From which on Xen Orchestra's plugin is kept from the networks that were adopted.
+    /// From this level on, adopted networks are hidden from Xen Orchestra's plugin.
     pub const HIDDEN_NETWORKS: Self = Self(3);
-    /// From which on it is known of pools behind a XAPI whether they trust the cluster.
+    /// From this level on, the state records whether a XAPI pool trusts the cluster.
     pub const POOL_REPORTS: Self = Self(3);
-    /// From which on pools behind a XAPI remember that they have carried a network.
+    /// From this level on, the state records whether a XAPI pool has ever had a network.
     pub const POOLS_REMEMBER: Self = Self(2);
 
     pub fn number(self) -> u32 {

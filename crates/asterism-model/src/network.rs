@@ -161,9 +161,9 @@ impl FromStr for Encapsulation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Resilience {
-    /// One uplink each: the plain star of stars, mended by an election.
+    /// One uplink per host. A failed center needs an election.
     Single,
-    /// Uplinks to the center and its standby, mended by the data plane alone.
+    /// Uplinks to the center and its standby. The switches fail over without a controller.
     #[default]
     Dual,
 }

@@ -42,7 +42,7 @@ pub struct Host {
     /// Unique in the cluster: a host is in one pool only.
     pub ovsdb: OvsdbEndpoint,
     pub datapath: Datapath,
-    /// By the name of the underlay network that each reaches. No two hosts share an address on one transport.
+    /// Keyed by the name of the underlay network. No two hosts share an address on one transport.
     pub transports: BTreeMap<TransportName, Transport>,
     pub standing: Standing,
     #[serde(default, skip_serializing_if = "is_default")]

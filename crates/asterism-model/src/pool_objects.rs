@@ -171,7 +171,7 @@ impl fmt::Display for PoolProtection {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedPoolNetwork {
     pub uuid: XapiUuid,
-    /// The key's text; another cluster's, or none of ours, where it does not parse.
+    /// The key's text. It may belong to another cluster, or be invalid.
     pub key: String,
     pub label: String,
     pub bridge: String,
@@ -223,7 +223,7 @@ pub struct PluginNetwork {
     pub plugin: XapiUuid,
     /// As the plugin stored it; `None` means GRE.
     pub encapsulation: Option<String>,
-    /// As it stands there.
+    /// The text in the pool's database, not validated.
     pub vni: Option<String>,
     pub is_encrypted: bool,
     pub preferred_center: Option<XapiUuid>,

@@ -15,7 +15,7 @@ pub const REPAIRS: usize = 3;
 /// See [`REPAIRS`].
 pub const WINDOW_MS: u64 = 24 * 3600 * 1000;
 
-/// What is said of a pool.
+/// A fact that the leader reports about a pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PoolReport {
@@ -49,7 +49,7 @@ impl fmt::Display for PoolReport {
 pub struct PoolAuthority {
     /// The cluster's, as the pool had it last.
     pub ours: CertificateFingerprint,
-    /// What stands in its place now.
+    /// The CA that replaced it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub other: Option<CertificateFingerprint>,
     /// When it was replaced, the last few times.

@@ -13,7 +13,7 @@ use crate::{Management, NetworkState, XapiUuid};
 /// An encrypted secret, as stored in the log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedSecret {
-    /// Which of the cluster's keys opens it.
+    /// The id of the cluster key that decrypts the secret.
     pub key: String,
     /// Nonce, ciphertext and tag, in hexadecimal.
     pub sealed: String,

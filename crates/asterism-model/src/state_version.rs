@@ -31,8 +31,8 @@ pub struct Change {
     /// [`Event::sequence`]; 0 if the state remembers no change.
     pub sequence: u64,
     pub at: Timestamp,
-    /// Of the whole event: two histories of one cluster may give a number, and a clock that stands still a
-    /// time, twice.
+    /// The digest of the whole event. Two histories of one cluster may repeat an event's number, and a
+    /// stopped clock its time.
     pub digest: u32,
 }
 

@@ -61,7 +61,7 @@ pub struct BridgeAdoption {
     pub uuid: XapiUuid,
     /// The plugin's uuid of the private network.
     pub plugin: XapiUuid,
-    /// Ports are given the plugin's marks back, and then all of ours are taken away.
+    /// The ports get the plugin's keys back, and then lose ours.
     pub is_releasing: bool,
     /// All tunnels of the host, including those that must wait for other hosts. Ports of the plugin with one
     /// of these tunnels are taken over or kept, all others are removed.

@@ -1,7 +1,7 @@
 //! Text as people's editors and scripts save it, read the same way wherever a file or a variable holds text.
 //!
-//! A byte-order mark is dropped, and the line ends of old Macs are line ends. Other encodings than UTF-8 are
-//! refused and never guessed. Errors tell no content, since it may be a secret.
+//! A byte-order mark is dropped, and a single CR ends a line. Encodings other than UTF-8 are refused, never
+//! guessed. Errors quote no content, since it may be a secret.
 
 use std::borrow::Cow;
 

@@ -167,8 +167,8 @@ impl fmt::Display for Cause {
     }
 }
 
-/// A host's place in a network's order. Every uplink leads to a strictly lower rank, which is why links in
-/// use can never close a ring.
+/// A host's position in a network's order. Every uplink leads to a strictly lower rank, so links in use can't
+/// form a loop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Rank {

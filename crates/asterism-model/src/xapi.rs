@@ -62,7 +62,7 @@ impl XapiAccess {
     }
 }
 
-/// Where a host's XAPI answers: `https://HOST[:PORT]`, or `http://` where that was asked for.
+/// The URL of a host's XAPI: `https://HOST[:PORT]`, or `http://` if the operator allows it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct XapiAddress(String);

@@ -30,7 +30,7 @@ pub struct Dialer {
 }
 
 impl std::fmt::Debug for Dialer {
-    /// Where it goes to, and no certificates.
+    /// Shows the destination, but no certificates.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Dialer({})", self.endpoint)
     }

@@ -1,9 +1,9 @@
 //! The fence in OVSDB: who may write, and how a host is claimed.
 //!
-//! Pure. The stored fence stands in `Open_vSwitch.external_ids` under [`FENCE_KEY`]. Every transaction begins
-//! with a check of its exact text. Maps cannot be compared with `<` in OVSDB, so "only if mine is greater" is
-//! read, compare, compare-and-set. Beside it, under [`STATE_KEY`], stands the version of the state that was
-//! written from; no condition checks that.
+//! This module does no I/O. The fence is stored in `Open_vSwitch.external_ids` under [`FENCE_KEY`]. Every
+//! transaction begins with a check of its exact text. OVSDB can't compare maps with `<`, so a claim reads the
+//! fence, compares it, and replaces it by compare-and-set. [`STATE_KEY`] holds the version of the state
+//! behind the write; no condition checks it.
 
 use asterism_model::{Fence, RowUuid, Stamp, StoredFence, fence::FENCE_KEY, state_version::STATE_KEY};
 use serde_json::{Value, json};
@@ -107,7 +107,7 @@ pub fn raise(transaction: &mut Transaction, root: RowUuid, stored: Fence, stamp:
     }
 }
 
-/// Writes the stamp in the place of what stands under these keys. What the stamp says nothing of stays.
+/// Replaces the values of these keys with the stamp. Values that the stamp lacks are kept.
 fn write(root: RowUuid, replaced: &[&str], stamp: Stamp) -> Value {
     let fence = (FENCE_KEY, stamp.fence.to_string());
     let pairs: Vec<_> =

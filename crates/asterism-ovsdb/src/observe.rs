@@ -70,8 +70,8 @@ pub fn stored_fence(root: &Row) -> StoredFence {
     }
 }
 
-/// Whether the host says that its guard is in force. Open vSwitch has protected ports since 2.7, and marks
-/// packets since 2.8; without either, encrypted networks could leak, or their carriers close a ring.
+/// Whether the host reports an active guard. Open vSwitch has protected ports since 2.7, and marks packets
+/// since 2.8. Without both, encrypted networks could leak, or their carriers could form a loop.
 fn ipsec_guard(root: &Row, schema: &Schema, ovs_version: Option<&str>) -> Guard {
     let is_told = root.get("external_ids", GUARD_KEY).is_some();
     let can_guard = schema.has(Table::Port, "protected") && is_at_least(ovs_version, OvsVersion(2, 8));
@@ -115,8 +115,8 @@ fn encrypted_by_others(replica: &Replica) -> BTreeMap<(String, String), String> 
 /// Options that make a host's IPsec daemon encrypt a tunnel's way (ovs-monitor-ipsec).
 const ENCRYPTING: [&str; 3] = [SECRET_OPTION, CERTIFIED_OPTION, "remote_cert"];
 
-/// Whether Open vSwitch has that version or a later one. It does not say while it has never run; a version
-/// that can't be read is none.
+/// Whether Open vSwitch has at least that version. A switch that has never run reports no version; an
+/// unreadable version counts as missing.
 fn is_at_least(version: Option<&str>, least: OvsVersion) -> bool {
     version.is_none_or(|version| version.parse().is_ok_and(|version: OvsVersion| version >= least))
 }
@@ -131,9 +131,8 @@ pub const FALLBACK_KEY: &str = "lacp-fallback-ab";
 /// vSwitch 2.14 and later).
 pub const PRIMARY_KEY: &str = "bond-primary";
 
-/// The key of `Port.other_config` with the type of a QinQ tunnel's outer tag (Open vSwitch 2.8 and later). It
-/// means nothing on other ports, and none of ours is one; but when it changes, the switch forgets the
-/// addresses that it has learned there.
+/// The key of `Port.other_config` for the type of a QinQ tunnel's outer tag (Open vSwitch 2.8 and later). It
+/// has no meaning on our ports, but a change makes the switch flush the port's learned addresses.
 pub const FORGETTING_KEY: &str = "qinq-ethtype";
 
 /// Whether a port still names a primary member after its bond has started. The primary only selects the first

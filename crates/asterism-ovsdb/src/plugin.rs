@@ -71,7 +71,7 @@ fn is_named_by_plugin(bridge: &str, port: &str) -> bool {
     number.is_some_and(|number| !number.is_empty() && number.bytes().all(|digit| digit.is_ascii_digit()))
 }
 
-/// What we call an interface of ours: one that was taken over goes by its tunnel.
+/// Our name for an interface. An adopted interface has the name of its tunnel.
 pub fn known_name(interface: &Row) -> &str {
     let of_tunnel = interface.get("external_ids", TUNNEL_KEY);
     of_tunnel

@@ -180,7 +180,7 @@ impl RpcSession {
             Err(mpsc::error::TrySendError::Full(_)) => {
                 Err(CallError::NotSent { method, peer: self.peer.clone() })
             }
-            // With the session over, the answer's sender is gone, and waiting for it says why.
+            // After the session has ended, waiting for the answer returns the reason.
             Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Ok(pending),
         }
     }

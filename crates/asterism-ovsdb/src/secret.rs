@@ -78,7 +78,7 @@ pub fn without_secret<'a>(
         .map(|(key, value)| (key, if key == SECRET_OPTION { id_of(value) } else { value }))
 }
 
-/// Whose secret the text holds, if it is one of ours and whole.
+/// The id of the secret in the text, if the secret is ours and complete.
 fn id_of(text: &str) -> &str {
     let (id, key, check) = PARTS;
     let is_ours = text.len() == id + key + check

@@ -1,4 +1,4 @@
-//! A holder's certificate and those that vouch for it, whatever order a file has them in.
+//! A certificate and its issuers, read from a file in any order.
 
 use crate::{Certificate, PkiError, PrivateKey};
 
@@ -7,8 +7,8 @@ use crate::{Certificate, PkiError, PrivateKey};
 pub struct Chain(Vec<Certificate>);
 
 impl Chain {
-    /// From a file's content; `what` names the file in an error. `key` tells whose certificate comes first
-    /// where it is one of them; else it is the one that signed none of the others.
+    /// Parses a file's content; `what` names the file in errors. The leaf is the certificate that matches
+    /// `key`, or else the one that signed no other.
     ///
     /// # Errors
     /// There is no certificate, or one can't be read.

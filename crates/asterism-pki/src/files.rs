@@ -39,7 +39,7 @@ pub fn read_key(path: &Path) -> Result<PrivateKey, PkiError> {
     PrivateKey::read(&path.display().to_string(), &read(path)?)
 }
 
-/// Reads a holder's certificate with those that vouch for it; see [`Chain::read`].
+/// Reads a certificate and its issuers; see [`Chain::read`].
 ///
 /// # Errors
 /// There is none in the file, or it can't be read.

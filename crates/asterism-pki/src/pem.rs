@@ -1,8 +1,8 @@
 //! Certificates and keys in files, as people, `openssl` and other programs write them.
 //!
-//! Reads PEM with marks, blanks, comments and line ends of all sorts, blocks in any order, keys in any form
-//! that `openssl` writes, and a single certificate or key in DER. Gives everything back in one form, which
-//! all libraries read. Never tells a key.
+//! Accepts byte-order marks, whitespace, comments, any line endings, blocks in any order, keys in any format
+//! that `openssl` writes, and a single certificate or key in DER. Returns normalised PEM, which all libraries
+//! read. Errors never contain a key.
 
 use asterism_model::text;
 use openssl::{
@@ -88,10 +88,10 @@ const DASHES: &str = "-----";
 /// Characters in a line of PEM (RFC 7468 §2).
 const WIDTH: usize = 64;
 
-/// What stands between `BEGIN` and `END`.
+/// The text between `BEGIN` and `END`.
 struct Block<'a> {
     label: &'a str,
-    /// Where it begins.
+    /// The line of `BEGIN`.
     line: usize,
     body: String,
     is_encrypted: bool,

@@ -1,5 +1,5 @@
-//! Whether an authority may sign others, as OpenSSL judges it: hosts, their switches and operators' tools go
-//! by that. TLS between replicas takes whomever it is told to trust.
+//! Checks with OpenSSL whether a CA may sign certificates, since hosts, switches and operators' tools use
+//! OpenSSL. TLS between replicas accepts any configured CA.
 
 use openssl::{
     error::ErrorStack,
@@ -20,7 +20,7 @@ pub(crate) fn require_may_sign(authority: &X509, signed: &X509) -> Result<(), Pk
     let verified = verify(authority, signed);
     match verified.map_err(|source| PkiError::OpenSsl { doing: "looking at an authority", source })? {
         INVALID_CA => Err(PkiError::MayNotSign { lacks: "`CA:TRUE` in its basic constraints" }),
-        // What else may be wrong with the two is for others to tell.
+        // Other checks report the remaining errors.
         _ => Ok(()),
     }
 }

@@ -7,8 +7,8 @@
 //! set-aside/       what stood here before the node began again with an empty directory
 //! ```
 //!
-//! A directory is bound to its cluster and node at the first start. The identity stands twice, so that a log
-//! that was copied in, or lost, is noticed.
+//! A directory is bound to its cluster and node at the first start. The identity is stored twice, so that a
+//! copied or lost log is detected.
 
 use std::{
     fs, io,
@@ -49,7 +49,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Of a directory that is made now.
+    /// The identity of a new directory.
     pub fn new(cluster: Name, node: NodeId) -> Self {
         Self { version: IDENTITY_VERSION, cluster, node, incarnation: DirectoryId(rand::random()) }
     }

@@ -50,7 +50,7 @@ pub struct FatalError {
 /// What helps a replica that stopped by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cure {
-    /// An operator has to look first: the disk failed or is full, or this version can't follow the others.
+    /// An operator must intervene: the disk failed or is full, or this version is too old for the cluster.
     Operator,
     /// A restart: the cause is a bug, and the data on disk is intact.
     Restart,

@@ -31,8 +31,7 @@ impl Failure {
         }
     }
 
-    /// Remembers a failure that an operator has to look at, unless there is one already, and returns the one
-    /// that is remembered.
+    /// Records a failure that needs an operator. Only the first failure is kept and returned.
     pub fn fail(&self, sentence: String, kind: io::ErrorKind) -> io::Error {
         let first = self.latch(FatalError::new(sentence, Cure::Operator));
         io::Error::new(kind, first)

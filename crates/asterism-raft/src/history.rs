@@ -41,7 +41,7 @@ impl From<Option<&LogId>> for Position {
 pub struct History {
     /// A random number for each start, the newest last.
     pub starts: Vec<u64>,
-    /// Of the last vote before the newest start.
+    /// The term of the last vote before the newest start.
     pub term: u64,
     /// The greatest entry that was ever in its log before the newest start.
     pub last: Position,
@@ -146,7 +146,7 @@ impl fmt::Display for Loss {
 }
 
 impl Promise {
-    /// What is remembered when a directory is met for the first time.
+    /// The record of a directory at the first contact.
     pub fn first(directory: DirectoryId, told: &History, readmissions: u64) -> Self {
         let start = told.starts.last().copied().unwrap_or(0);
         Self { directory, start, term: told.term, last: told.last, sent: Position::default(), readmissions }

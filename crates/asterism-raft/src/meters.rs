@@ -19,7 +19,7 @@ pub struct Meters {
     pub sync: Histogram,
     /// From a proposal to its being applied here; of proposals that were.
     pub commit: Histogram,
-    /// By what became of them.
+    /// Proposals by outcome.
     pub proposals: Family<ProposalLabels, Counter>,
 }
 

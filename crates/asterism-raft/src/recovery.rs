@@ -1,4 +1,5 @@
-//! When a majority is lost for good: one survivor's data directory becomes a cluster of its own.
+//! Recovers from the permanent loss of a majority: one survivor's data directory becomes a single-node
+//! cluster.
 //!
 //! Works on a directory that no process has open, and changes nothing before [`Survivor::recover`]. All of
 //! the survivor's entries are kept, even those not known to be committed: the lost members may have
@@ -147,7 +148,7 @@ impl Survivor {
         })
     }
 
-    /// The state as it stands, before anything is changed.
+    /// The state before the recovery.
     pub fn state(&self) -> &NetworkState {
         &self.state
     }

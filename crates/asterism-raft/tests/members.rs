@@ -1,4 +1,4 @@
-//! Members come and go while the cluster works; and what is left when most of them are gone for good.
+//! Members come and go while the cluster works; and what is left when most of them are gone permanently.
 
 #![allow(clippy::unwrap_used)] // in tests, and in what helps them
 

@@ -104,7 +104,8 @@ impl PoolTask {
         }
     }
 
-    /// Leaves the pool alone for as long as its last refusal of the account asks for, whoever met that.
+    /// Waits until the pause after the pool's last refusal of the account has ended, whichever leader was
+    /// refused.
     async fn wait_for_account(&mut self) -> Result<Refusals, Dropped> {
         let Some(rest) = self.config.refused_for else { return Ok(Refusals::default()) };
         let error = XapiError::GivenUp { user: self.config.user.clone(), refusals: 0, refusal: None };

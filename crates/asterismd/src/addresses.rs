@@ -1,9 +1,8 @@
 //! Other addresses for this node and its peers, without new node ids.
 //!
-//! A replica tells the others where its configuration says that it is to be reached (`advertise`), and
-//! `asterism_raft` looks for peers that are silent where they say that they are. Here the leader brings the
-//! list of members up to date. Only where all replicas moved at once does nobody know where to begin: `peers`
-//! in the configuration says it.
+//! A replica announces its `advertise` address, and `asterism_raft` tries the announced addresses of silent
+//! peers. In this module, the leader updates the member list. If all replicas move at once, `peers` in the
+//! configuration must give their new addresses.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -16,7 +15,7 @@ use tokio::{
 };
 use tracing::{debug, info, warn};
 
-/// Between two looks at whether a member moved.
+/// The interval between checks for moved members.
 const PACE: Duration = Duration::from_millis(500);
 /// How long one correction of the list may take.
 const STEP: Duration = Duration::from_secs(5);

@@ -106,7 +106,7 @@ impl Source {
     }
 }
 
-/// Until `stopped`. `standing` is told how it goes.
+/// Writes backups until `stopped`, and records each result in `standing`.
 pub async fn run(
     plan: SnapshotPlan,
     source: Source,
@@ -254,7 +254,7 @@ mod tests {
         SnapshotPlan { dir: dir.join("backups"), every: None, keep, max_age }
     }
 
-    /// Which of the files, taken hourly, are left.
+    /// The hourly files that the plan keeps.
     fn left(plan: &SnapshotPlan, hours: u64) -> Vec<u64> {
         for hour in 0..hours {
             let backup = backup(hour);

@@ -1,7 +1,7 @@
 //! The two clocks of a replica, read here and nowhere else.
 //!
-//! The machine's clock may be wrong, and may jump. What the voters agreed on when they last compared theirs
-//! is remembered with the monotonic clock; where the machine's clock is far from that, it is not believed.
+//! The machine's clock may be wrong, and may jump. The time that the voters last agreed on is advanced with
+//! the monotonic clock. It replaces the machine's time if the two differ too much.
 
 use std::{
     sync::Arc,
@@ -59,9 +59,9 @@ impl Clock {
         machine()
     }
 
-    /// Takes up what comparing the voters' clocks with this one came to.
+    /// Records the result of a comparison with the voters' clocks.
     pub fn agree(&self, own: NodeId, compared: &ComparedClocks) {
-        // Of the others', this clock is 0 ahead, so the majority is as far ahead as it is behind.
+        // Offsets are relative to this clock, so the majority's offset is this clock's error.
         let error = compared.off.contains_key(&own).then_some(-compared.agreed);
         let time = Timestamp(machine().0.saturating_add_signed(error.map_or(0, |error| -error)));
         self.agreed.send_replace(Some(Agreed { at: Instant::now(), time, error }));

@@ -42,7 +42,7 @@ pub struct Config {
     pub listen: SocketAddr,
     /// `host:port` at which replicas and operators reach this one.
     pub advertise: String,
-    /// Where other replicas are, if all have moved.
+    /// The addresses of the other replicas, needed if all have moved.
     pub peers: BTreeMap<NodeId, String>,
     /// The files of certificates and keys, and their reload interval.
     pub files: CredentialFiles,
@@ -367,7 +367,7 @@ mod tests {
         key = "key.pem"
     "#;
 
-    /// The authority stands for the node's certificate, too: whose they are is for `credentials` to say.
+    /// The CA also serves as the node's certificate; only `credentials` checks identities.
     static AUTHORITY: LazyLock<Authority> =
         LazyLock::new(|| Authority::create_timeless("a test's authority", Keys::Ecdsa).unwrap());
 

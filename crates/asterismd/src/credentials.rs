@@ -34,14 +34,14 @@ pub use files::{CredentialFiles, CredentialTexts, HostFiles, TlsTexts};
 /// The interval between warnings about an expiring certificate.
 const WARN_AGAIN: Duration = Duration::from_secs(24 * 3600);
 
-/// What is made of them.
+/// The credentials loaded from the files.
 pub struct Credentials {
     texts: CredentialTexts,
     /// For the port.
     pub server: Arc<ServerConfig>,
     /// For sessions with hosts of static pools.
     pub static_hosts: Option<OvsdbTls>,
-    /// For hosts of pools behind a XAPI.
+    /// For hosts of XAPI pools.
     pub identity: Option<HostIdentity>,
     /// For secrets in the replicated state.
     pub keys: Option<Keyring>,
@@ -86,7 +86,7 @@ impl Credentials {
                 certificates to tls.cert"
             );
         }
-        // One that was renewed stands there beside the one before, with the same key.
+        // A renewed CA is in the file together with its predecessor, and both have the same key.
         if !signers.iter().any(Result::is_ok) {
             signers.into_iter().collect::<anyhow::Result<()>>()?;
         }
@@ -139,8 +139,8 @@ impl Credentials {
         ends
     }
 
-    /// Whether the other replicas take what this node shows; `now` in seconds since the Unix epoch. A node
-    /// runs without: it may have hosts to look after, and takes newer files up.
+    /// Checks that the other replicas accept this node's certificate; `now` is Unix time in seconds. The node
+    /// runs even if they don't: it may manage hosts, and it reloads changed files.
     ///
     /// # Errors
     /// Why they don't.
@@ -149,7 +149,7 @@ impl Credentials {
         acceptance::require_accepted(&self.texts.tls, own, now)
     }
 
-    /// What an operator should mend though all of it works; `now` in seconds since the Unix epoch.
+    /// Problems that an operator should fix although everything works; `now` is Unix time in seconds.
     pub fn warnings(&self, now: i64) -> Vec<String> {
         self.ending(now).into_iter().chain(self.exposed().iter().cloned()).collect()
     }
@@ -224,7 +224,7 @@ impl Reloader {
         }
     }
 
-    /// Takes up what is new.
+    /// Reloads changed files.
     async fn reload(&self) -> anyhow::Result<()> {
         let files = self.files.clone();
         let texts =

@@ -8,19 +8,19 @@ use std::{thread, time::Duration};
 use asterism_raft::Cure;
 use tracing::error;
 
-/// How long the end may take. More than all the waits of an orderly end together, in `run`, and less than
-/// `TimeoutStopSec` in cluster-config/asterismd.service, after which nobody would hear of an exit code.
+/// The deadline of a shutdown. It exceeds the sum of the waits in `run`, and is below `TimeoutStopSec` in
+/// cluster-config/asterismd.service, after which the exit code would be lost.
 const DEADLINE: Duration = Duration::from_secs(13);
 /// For the last line of the log, which may go to the disk that hangs.
 const LAST_WORDS: Duration = Duration::from_millis(200);
 
-/// With what the process ends once it has run. It refuses to start with 1.
+/// The exit codes after a successful start. A failed start exits with 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Exit {
-    /// It was told to stop.
+    /// A signal stopped the process.
     Stopped = 0,
-    /// An operator has to look first: a supervisor shall not start it again.
+    /// An operator must intervene; a supervisor must not restart the process.
     Failed = 2,
     /// A fault of the program stopped it: to start it again helps.
     Restart = 3,

@@ -110,7 +110,7 @@ async fn shake(
     }
 }
 
-/// Of a certificate or of the clock: either may be wrong.
+/// Whether a certificate is outside its validity period. The certificate or the clock may be wrong.
 fn is_out_of_date(error: &io::Error) -> bool {
     use CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext};
     let refused = error.get_ref().and_then(|error| error.downcast_ref::<rustls::Error>());
@@ -127,7 +127,7 @@ fn is_out_of_date(error: &io::Error) -> bool {
 struct Ledger {
     limits: ConnectionLimits,
     open: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
-    /// When a certificate that is out of date was last told of.
+    /// When an expired certificate was last logged.
     told: Arc<Mutex<Option<Instant>>>,
 }
 

@@ -50,7 +50,7 @@ impl LogFilter {
                 Some((part, named)) => parts.push(format!("{}={}", part.trim(), level(named)?)),
             }
         }
-        // Up to `info` our own lines are meant: openraft's would tell each vote and timer.
+        // Levels up to `info` apply to our own crates only, since openraft logs each vote and timer.
         let is_quiet = general.is_some_and(|level| level <= LevelFilter::INFO);
         if is_quiet && !parts.iter().any(|part| part.starts_with("openraft")) {
             parts.push("openraft=error".to_owned());

@@ -47,7 +47,7 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Recover a cluster from this node alone after a majority is lost for good
+    /// Recover a cluster from this node alone after a majority is permanently lost
     ///
     /// Run it on the machine with the data directory, with asterismd stopped. Changes that only the lost
     /// nodes had stored are lost, so first try everything to bring back a majority. Without --yes it changes
@@ -129,7 +129,7 @@ fn develop(dir: Option<&Path>, listen: &HostPort) -> anyhow::Result<ExitCode> {
     logging::init(&dev.config.log)?;
     let introduction = async {
         match dev.introduce().await {
-            // Whoever does not read it can use the cluster all the same.
+            // The cluster works even if stdout is closed.
             Ok(text) => drop(io::stdout().write_all(text.as_bytes())),
             Err(error) => print_error(&error),
         }

@@ -1,7 +1,7 @@
 //! The addresses at which a replica listens.
 //!
-//! They are taken before the data directory is opened, so that one that can't be had changes nothing; and
-//! listened at only when there is somebody to answer, so that clients are turned away at once until then.
+//! The ports are bound before the data directory is opened, so that an unavailable port changes nothing.
+//! Listening starts when the server can answer; until then, clients are refused at once.
 
 use std::{fs, io, net::SocketAddr, path::Path};
 
@@ -18,13 +18,13 @@ pub struct Ports {
     metrics: Option<TcpSocket>,
 }
 
-/// What is listened at.
+/// The listening sockets.
 pub struct Listeners {
     pub replica: TcpListener,
     pub metrics: Option<TcpListener>,
 }
 
-/// Why one can't be had.
+/// Why a port can't be bound.
 #[derive(Debug, thiserror::Error)]
 #[error("{key}: binding {address}; expected a free address of this machine")]
 pub struct PortError {
@@ -64,7 +64,7 @@ fn bind(key: &'static str, address: SocketAddr) -> Result<TcpSocket, PortError> 
 }
 
 impl PortError {
-    /// Whether it is that process which listens there. One whose files can't be looked at is believed to.
+    /// Whether that process owns the port. It is assumed to if its file descriptors can't be read.
     pub fn is_of(&self, process: u32) -> bool {
         if self.source.kind() != io::ErrorKind::AddrInUse {
             return false;

@@ -1,4 +1,4 @@
-//! `asterismd recover`: the last resort when a majority of the controllers is lost for good.
+//! `asterismd recover`: the last resort when a majority of the controllers is lost permanently.
 //!
 //! First reports what is safe and what may be lost. Changes the data directory only after confirmation.
 

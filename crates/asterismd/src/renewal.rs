@@ -1,10 +1,9 @@
 //! Brings members back whose data directory lost what they had acknowledged: reverted, restored, copied or
 //! wiped.
 //!
-//! The others refuse such a member. The leader takes it out of consensus, has it begin with an empty
-//! directory, and invites it again under its id. Each step is in the replicated state, so that the next
-//! leader goes on. Nothing happens without a majority that works without the member: such a majority holds
-//! all that was committed.
+//! The other replicas refuse such a member. The leader removes it from consensus, makes it restart with an
+//! empty directory, and invites it again with the same id. Each step is replicated, so that the next leader
+//! continues. This needs a majority without the member, which has all committed entries.
 
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ use crate::members::{Electorate, Keeper, LoggedProblems, STEP, is_member, log_on
 
 /// One of two processes under one id that was refused longer ago may have been stopped.
 pub const RECENT: Duration = Duration::from_secs(10);
-/// Within that time another process under the same id is heard of, if there is one.
+/// A second process with the same id is detected within this time.
 const DUPLICATE_WAIT: Duration = Duration::from_secs(2);
 
 impl Keeper {
@@ -95,7 +94,7 @@ impl Keeper {
     }
 }
 
-/// With which a member joins again.
+/// The invitation with which a member rejoins.
 fn invitation_of(member: &MemberStatus) -> Invitation {
     let role = if member.voter { MemberRole::Voter } else { MemberRole::Learner };
     Invitation { address: member.peer.address.clone(), role, replaces: None }
@@ -109,7 +108,7 @@ pub fn two_processes(node: NodeId) -> String {
     )
 }
 
-/// What operators are told of a refused member.
+/// Describes a refused member for operators.
 pub fn describe(node: NodeId, refused: &Refused) -> String {
     if refused.has_rival { two_processes(node) } else { refused.loss.to_string() }
 }

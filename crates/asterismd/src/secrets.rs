@@ -18,7 +18,7 @@ use openssl::{
 };
 use zeroize::Zeroizing;
 
-/// Of AES-256, in bytes.
+/// The length of an AES-256 key in bytes.
 const KEY: usize = 32;
 /// The nonce length that GCM uses without hashing. Random nonces repeat after about 2^48 encryptions; a
 /// cluster does one for each change of a password.
@@ -110,7 +110,7 @@ impl Keyring {
         Ok(Self { keys })
     }
 
-    /// Which keys they are, oldest first.
+    /// The ids of the keys, oldest first.
     pub fn ids(&self) -> impl Iterator<Item = &str> {
         self.keys.iter().map(ClusterKey::id)
     }

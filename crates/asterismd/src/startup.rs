@@ -1,8 +1,7 @@
-//! What has to be right for a replica to run. Its start and `asterismd --check` look at the same things and
-//! use the same words.
+//! The checks before a replica runs. Startup and `asterismd --check` share them and their messages.
 //!
-//! A start stops at the first thing that is wrong. [`check`] tells all of them, and changes nothing: not the
-//! disk, and not a replica that runs with the same configuration.
+//! Startup stops at the first error. [`check`] reports all errors. It changes nothing on disk, and does not
+//! disturb a replica that runs with the same configuration.
 
 use std::sync::Arc;
 
@@ -17,14 +16,14 @@ use crate::{
     ports::{PortError, Ports},
 };
 
-/// What a start goes on with.
+/// The results of the checks that startup needs.
 pub struct Startup {
     pub credentials: Arc<Credentials>,
     pub ports: Ports,
 }
 
 impl Startup {
-    /// Looks at everything but the content of the data directory, which its opening does.
+    /// Checks everything except the content of the data directory, which is checked when it is opened.
     ///
     /// # Errors
     /// What a replica can't run with.
@@ -39,18 +38,18 @@ impl Startup {
     }
 }
 
-/// What `asterismd --check` tells.
+/// The result of `asterismd --check`.
 #[derive(Debug, Default)]
 pub struct Findings {
     /// Why a replica would not start, or not be accepted by any other.
     pub refusals: Vec<String>,
-    /// With what it would run all the same.
+    /// Problems that do not prevent a start.
     pub warnings: Vec<String>,
     /// The process that runs with this configuration now.
     pub running: Option<u32>,
 }
 
-/// Looks at all that a start does; `now` in seconds since the Unix epoch. Blocks.
+/// Runs all startup checks; `now` is Unix time in seconds. Blocks.
 pub fn check(config: &Config, now: i64) -> Findings {
     let mut findings = Findings::default();
     match Credentials::new(config.node, config.texts.clone()) {
@@ -73,7 +72,7 @@ pub fn check(config: &Config, now: i64) -> Findings {
         Err(error) => findings.refuse(&error.into()),
     }
     let ports = Ports::take(config).map(drop);
-    // A replica that runs has its ports, and gives them back when it is started anew.
+    // A running replica holds its ports, and releases them when it restarts.
     let is_own = |error: &PortError| findings.running.is_some_and(|process| error.is_of(process));
     if let Some(error) = ports.err().filter(|error| !is_own(error)) {
         findings.refusals.push(chain(&error));
@@ -268,8 +267,7 @@ mod tests {
         }
         assert!(Startup::prepare(&config).is_ok(), "a node runs with it, and takes a newer one up");
 
-        // Signed by an authority of the same name, or of another, that stands behind it and is trusted by
-        // nobody.
+        // The issuer is in the same file but is not trusted, whether or not it has the trusted CA's name.
         let trusted = Authority::create_timeless("root", Keys::Ecdsa).unwrap();
         fs::write(dir.path().join("ca.pem"), trusted.certificate_pem()).unwrap();
         for name in ["root", "other"] {

@@ -1,9 +1,8 @@
 //! Brings the replicated clock back when it is ahead of the present.
 //!
-//! A leader with a wrong clock, of a version that believed its own or before the clocks were compared, may
-//! have written a date of the future into the state. Whoever leads corrects that, once the voters have agreed
-//! on the time for long enough: after a power failure all machines may start with a wrong clock, and NTP
-//! takes a moment.
+//! A leader with a wrong clock may have written a future date into the state, either as an older version or
+//! before the clocks were compared. The current leader corrects it once the voters have agreed on the time
+//! for long enough: after a power failure, all machines may have a wrong clock until NTP has set it.
 
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ use tracing::{debug, info, warn};
 
 use crate::clock::Clock;
 
-/// Between two looks.
+/// The interval between checks.
 const PACE: Duration = Duration::from_secs(1);
 /// How long the replicated clock has to be ahead all the while.
 const LASTING: Duration = Duration::from_secs(30);

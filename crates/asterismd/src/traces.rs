@@ -178,7 +178,7 @@ impl Sending {
 /// The trace of one change; its root span ends when this is dropped.
 pub struct Trace {
     root: Option<(Arc<Sending>, Context)>,
-    /// By which the leader's steps find it.
+    /// Connects the leader's steps to this trace.
     revision: Option<u64>,
 }
 
@@ -258,7 +258,7 @@ struct Begun {
 }
 
 impl Step {
-    /// With what it ends.
+    /// Records the outcome.
     pub fn outcome(&mut self, outcome: impl Into<String>, is_failure: bool) {
         if let Some(begun) = &mut self.begun {
             begun.outcome = Some((outcome.into(), is_failure));

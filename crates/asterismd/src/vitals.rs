@@ -14,7 +14,7 @@ use crate::{Config, backups::BackupState, credentials::CredentialState};
 /// that we run on.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// What to look at.
+/// The sources of a replica's health data.
 #[derive(Clone)]
 pub struct Vitals {
     data_dir: PathBuf,
@@ -39,7 +39,7 @@ pub struct Disk {
 /// The expiry of a certificate in this replica's configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// By its key in the configuration: `tls.cert`.
+    /// The key in the configuration, such as `tls.cert`.
     pub key: &'static str,
     pub ends: Timestamp,
 }
@@ -90,7 +90,7 @@ impl Vitals {
         })
     }
 
-    /// How the snapshots that it keeps by itself stand; `None` where it is to keep none.
+    /// The status of the scheduled backups; `None` if there is no schedule.
     pub fn backups(&self) -> Option<BackupState> {
         self.backups.as_ref().map(|backups| backups.borrow().clone())
     }

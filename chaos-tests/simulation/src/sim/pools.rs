@@ -29,7 +29,7 @@ use super::{
 /// Number of earlier databases kept for restores.
 const BACKUPS: usize = 12;
 
-/// A pool behind a XAPI.
+/// A XAPI pool.
 pub struct XapiSide {
     pub name: Name,
     pub inventory: PoolInventory,

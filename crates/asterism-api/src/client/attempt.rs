@@ -95,8 +95,8 @@ impl Attempted {
             }
             (Class::OutcomeUnknown, Some(leader)) => Verdict::AskAgain(leader.clone()),
             (Class::OutcomeUnknown, None) => Verdict::TryNext,
-            // It may be a node that waits to join a cluster in which others answer. It has heard of no
-            // change, either.
+            // This node may be waiting to join a cluster whose members answer. It has not accepted the
+            // change.
             (Class::Refused, _) if is_from_replica && self.failure.is(Reason::NotInitialised) => {
                 Verdict::TryNext
             }

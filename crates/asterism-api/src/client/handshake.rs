@@ -1,4 +1,4 @@
-//! What a failed TLS handshake says about the certificates, in the words of whoever has to mend it.
+//! Explains a failed TLS handshake as a certificate problem with its fix.
 
 use std::{error::Error, io};
 

@@ -49,7 +49,7 @@ const ATTEMPT_MIN: Duration = Duration::from_millis(50);
 const PAUSE_SHARE: u32 = 10;
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// When whoever waits is told what for.
+/// After this time without an answer, the caller is notified of the delay.
 const SILENCE: Duration = Duration::from_secs(1);
 
 /// Largest answer that is taken, in bytes: all topologies of the largest installation that is measured, and

@@ -1,4 +1,4 @@
-//! What came of a write.
+//! Converts the result of a write.
 
 use asterism_model::{Effect, HostId, NetworkId, PoolId, Refusal, Reply, SessionId};
 

@@ -26,7 +26,7 @@ pub(super) fn change_to_proto(change: SettingsChange) -> v1::ChangeSettings {
     v1::ChangeSettings { bfd_budget: change.bfd_budget, mode: mode.into(), auto_extend: change.auto_extend }
 }
 
-/// With which keys the state's secrets are sealed.
+/// Counts the state's secrets by the key that encrypts them.
 pub fn secrets(state: &NetworkState) -> v1::Secrets {
     let mut sealed = BTreeMap::new();
     for (_, secret) in state.secrets() {

@@ -1,4 +1,4 @@
-//! Pools behind a XAPI that is scripted: what it shows is what the test said.
+//! Fake XAPI pools, whose content a test sets.
 
 use asterism_model::{Operation, SealedSecret, XapiAccess, XapiTrust};
 

@@ -56,7 +56,7 @@ impl Lab {
         moved
     }
 
-    /// Migrates a running VM from one pool behind a XAPI to another, as `xe vm-migrate` does with the map of
+    /// Migrates a running VM from one XAPI pool to another, as `xe vm-migrate` does with the map of
     /// `asterctl pool vif-map`.
     ///
     /// # Errors

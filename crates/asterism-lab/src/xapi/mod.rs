@@ -33,7 +33,7 @@ pub const XAPI_USER: &str = "root";
 /// The XAPI password, used only in the laboratory.
 pub const XAPI_PASSWORD: &str = "laboratory";
 
-/// A pool behind a XAPI.
+/// A XAPI pool.
 pub struct XapiPool {
     simulator: Simulator,
     agent: Arc<LabAgent>,

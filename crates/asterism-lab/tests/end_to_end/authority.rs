@@ -36,7 +36,7 @@ fn write(path: &std::path::Path, text: &str) -> Result<()> {
     fs::write(path, text).map_err(|source| LabError::io(format!("writing {}", path.display()), source))
 }
 
-/// A leader that has just begun connects to every host anew.
+/// A leader that has just begun connects to every host again.
 fn follow_the_leader(lab: &mut Lab) -> Result<()> {
     let (before, leader) = (lab.fences()?, lab.wait_for_leader(PATIENCE)?);
     lab.controller_mut(leader)?.kill()?;

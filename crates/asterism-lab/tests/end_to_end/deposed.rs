@@ -51,7 +51,7 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
     });
 }
 
-/// A cluster in which neither controllers nor hosts give a silent peer up, so that a write stays under way
+/// A cluster in which neither controllers nor hosts give a silent peer up, so that a write stays in progress
 /// until the test lets it arrive, however slow the machine.
 fn patient_cluster() -> Result<Lab> {
     let lab = Lab::builder().hosts(HOSTS).controllers(3).ovsdb_timeout(PATIENCE).build()?;

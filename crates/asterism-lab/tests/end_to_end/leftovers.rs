@@ -1,4 +1,4 @@
-//! What pools behind a XAPI keep of networks that have left them, and what their VMs keep.
+//! What XAPI pools keep of networks that have left them, and what their VMs keep.
 
 use std::time::Duration;
 

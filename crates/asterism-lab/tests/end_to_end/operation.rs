@@ -1,4 +1,4 @@
-//! Ordinary operation of XCP-ng pools, one thing after the other, in one laboratory: two pools behind a XAPI
+//! Ordinary operation of XCP-ng pools, one thing after the other, in one laboratory: two XAPI pools
 //! and a static one, two networks, VMs under probing, and Xen Orchestra connected to both pools.
 //!
 //! After each step no VM has lost an interface and no host a network, `asterctl verify` finds nothing, and
@@ -15,7 +15,7 @@ use crate::stage::{self, CALM, PATIENCE, end_to_end};
 use crate::xapi::{BLUE, Objects, cluster};
 
 const RED: &str = "red";
-/// Pools behind a XAPI.
+/// XAPI pools.
 const POOLS: [u8; 2] = [1, 2];
 /// The network of bonds.
 const BOND: &str = "bond 0+2";
@@ -90,7 +90,7 @@ impl Site {
         self.check()
     }
 
-    /// All that shall be there is there.
+    /// All that should be there is there.
     fn check(&self) -> Result<()> {
         for pool in POOLS {
             let whole = Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 };
@@ -300,7 +300,7 @@ fn wait_until_idle(lab: &Lab, host: HostName) -> Result<()> {
     })
 }
 
-/// XAPI moves tunnels to the bond. `asterctl` says how to have that for good.
+/// XAPI moves tunnels to the bond. `asterctl` says how to have that permanently.
 fn bond(site: &mut Site) -> Result<()> {
     for pool in POOLS {
         site.step(&format!("the NICs of p{pool} are bonded"), nobody, |site| {

@@ -1,5 +1,5 @@
 //! A client that follows a pool as Xen Orchestra does: it reads all records once, then waits for events, and
-//! begins anew whenever its session ends. It tells which private networks it saw go.
+//! begins again whenever its session ends. It tells which private networks it saw go.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -138,7 +138,7 @@ pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) {
     }
 }
 
-/// No pair of these was cut since, and none went round in a ring. See [`OUTAGE`] for what a busy machine
+/// No pair of these was cut since, and none went round in a loop. See [`OUTAGE`] for what a busy machine
 /// loses.
 pub(crate) fn assert_no_outage(probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) {
     const SLIPS: u64 = 10;

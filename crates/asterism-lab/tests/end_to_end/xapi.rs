@@ -1,8 +1,8 @@
-//! Pools behind a XAPI, with real hosts: what befalls such a pool, one event at a time, under constant
+//! XAPI pools, with real hosts: what befalls such a pool, one event at a time, under constant
 //! probing.
 //!
 //! In each case the network is right afterwards, nobody loses more than the event itself explains, and
-//! nothing is made anew that was right before. docs/BENCHMARKS.md has figures of these tests' own output.
+//! nothing is made again that was right before. docs/BENCHMARKS.md has figures of these tests' own output.
 
 use std::time::Duration;
 
@@ -118,7 +118,7 @@ fn a_network_spans_pools_behind_a_xapi_and_static_ones_and_goes_without_a_trace(
         }
         let probe = stage::probe(&lab)?;
 
-        // A leader that dies is followed by one that finds all as it shall be.
+        // A leader that dies is followed by one that finds all as it should be.
         let before = Before::look(&lab)?;
         let calm = probe.mark();
         for pool in [1, 2] {
@@ -407,7 +407,7 @@ fn a_pool_leaves_a_network_and_the_cluster_and_comes_back() {
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
         Objects::whole(2).wait(&lab, 1)?;
 
-        // A smaller MTU is written to the pool's network, and nothing is made anew for it.
+        // A smaller MTU is written to the pool's network, and nothing is made again for it.
         lab.xapi(1)?.simulator().clear_calls();
         lab.asterctl_ok(&["network", "update", BLUE, "--mtu", "1300"])?;
         wait::until("the network's MTU is written", PATIENCE, || {

@@ -29,7 +29,7 @@ use crate::{
 type Applied = Result<Effect, Refusal>;
 
 impl NetworkState {
-    /// Applies one committed command and says what came of it.
+    /// Applies one committed command and returns its result.
     pub fn apply(&mut self, command: &Command) -> Reply {
         self.clock = self.clock.max(command.at);
         self.expire_sessions();

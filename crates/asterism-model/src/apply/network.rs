@@ -275,7 +275,7 @@ impl NetworkState {
         Ok(())
     }
 
-    /// Whether a pool behind a XAPI, if it is one, can carry such a network at all.
+    /// Checks that the pool, if it is a XAPI pool, supports such a network.
     fn check_xapi_pool(
         &self,
         pool: PoolId,

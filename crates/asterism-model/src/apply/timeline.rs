@@ -18,16 +18,15 @@ use crate::{
 /// years.
 pub const EPOCHS_PER_TIMELINE: u64 = 1 << 40;
 
-/// By how many the counters of pools, hosts and networks are raised: more than anybody adds after the backup
-/// was taken, and little enough that four thousand timelines fit into the 24 bits of a VNI, which follows its
-/// network's id.
+/// A new timeline skips this many ids of pools, hosts and networks. That is more than operators add after a
+/// backup, and 4,096 timelines still fit into the 24 bits of a VNI, which follows its network's id.
 const SKIPPED_IDS: u32 = 1 << 12;
 
 /// The same of sessions, of which each command of an operator opens one.
 const SKIPPED_SESSIONS: u64 = 1 << 32;
 
 impl NetworkState {
-    /// Which timeline this is: 0, and one more with each restored backup and each recovery.
+    /// The timeline's number. It starts at 0, and each restore or recovery adds one.
     pub fn timeline(&self) -> u64 {
         self.epoch / EPOCHS_PER_TIMELINE
     }
@@ -57,7 +56,7 @@ impl NetworkState {
         self.cluster = current.cluster;
         self.clock = current.clock.max(old.clock);
         self.epoch_holder = None;
-        // Of the replicas of today, not of the time of the backup.
+        // The level belongs to the current replicas, not to the backup.
         self.level = current.level;
         self.secrets_key = current.secrets_key;
         self.revision = current.revision.max(old.revision);
@@ -79,7 +78,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// Continues this state with one controller, after all others were lost for good.
+    /// Continues this state with one controller, after all others were permanently lost.
     pub(super) fn recover(&mut self, survivor: NodeId, lost: &BTreeSet<NodeId>) -> Applied {
         let epoch = next_timeline(self.epoch)?;
         self.epoch_holder = None;
@@ -129,7 +128,7 @@ impl NetworkState {
         }
     }
 
-    /// Of that name, or behind the same XAPI.
+    /// Whether a pool has the same name or the same XAPI.
     fn is_same_pool_known(&self, pool: &Pool) -> bool {
         let uuid = |pool: &Pool| pool.xapi().map(|xapi| xapi.uuid);
         let is_same =
@@ -138,8 +137,7 @@ impl NetworkState {
     }
 }
 
-/// A pool behind a XAPI is forgotten with its last host; a static one stays, empty, until an operator removes
-/// it.
+/// A XAPI pool is deleted with its last host. A static pool stays until an operator removes it.
 fn leaving(mut pool: Pool) -> Pool {
     if let Management::Xapi(xapi) = &mut pool.management {
         xapi.is_leaving = true;

@@ -1,4 +1,4 @@
-//! Standbys, and planned moves of a middle: what is under way stands in the topology.
+//! Standbys, and planned moves of a middle: what is in progress stands in the topology.
 
 use asterism_testkit::model::{self, World};
 use expect_test::expect;

@@ -62,7 +62,7 @@ const CASES: &[&str] = &[
     "settings bfd=1000001 mode=read-only",
 ];
 
-/// The same of a pool behind a XAPI.
+/// The same of a XAPI pool.
 const XAPI: &str = "
     init lab
     claim c1

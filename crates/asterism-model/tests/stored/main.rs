@@ -1,5 +1,5 @@
 //! The stored form of version 1 is read as it was written, for ever: the files in `stored_v1/` are never made
-//! anew.
+//! again.
 
 #![allow(clippy::unwrap_used)]
 

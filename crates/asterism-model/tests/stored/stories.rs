@@ -94,7 +94,7 @@ pub const AUDITED: &str = "
     by=bob:operator@fd00::9 settings mode=read-only
 ";
 
-/// Pools behind a XAPI.
+/// XAPI pools.
 pub const XAPI: &str = "
     @1000 init lab id=42336
     claim c1

@@ -157,7 +157,7 @@ impl Builder<'_> {
         let staying: Vec<&Row> =
             rows.filter_map(|member| self.replica.row(Table::Interface, *member)).collect();
         let active = self.replica.row(Table::Port, change.port).map(|port| port.text("bond_active_slave"));
-        // With one left for a moment, the switch takes the bond apart and makes another.
+        // If only one member is left for a moment, the switch destroys the bond and creates a new one.
         if staying.len() > 1 && staying.iter().any(|row| active == Some(row.text("mac_in_use"))) {
             return;
         }

@@ -77,7 +77,7 @@ fn part(targets: &Targets<'_>, host: HostId, networks: &BTreeSet<NetworkId>) -> 
     targets.part(host, networks.iter().filter_map(|network| all.get(network)))
 }
 
-/// A host with what it shall have of these networks.
+/// A host with what it should have of these networks.
 fn observed(state: &NetworkState, host: HostId, networks: &BTreeSet<NetworkId>) -> ObservedHost {
     let target = part(&Targets::of(state), host, networks);
     let mut it = FakeHost::new(host);

@@ -1,4 +1,4 @@
-//! What the plugin made is found, taken over as it stands, and handed back.
+//! The plugin's networks are found, adopted unchanged, and released.
 
 use asterism_model::{
     ClusterId, NetworkId, ObjectRef, ObservedTunnel, PluginPort, PoolBridge, PoolNetworkKey, RowUuid,
@@ -20,7 +20,7 @@ xapi-pool p2
 inventory p1 a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2,xenbr1=10.1.0.2 c#3@10.0.0.3,xenbr1=10.1.0.3
 inventory p2 a#4@10.0.0.4,xenbr2=10.1.0.4 b#5@10.0.0.5,xenbr2=10.1.0.5";
 
-/// A place where the plugin was at work.
+/// Pools and hosts with networks of the plugin.
 struct Place {
     state: NetworkState,
     pools: BTreeMap<PoolId, ObservedPool>,
@@ -29,7 +29,7 @@ struct Place {
 }
 
 impl Place {
-    /// With these tunnels, `1>2` an end on host 1 that leads to host 2.
+    /// In `tunnels`, `1>2` is a tunnel end on host 1 that leads to host 2.
     fn of(script: &str, tunnels: &str) -> Self {
         let state = testing::state(script);
         let mut place = Self { pools: BTreeMap::new(), hosts: BTreeMap::new(), state, last_row: 1000 };

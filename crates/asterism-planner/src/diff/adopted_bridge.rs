@@ -143,7 +143,8 @@ impl Differ<'_> {
     }
 }
 
-/// The plugin's port that holds a tunnel of this one, and which; none where a port of ours holds one of them.
+/// The plugin's port that contains a tunnel of this port, and that tunnel. `None` if one of our ports already
+/// contains such a tunnel.
 fn plugins<'a>(
     bridge: &'a ObservedBridge,
     port: &'a TargetPort,

@@ -20,7 +20,7 @@ pub(super) struct Matches<'a> {
 }
 
 impl<'a> Matches<'a> {
-    /// Names in `foreign` can't be had.
+    /// Names in `foreign` are not available.
     pub fn of(bridge: &ObservedBridge, target: &'a TargetBridge, foreign: &BTreeSet<String>) -> Self {
         let uplink = target.ports.values().find(|port| port.role == PortRole::Uplink);
         let ours = || bridge.ports.iter().filter(|(_, port)| port.network == Some(target.network));

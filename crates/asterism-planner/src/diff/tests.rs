@@ -29,7 +29,7 @@ fn settled() -> ObservedHost {
     apply_diff(&nothing, &diff(&wanted(), &nothing).diff, &mut 1).unwrap()
 }
 
-/// What is to be done after an edit of the rows; doing it leaves nothing to do.
+/// Checks the difference after an edit of the rows, and that applying it leaves no difference.
 fn check(edit: impl FnOnce(&mut ObservedHost), expected: Expect) {
     let mut rows = settled();
     edit(&mut rows);
@@ -386,7 +386,7 @@ fn a_part_of_the_difference_is_that_of_its_networks() {
     assert_eq!(found.scope, Scope::Networks([NetworkId(2)].into()));
 }
 
-/// h1 of a pool behind a XAPI, with h2 and h3.
+/// h1 of a XAPI pool, with h2 and h3.
 fn wanted_of_xapi() -> HostTarget {
     let pool = "
         xapi-pool p

@@ -14,7 +14,7 @@ pub enum Hindered {
 }
 
 impl Hindered {
-    /// By a call that has failed.
+    /// The objects that a failed call blocks.
     pub(super) fn by_call(call: &PoolCall) -> Self {
         if let PoolCall::CreateNetwork { label, .. } = call {
             return Self::Network(label.clone());

@@ -58,8 +58,8 @@ enum Why {
     PoolRemoved,
 }
 
-/// The networks of ours that a pool shows and should not have. One that the state does not know may be a
-/// later leader's. A pool that is removed keeps a network without tunnels for its VMs, as one of its own.
+/// Our networks that a pool has but should not have. A network that the state does not know may belong to a
+/// later leader. A removed pool keeps a network without tunnels for its VMs.
 pub fn leftovers<'a>(
     state: &'a NetworkState,
     pool: PoolId,

@@ -21,9 +21,9 @@ use crate::{
 /// Former addresses of hosts, as far as this leader has seen them.
 #[derive(Debug, Default)]
 pub(super) struct AddressHistory {
-    /// Of removed hosts.
+    /// The addresses of removed hosts.
     addresses: BTreeMap<HostId, BTreeSet<IpAddr>>,
-    /// Of hosts with a new address: by the host that has, or may have, a tunnel to the old one.
+    /// Former addresses, keyed by the host that has, or may have, a tunnel to them.
     left: BTreeMap<HostId, Left>,
     /// The last owner of each address. Its tunnels may continue to use the address until another host gets
     /// it.
@@ -188,7 +188,7 @@ mod tests {
         assert!(world.hosts[&dead].peers(network).contains(&new), "{}", world.describe());
     }
 
-    /// A host that is not reached goes on to send to an address that another host has got.
+    /// An unreachable host keeps sending to an address that now belongs to another host.
     #[test]
     fn a_tunnel_to_an_address_that_changed_hands_may_lead_to_either_host() {
         let mut world = World::of(
@@ -218,8 +218,7 @@ mod tests {
         assert_eq!(readings(&world), ["h1 h3 h4", "h3 h4"]);
     }
 
-    /// Found by the simulation: a host that was removed had its address from another one, which goes on to
-    /// use it.
+    /// A removed host had its address from another host, which keeps using it.
     #[test]
     fn a_forgotten_hosts_address_leads_to_the_one_that_had_it_last() {
         let script = |lines: &str| state(&format!("level 3\npool p1\nhost p1/a 10.0.0.1\n{lines}"));

@@ -72,8 +72,8 @@ mod tests {
         }
     }
 
-    /// Found by the simulation: a host hangs when it is told to become standby, with its old uplink beside
-    /// the new ones for a moment. It carries that out when its neighbours have other offices.
+    /// A host hangs while it becomes standby, with its old uplink beside the new ones. It applies this change
+    /// after its neighbours' roles have changed.
     #[test]
     fn an_old_member_that_is_written_late_closes_no_ring() {
         let mut world = World::of(

@@ -7,8 +7,8 @@ use asterism_model::{HostId, NetworkId, NetworkState};
 use super::{Problem, Severity, View, verify_within};
 use crate::scope::Scope;
 
-/// What is wrong with the networks and hosts that have changed since `revision`, that one included: frames
-/// don't get through, or not yet. Hosts that don't answer are left out: their state is unknown.
+/// The problems that block traffic in networks and hosts changed at or after `revision`. Hosts that don't
+/// answer are left out, since their state is unknown.
 pub fn pending(state: &NetworkState, view: View<'_>, revision: u64) -> Vec<Problem> {
     let networks = state.networks().values().filter(|network| network.revision >= revision);
     let networks: BTreeSet<NetworkId> = networks.map(|network| network.id).collect();

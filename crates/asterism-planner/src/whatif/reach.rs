@@ -1,4 +1,4 @@
-//! Who reaches whom in a network, when every host forwards over one uplink that works.
+//! Computes which hosts of a network reach each other when every host uses one working uplink.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub(super) struct Damage {
 }
 
 impl Damage {
-    /// What is known beforehand.
+    /// The state before the failure.
     pub fn known(evidence: Option<&Evidence>, timeouts: &HealthTimeouts) -> Self {
         let Some(evidence) = evidence else { return Self::default() };
         let verdicts = judge(evidence, timeouts, Tick(u64::MAX));
@@ -79,7 +79,7 @@ impl Reach {
         Self { active }
     }
 
-    /// What is left of it when that fails, before anybody notices.
+    /// The state right after the failure, before it is detected.
     pub fn without(&self, damage: &Damage) -> Self {
         let left = self.active.iter().filter(|(host, uplink)| damage.spares(**host, **uplink));
         Self { active: left.map(|(host, uplink)| (*host, *uplink)).collect() }

@@ -111,7 +111,7 @@ impl Trial {
     }
 }
 
-/// By host: those that it has a tunnel to, and how long after the failure it has noticed that none of them
+/// For each host: its tunnel peers, and how long after the failure it detects that no tunnel to the peer
 /// works.
 type Peers = BTreeMap<HostId, BTreeMap<HostId, Duration>>;
 

@@ -68,7 +68,7 @@ fn check_data_plane(world: &World) -> usize {
             }
         }
     }
-    // In use on their own account, hosts close no ring by what others send them.
+    // In use on their own account, hosts close no loop by what others send them.
     let carried = links(world).into_iter().filter(|[one, other]| world.carries(NETWORK, *one, *other));
     assert_eq!(carried.count() + on_their_own, living.len(), "frames pass over what nobody uses");
     on_their_own
@@ -95,7 +95,7 @@ fn links_in_use_are_a_forest_and_a_tree_where_all_but_one_have_a_way_up() {
     assert!(parts[&1] > 1000 && parts[&5] == 1, "{parts:?}");
 }
 
-/// With controllers: no center keeps an office that its standby could fill, and what is mended is whole
+/// With controllers: no center keeps a role that its standby could fill, and what is repaired is whole
 /// again.
 #[test]
 fn no_center_without_a_way_up_stays_where_its_standby_has_one() {

@@ -15,7 +15,7 @@ use proptest::{prelude::*, sample::Index};
 fn target_and_rows() -> impl Strategy<Value = (HostTarget, ObservedHost)> {
     (reachable_state(), any::<Index>()).prop_flat_map(|(state, place)| {
         let hosts: Vec<_> = state.hosts().keys().copied().collect();
-        // A host that the state does not know shall have nothing, which is a target too.
+        // A host that the state does not know should have nothing, which is a target too.
         let host = if hosts.is_empty() { asterism_model::HostId(1) } else { hosts[place.index(hosts.len())] };
         let wanted = target(&state, host);
         observed(wanted.clone()).prop_map(move |rows| (wanted.clone(), rows))

@@ -1,7 +1,7 @@
 //! P7 and P10: real reconcilers, several of them, and hosts that answer in any order, late or never.
 //!
 //! [`World`] judges every action and every write: a fence on each, one in flight per host, silence after the
-//! end, and never a ring of live links.
+//! end, and never a loop of live links.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use proptest::{collection, prelude::*};
 #[derive(Debug, Clone)]
 enum Step {
     Deliver(usize),
-    /// The oldest things under way arrive.
+    /// The oldest things in progress arrive.
     Flow(usize),
     Lose(usize),
     LoseSession(usize),
@@ -35,7 +35,7 @@ enum Step {
     Operate(Verb, usize, usize),
     Elect,
     Depose,
-    /// Choices that no plan would make: whatever is chosen, no ring comes of it.
+    /// Choices that no plan would make: whatever is chosen, no loop comes of it.
     Choose(Vec<u8>),
 }
 
@@ -363,7 +363,7 @@ fn a_switch_that_stalled_under_an_earlier_leader_keeps_no_other_hosts_apart() {
     }
 }
 
-/// Everything is mended, and has to be as it shall be.
+/// Everything is repaired, and has to be as it should be.
 fn heal(world: &mut World) {
     // Old leaders are told; what they sent may still arrive. Who does not answer is dead for a while.
     for _ in 0..world.leaders.len() {

@@ -286,7 +286,7 @@ fn switches(stage: &Stage, before: &Sight, after: &Sight) -> Vec<String> {
     others.collect()
 }
 
-/// What is under way in a network.
+/// What is in progress in a network.
 fn motion(stage: &Stage, network: &str, topology: &Topology) -> Option<String> {
     let stars = topology.stars.values();
     let moves = stars.clone().any(|star| star.next.is_some() || star.drained.is_some());

@@ -10,7 +10,7 @@
 //! can-bond HOST yes|no                  what its Open vSwitch can do
 //! power-off p1/a · power-on p1/a        no connection is closed: found out by BFD, and by probes after 10 s
 //! host-down p1/a · host-up p1/a         its connections end at once
-//! reboot-empty p1/a                     its database is made anew
+//! reboot-empty p1/a                     its database is made again
 //! restart-database p1/a                 its ovsdb-server alone: it lacks what the switch reports until that has connected again
 //! switch-reports p1/a                   it has
 //! cut-mgmt HOST|all · heal-mgmt ..      controllers do not reach it; tunnels live

@@ -1,5 +1,4 @@
-//! What a replica needs of storage, as two small traits, so that a simulated disk can stand in for the real
-//! one.
+//! The storage interface of a replica: two small traits, which the real and the simulated disk implement.
 //!
 //! The difference that matters is between *written* and *synced*: what was written is readable at once, what
 //! was synced is there after a power cut. A disk knows nothing of Raft; [`crate::log`] and [`crate::machine`]
@@ -100,7 +99,7 @@ pub trait SnapshotDisk: Send + Sync + 'static {
     /// The file may or may not be there.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Puts a damaged file out of the way, for someone to look at.
+    /// Renames a damaged file, and keeps it for inspection.
     ///
     /// # Errors
     /// The file is where it was.

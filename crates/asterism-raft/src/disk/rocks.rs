@@ -1,4 +1,4 @@
-//! The log on RocksDB. Every call of RocksDB stands in this file.
+//! The log on RocksDB. Only this file calls RocksDB.
 //!
 //! One column family and so one write-ahead log: its order is the order of our batches, votes and entries
 //! alike. Batches go to the page cache; [`LogDisk::sync`] syncs the write-ahead log once for all of them.
@@ -16,8 +16,7 @@ use super::{Batch, LogDisk, Slot, wal};
 const RECORD: u8 = b'l';
 const VALUE: u8 = b'm';
 
-/// Of unsynced and synced data in memory before it goes to a table file; also what a restart reads again at
-/// most, a few times over.
+/// The size of the memtable. A restart replays at most a few times as much.
 const WRITE_BUFFER_BYTES: usize = 16 << 20;
 
 /// The newest format of table files that RocksDB 7.8 reads. The first release links that version, and must
@@ -138,7 +137,7 @@ fn value_key(slot: Slot) -> [u8; 2] {
     [VALUE, name]
 }
 
-/// RocksDB tells errors as text; what the callers tell apart is put into the kind.
+/// RocksDB reports errors as text. This maps those that callers distinguish to an error kind.
 fn to_io(error: rocksdb::Error) -> io::Error {
     let text = error.as_ref();
     let says = |part| text.contains(part);

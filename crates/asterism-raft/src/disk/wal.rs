@@ -19,8 +19,8 @@ use std::{
 const BLOCK: usize = 32 << 10;
 /// Four bytes of checksum, two of length, one of kind.
 const HEADER: usize = 7;
-/// Of a whole record, and of a first, middle and last fragment. There are others, for features that are not
-/// used here.
+/// The types of a full record, and of a first, middle and last fragment. Other types belong to unused
+/// features.
 const KINDS: std::ops::RangeInclusive<u8> = 1..=4;
 
 /// Checks all write-ahead logs in the directory of a database.

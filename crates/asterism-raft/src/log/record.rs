@@ -4,7 +4,7 @@
 //! version 1 | kind 1 | crc32c 4 | term 8 | index 8 | content …        integers little-endian
 //! ```
 //!
-//! The checksum finds flipped bits; the place finds a record that is whole but stands where another belongs.
+//! The checksum detects flipped bits. The position detects an intact record at the wrong index.
 
 use std::borrow::Cow;
 
@@ -20,7 +20,7 @@ use crate::{
 const VERSION: u8 = 1;
 const HEADER: usize = 22;
 
-/// Why bytes are no record of ours.
+/// Why a record can't be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     #[error("{place} is truncated: {len} bytes; expected {HEADER} at least")]

@@ -4,13 +4,13 @@ use std::{collections::VecDeque, ops::Range};
 
 use crate::types::Entry;
 
-/// Of stored entries, in bytes: many commands, or a large one.
+/// The limit for the entries' stored size in bytes: many commands, or a large one.
 const MOST: usize = 1 << 20;
 
 /// Consecutive entries up to the end of the log.
 #[derive(Default)]
 pub struct Tail {
-    /// With the length of their records.
+    /// Each entry with the length of its record.
     entries: VecDeque<(Entry, usize)>,
     bytes: usize,
 }

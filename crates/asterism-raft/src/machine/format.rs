@@ -13,7 +13,7 @@ use crate::types::SnapshotMeta;
 const MAGIC: &[u8; 8] = b"ASTRSNAP";
 const VERSION: u32 = 1;
 
-/// Why bytes are no snapshot of ours.
+/// Why a snapshot can't be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
     #[error("it is not a snapshot")]

@@ -74,7 +74,7 @@ impl StateMachine {
         View { index: current.last.map_or(0, |last| last.index), state: current.state.clone() }
     }
 
-    /// Looks at the state in place, without a handle that would have the next command copy it.
+    /// Reads the state in place. A handle would make the next command copy the state.
     pub fn read<T>(&self, look: impl FnOnce(&NetworkState) -> T) -> T {
         look(&self.lock().state)
     }

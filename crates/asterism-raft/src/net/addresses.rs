@@ -18,7 +18,7 @@ use tonic::Request;
 use super::{Description, Links, Station, station::Misdirected};
 use crate::proto::raft_client::RaftClient;
 
-/// A peer that is in touch with this node is heard of with each heartbeat.
+/// A connected peer sends or answers a message with each heartbeat.
 const SILENT: Duration = Duration::from_secs(1);
 
 /// What is known about peers' addresses. Kept only in memory, since all peers report them again.
@@ -35,7 +35,7 @@ struct Known {
     announced: Option<String>,
     /// As another node says.
     hint: Option<String>,
-    /// Where it was looked for and answered.
+    /// The address at which a search found the peer.
     found: Option<String>,
     heard: Option<Instant>,
 }
@@ -45,7 +45,7 @@ impl Addresses {
         Self { own, configured, known: Mutex::default() }
     }
 
-    /// Where this node is to be reached.
+    /// This node's advertised address.
     pub fn own(&self) -> &str {
         &self.own
     }
@@ -56,7 +56,7 @@ impl Addresses {
         let known = known.entry(node).or_default();
         known.heard = Some(Instant::now());
         if !announced.is_empty() && known.announced.as_deref() != Some(announced) {
-            // Where it was found before was before it moved.
+            // The result of an earlier search predates the move.
             known.announced = Some(announced.to_owned());
             known.found = None;
         }
@@ -70,7 +70,7 @@ impl Addresses {
         }
     }
 
-    /// Where a node is called that is listed at an address.
+    /// The address to dial for a node with this address in the member list.
     pub fn current<'a>(&self, node: NodeId, listed: &'a str) -> Cow<'a, str> {
         let found = self.lock().get(&node).and_then(|known| known.found.clone());
         found.map_or(Cow::Borrowed(listed), Cow::Owned)
@@ -80,8 +80,8 @@ impl Addresses {
         self.silence_of(node).is_none_or(|silence| silence > SILENT)
     }
 
-    /// Whether a node says that it is elsewhere, and was not looked for there yet. One that looks for a
-    /// leader is never silent.
+    /// Whether a node announces another address that was not tried yet. Silence is no criterion, since a node
+    /// without a leader keeps sending.
     pub fn may_have_moved(&self, node: NodeId, listed: &str) -> bool {
         let known = self.lock();
         let known = known.get(&node).filter(|known| known.found.is_none());
@@ -94,7 +94,7 @@ impl Addresses {
         heard.map(|heard| heard.elapsed())
     }
 
-    /// Where a node may be, the likeliest first.
+    /// The possible addresses of a node, the most likely first.
     pub fn candidates(&self, node: NodeId, listed: &str) -> Vec<String> {
         let (announced, hint) = self
             .lock()

@@ -54,7 +54,7 @@ struct Known {
 
 struct Refusal {
     loss: Loss,
-    /// Of the first message that was refused, and of the last one.
+    /// The times of the first and the last refused message.
     first: Duration,
     last: Duration,
     /// How many times the node had come back by then: a refusal from before its last return is over.

@@ -62,7 +62,7 @@ pub struct Links {
 /// A channel, and what it was made for.
 struct Known {
     address: String,
-    /// Of the connector: with other certificates there are other channels.
+    /// The connector's generation. New certificates need new channels.
     generation: u64,
     channel: Channel,
 }
@@ -97,7 +97,7 @@ impl Links {
         self.station.node()
     }
 
-    /// Where a peer is called that is listed as this.
+    /// The address to dial for this entry of the member list.
     pub fn address<'a>(&self, listed: &'a Peer) -> Cow<'a, str> {
         self.station.addresses.current(listed.node, &listed.address)
     }

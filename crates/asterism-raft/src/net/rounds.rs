@@ -31,7 +31,7 @@ impl ReadRounds {
     }
 
     /// The index that a linearizable read has to have applied, if this node leads and a majority confirms it.
-    /// The majority is asked after this call: in the round after the one that is under way.
+    /// The majority is asked after this call: in the round after the one that is in progress.
     ///
     /// # Errors
     /// openraft has stopped.

@@ -259,7 +259,7 @@ impl raft_server::Raft for PeerService {
         let sent = station.known_peers.sent(sender.node, is_voter);
         let mut description = Description { refused, sent, ..describe(&self.inner.raft) };
         for (node, address) in &mut description.members {
-            // Of use for one that looks for them.
+            // A node that searches for its peers needs their current addresses.
             *address = station.addresses.current(NodeId(*node), address).into_owned();
         }
         self.answer(sender.node, &description)

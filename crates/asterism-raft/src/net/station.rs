@@ -1,5 +1,4 @@
-//! Where envelopes are written and opened: puts this node's name on what is sent, and checks the names on
-//! what comes.
+//! Writes and checks the envelopes of messages: adds this node's identity, and verifies that of the sender.
 
 use std::io;
 
@@ -20,7 +19,7 @@ use crate::{
     types::LogId,
 };
 
-/// Of the bodies. A newer one is refused: versions that talk to one another are sent by both.
+/// The version of the message bodies. Newer ones are refused, so compatible releases send the same version.
 const VERSION: u32 = 1;
 
 /// This node, as its peers know it.
@@ -28,7 +27,7 @@ pub struct Station {
     pub identity: Identity,
     pub known_peers: KnownPeers,
     pub addresses: Addresses,
-    /// Of this node's directory.
+    /// The history of this node's data directory.
     pub history: DirectoryHistory,
     pub gate: Gate,
 }

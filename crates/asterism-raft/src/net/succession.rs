@@ -140,7 +140,7 @@ impl Succession {
         leader(metrics).filter(|leader| leader.node != self.links.own_node())
     }
 
-    /// Since when nothing was heard of it; `None` if nothing ever was.
+    /// The time since the peer's last message; `None` if there was none.
     fn silence_of(&self, peer: &Peer) -> Option<Duration> {
         self.links.addresses().silence_of(peer.node)
     }

@@ -57,7 +57,7 @@ async fn ask_silent(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) 
     join_all(asked).await;
 }
 
-/// Whom to look for, and where.
+/// The peers to search for, and their possible addresses.
 fn sought(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) -> Vec<(NodeId, Vec<String>)> {
     let (own, addresses) = (links.own_node(), links.addresses());
     let members =
@@ -96,7 +96,7 @@ impl Replica {
         moved.collect()
     }
 
-    /// Where the list of members has this node, if it is a member.
+    /// This node's address in the member list, if it is a member.
     pub fn listed_address(&self) -> Option<String> {
         let membership = metrics(&self.inner.raft).membership_config;
         membership.get_node(&self.inner.config.node.0).map(|address| address.0.clone())

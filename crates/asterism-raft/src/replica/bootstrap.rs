@@ -1,9 +1,8 @@
 //! The first boot of a cluster.
 //!
-//! Every member is asked before anything is written: is it there, is it who it should be, and does it know of
-//! members already? Then this node writes the members as the first entry of its log, and stands for election.
-//! If it dies before the entry is on a majority, the same can be asked of any member; the same entry twice is
-//! no harm.
+//! Before anything is written, every member must answer, prove its identity, and report the members that it
+//! knows. This node then writes the member list as its first log entry, and starts an election. If it dies
+//! before a majority has the entry, the request can be repeated on any member; a repeated entry is harmless.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -59,8 +59,8 @@ impl Replica {
         self.changed(peer.node, timeout(rest(start, deadline), learn).await, deadline)
     }
 
-    /// Makes a learner a voter, and takes `replaced` out in the same step: at no time does either stand
-    /// beside the other without a majority of both memberships having agreed.
+    /// Promotes a learner to voter, and removes `replaced` in the same step. A majority of both the old and
+    /// the new membership must agree.
     ///
     /// # Errors
     /// It is no member. After [`MembershipError::Unknown`] see [`Replica::status`], and ask again.
@@ -138,8 +138,8 @@ impl Replica {
         self.is_changing() && changed <= applied
     }
 
-    /// The voters that answer when they are asked now, this node among them. What was heard a moment ago may
-    /// be from before a node was lost, and a change that needs its vote would then wait for it for ever.
+    /// The voters that answer now, including this node. An earlier answer may predate a node's failure, and a
+    /// change that needs its vote would wait for ever.
     pub async fn answering_voters(&self, deadline: Duration) -> BTreeSet<NodeId> {
         let own = self.inner.config.node;
         let voters = self.status().members.into_iter().filter(|member| member.voter);

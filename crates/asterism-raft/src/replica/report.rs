@@ -21,12 +21,13 @@ impl fmt::Display for Peer {
 /// The state at an index of the log; a value that doesn't change under the reader.
 #[derive(Debug, Clone)]
 pub struct View {
-    /// Of the last entry applied; 0 before the first.
+    /// The index of the last applied entry; 0 before the first.
     pub index: u64,
     pub state: Arc<NetworkState>,
 }
 
-/// Something was applied; look at [`Replica::read_stale`](crate::Replica::read_stale).
+/// Signals that an entry was applied. [`Replica::read_stale`](crate::Replica::read_stale) returns the new
+/// state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Applied {
     pub index: u64,

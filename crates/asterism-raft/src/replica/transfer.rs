@@ -1,8 +1,8 @@
 //! Handing leadership over.
 //!
-//! openraft's leader stops taking proposals the moment it is asked to hand over, and if the chosen node
-//! doesn't take over, there is none until the next election. So the node is chosen with care: a voter that
-//! answers and lacks nothing.
+//! openraft's leader stops accepting proposals as soon as a transfer starts. If the target does not take
+//! over, there is no leader until the next election. The target must therefore be a voter that answers and
+//! has the whole log.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -17,8 +17,8 @@ use crate::{
 };
 
 impl Replica {
-    /// Hands leadership to `to`, or to the voter that is caught up best, and returns who leads then. Waits
-    /// for a voter that lags; proposals go on meanwhile.
+    /// Transfers leadership to `to`, or to the voter with the least lag, and returns the new leader.
+    /// Proposals are still accepted while the target catches up.
     ///
     /// # Errors
     /// This node doesn't lead, or there is no voter to hand over to. After [`TransferError::NotTaken`] an
@@ -73,7 +73,7 @@ impl Replica {
         }
     }
 
-    /// What was heard lately may be from before the node was lost.
+    /// Asks the peer again, since its last answer may predate its failure.
     async fn answers(&self, peer: &Peer) -> bool {
         let deadline = self.inner.config.timing.election_min;
         let asked = self.inner.links.call(peer, Class::Control, Method::Describe, &(), deadline);

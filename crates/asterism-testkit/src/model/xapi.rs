@@ -1,4 +1,4 @@
-//! The script language's words for pools behind a XAPI.
+//! The script language's words for XAPI pools.
 //!
 //! ```text
 //! xapi-pool p1 [uuid=7] [pin=ab] | access p1 [address=10.0.0.9|-] [pin=ab]

@@ -3,7 +3,7 @@
 //!
 //! The lists stand in `tests/replay/differences`, one exchange a line with the first thing that differs. They
 //! are expected texts: an exchange that begins to differ, or does not any more, fails the test.
-//! `UPDATE_EXPECT=1` writes them anew.
+//! `UPDATE_EXPECT=1` writes them again.
 
 use std::{
     fmt::Write as _,

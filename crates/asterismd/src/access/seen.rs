@@ -24,7 +24,7 @@ pub struct Seen {
     pub ends: i64,
 }
 
-/// How long before its end a certificate is told of.
+/// How long before its expiry a certificate causes a warning.
 const SOON_SECONDS: i64 = 14 * asterism_pki::DAY;
 /// People whose certificates are remembered; those whose end first go first.
 const CALLERS: usize = 256;
@@ -67,8 +67,8 @@ impl SeenCallers {
 /// The parsed certificate of an open connection.
 type Known = (Weak<Chain>, Arc<Seen>);
 
-/// By the place in memory that all requests of a connection share. While the weak reference is kept, no other
-/// connection's certificates can have that place.
+/// Keyed by the address of the certificates, which all requests of a connection share. The weak reference
+/// prevents the reuse of that address.
 pub struct SeenCertificates {
     known: Mutex<BTreeMap<usize, Known>>,
     callers: SeenCallers,

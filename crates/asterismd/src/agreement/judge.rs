@@ -22,7 +22,7 @@ pub enum Agreement {
     Agreed { index: u64 },
     /// This replica differs from a majority that agrees, all of its own version.
     OddOneOut { index: u64 },
-    /// Others differ from the majority; or there is none, and these are all that were compared.
+    /// These nodes differ from the majority. Without a majority, these are all compared nodes.
     Differ { index: u64, odd: Vec<NodeId> },
 }
 

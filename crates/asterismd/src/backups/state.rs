@@ -13,7 +13,7 @@ use super::{SnapshotPlan, taken_at};
 /// A write that takes longer than this hangs: the largest state takes a fraction of a second.
 const HANGS_AFTER_MS: u64 = 60_000;
 
-/// How the backups stand. Changed by the task that writes them, read by whoever reports.
+/// The status of the backups. The backup task writes it; health checks and metrics read it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BackupState {
     /// When the state was last in a file; `None` if it never was.
@@ -25,7 +25,7 @@ pub struct BackupState {
 }
 
 impl BackupState {
-    /// Of a replica that starts: the newest file in the directory is its last backup.
+    /// The status at startup: the newest file in the directory is the last backup.
     pub fn found(plan: &SnapshotPlan) -> Self {
         let files = fs::read_dir(&plan.dir).into_iter().flatten().flatten();
         let last = files.filter_map(|file| taken_at(&file.file_name().to_string_lossy())).max();

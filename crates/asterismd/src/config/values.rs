@@ -57,7 +57,7 @@ impl<'de> Deserialize<'de> for DurationText {
 /// What is wrong, where, and what is expected there.
 pub(super) fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
     toml::from_str(text).map_err(|error| {
-        // Of what is missing, the parser shows where its table begins: some other line.
+        // For a missing key, the parser points at the start of its table, which is misleading.
         let Some(missing) = error.message().strip_prefix("missing field ") else { return error.into() };
         let begins = error.span().map_or(0, |span| span.start);
         let table = text.get(begins..).and_then(|rest| rest.lines().next()).map(str::trim);

@@ -1,4 +1,4 @@
-//! Whether others take what this node shows: asked of the code with which they look at it.
+//! Checks this node's certificate with the same code that its peers use.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ use tokio_rustls::rustls::{
 
 use super::TlsTexts;
 
-/// Who is trusted, for whoever is asked.
+/// The trusted CAs.
 pub(super) fn roots(ca: &[u8]) -> anyhow::Result<Arc<RootCertStore>> {
     let mut roots = RootCertStore::empty();
     for authority in CertificateDer::pem_slice_iter(ca) {
@@ -24,7 +24,7 @@ pub(super) fn roots(ca: &[u8]) -> anyhow::Result<Arc<RootCertStore>> {
     Ok(roots.into())
 }
 
-/// Looks at clients' certificates.
+/// The verifier of client certificates.
 pub(super) fn client_verifier(roots: Arc<RootCertStore>) -> anyhow::Result<Arc<dyn ClientCertVerifier>> {
     let provider = Arc::new(ring::default_provider());
     WebPkiClientVerifier::builder_with_provider(roots, provider)

@@ -11,7 +11,7 @@ use asterism_pki::{Certificate, PkiError, files};
 
 use crate::{pools::HostIdentity, secrets::Keyring};
 
-/// Where the files are, all made absolute.
+/// The absolute paths of the files.
 #[derive(Debug, Clone)]
 pub struct CredentialFiles {
     pub ca: PathBuf,
@@ -29,7 +29,7 @@ pub struct HostFiles {
     pub ca: Option<PathBuf>,
     pub certificate: PathBuf,
     pub key: PathBuf,
-    /// Who signed ours.
+    /// The CA that signed our certificate.
     pub authority: PathBuf,
 }
 
@@ -84,7 +84,7 @@ impl CredentialFiles {
         let keys = [("tls.key", &self.key)].into_iter().chain(hosts);
         let exposed = keys.filter_map(|(key, path)| match files::require_private(path) {
             Err(error @ PkiError::Exposed { .. }) => Some(format!("{key}: {error}")),
-            // One that is gone was told when it was read.
+            // A missing file was reported when it was read.
             Ok(()) | Err(_) => None,
         });
         exposed.collect()
@@ -127,7 +127,7 @@ impl HostTexts {
     }
 }
 
-/// The key tells which certificate of the file is its own.
+/// The key selects the leaf certificate in the file.
 fn read_pair(names: [&str; 2], certificate: &Path, key: &Path) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
     let [certificate_name, key_name] = names.map(str::to_owned);
     let key = files::read_key(key).context(key_name)?;

@@ -7,8 +7,8 @@ use std::{
 
 use asterism_pki::Certificate;
 
-/// What is outside of its validity, in words; `now` in seconds since the Unix epoch. Of several under one
-/// key, one that is valid is enough: an authority that has ended may stand beside its successor.
+/// Describes certificates outside their validity period; `now` is Unix time in seconds. One valid certificate
+/// per key is enough, since a file may contain an expired CA and its successor.
 pub(super) fn unusable(certificates: &[(&'static str, Certificate)], now: i64) -> Option<String> {
     let keys: BTreeSet<&str> = certificates.iter().map(|(key, _)| *key).collect();
     keys.into_iter().find_map(|key| {

@@ -189,7 +189,7 @@ mod tests {
 
     use super::*;
 
-    /// The log keeps it, so that the next leader does not begin anew.
+    /// The log records the refusal, so that the next leader does not try the account again.
     #[tokio::test]
     async fn a_given_up_account_is_reported_once_for_each_refusal() {
         let given_up = |refusals| PoolSessionState::Connecting {

@@ -36,7 +36,7 @@ pub struct LeadingView {
     pub findings: Vec<Finding>,
     /// Hosts that were written from changes which the state lacks, with the version of each.
     pub lost_changes: BTreeMap<HostId, StateVersion>,
-    /// Pools behind a XAPI.
+    /// XAPI pools.
     pub pools: BTreeMap<PoolId, PoolHealth>,
     /// Whether there is nothing to plan, and nothing to do on any host that answers.
     pub is_at_rest: bool,

@@ -17,13 +17,13 @@ pub(super) fn fill(
     let loads = || hosts().map(|(label, host)| (label, targets.budget().host(host)));
     sheet.gauges(
         "asterism_host_bfd_packets_per_second",
-        "BFD packets a second that a host's tunnels are set to send at most",
+        "Highest BFD packet rate configured on a host's tunnels",
         ["host"],
         loads().map(|(label, load)| ([label], load.packets_per_second() as f64)),
     );
     sheet.gauges(
         "asterism_host_bfd_sessions",
-        "Tunnels that a host is to have",
+        "Tunnels in a host's target",
         ["host"],
         loads().map(|(label, load)| ([label], f64::from(load.sessions.total()))),
     );
@@ -35,7 +35,7 @@ pub(super) fn fill(
     let lost = leading.map(|leading| ([], leading.lost_changes.len() as f64));
     sheet.gauges(
         "asterism_lost_changes_hosts",
-        "On the leader: hosts that were written from acknowledged changes which the cluster has lost; anything but 0 is an alarm",
+        "On the leader: hosts with acknowledged changes that the cluster has lost; anything but 0 is an alarm",
         [],
         lost,
     );
@@ -49,21 +49,21 @@ pub(super) fn fill(
     });
     seen(
         "asterism_host_settled",
-        "On the leader: 1 if the host has all that it shall and can have",
+        "On the leader: 1 if all possible changes are applied on the host",
         &|lane| Some(f64::from(lane.settled_at.is_some())),
     );
-    seen("asterism_host_blocked", "On the leader: 1 if it may not write to the host", &|lane| {
+    seen("asterism_host_blocked", "On the leader: 1 if writes to the host are blocked", &|lane| {
         Some(f64::from(matches!(lane.phase, Phase::Barred { .. })))
     });
     seen(
         "asterism_host_pending_rows",
-        "On the leader: rows of a host that answers and differ from its target",
+        "On the leader: rows that differ from the target, on a connected host",
         &|lane| Some(lane.drift(targets)?.rows as f64),
     );
-    seen("asterism_host_tunnels", "On the leader: tunnels of ours on a host that answers", &|lane| {
+    seen("asterism_host_tunnels", "On the leader: Asterism's tunnels on a connected host", &|lane| {
         Some(tunnels(answering(lane)?).len() as f64)
     });
-    seen("asterism_host_tunnels_up", "On the leader: those of them whose BFD is up", &|lane| {
+    seen("asterism_host_tunnels_up", "On the leader: tunnels of a host with BFD up", &|lane| {
         Some(
             tunnels(answering(lane)?)
                 .iter()
@@ -73,25 +73,25 @@ pub(super) fn fill(
     });
     sheet.kept(
         "asterism_host_pictures",
-        "Pictures of a host's OVSDB that arrived",
+        "Updates received from a host's OVSDB",
         &["host"],
         counters.pictures.clone(),
     );
     sheet.gauges(
         "asterism_host_last_picture_timestamp_seconds",
-        "When a host's last picture arrived, Unix time; one that does not change sends none",
+        "Unix time of a host's last OVSDB update; an unchanged host sends none",
         ["host"],
         counters.last_pictures().into_iter().map(|(host, at)| ([host], super::machine::seconds(at.0))),
     );
     sheet.kept(
         "asterism_host_claims",
-        "Claims of a host's fence, by outcome; `refused` is a newer leader's or another cluster's",
+        "Claims of a host's fence, by outcome; `refused`: a newer leader or another cluster owns it",
         &["host", "outcome"],
         counters.claims.clone(),
     );
     sheet.kept(
         "asterism_host_transactions",
-        "Transactions on a host, by outcome; `fenced` were refused by the host for a deposed leader's",
+        "Transactions on a host, by outcome; `fenced`: the host refused an outdated fence",
         &["host", "outcome"],
         counters.transactions.clone(),
     );

@@ -32,7 +32,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
 
-/// Where to listen, as the configuration has it; `None` for nowhere.
+/// Parses the configured listen address; `None` disables the listener.
 ///
 /// # Errors
 /// It is no address.

@@ -24,18 +24,27 @@ pub(super) fn fill(sheet: &mut Sheet, vitals: &Vitals, clock: &Clock) {
         process.resident_bytes as f64,
     );
     sheet.gauge("process_open_fds", "Open file descriptors", process.open_files as f64);
-    sheet.gauge("process_max_fds", "File descriptors that it may open", process.max_files as f64);
+    sheet.gauge("process_max_fds", "Limit of open file descriptors", process.max_files as f64);
     let cpu = Counter::<f64, AtomicU64>::default();
     cpu.inc_by(process.cpu_seconds);
-    sheet.kept("process_cpu_seconds", "CPU time that it has used since it started", &[], cpu);
-    sheet.gauge("process_start_time_seconds", "Since when it runs, Unix time", seconds(clock.started_at().0));
+    sheet.kept("process_cpu_seconds", "CPU time of the process", &[], cpu);
+    sheet.gauge(
+        "process_start_time_seconds",
+        "Unix time of the process's start",
+        seconds(clock.started_at().0),
+    );
     let disk = vitals.disk();
     let disk_bytes = |of: fn(crate::vitals::Disk) -> u64| disk.map(|disk| ([], of(disk) as f64));
-    sheet.gauges("asterism_disk_free_bytes", "Free on the disk under data_dir", [], disk_bytes(|it| it.free));
+    sheet.gauges(
+        "asterism_disk_free_bytes",
+        "Free space on the disk under data_dir",
+        [],
+        disk_bytes(|it| it.free),
+    );
     sheet.gauges("asterism_disk_size_bytes", "Size of the disk under data_dir", [], disk_bytes(|it| it.size));
     sheet.gauges(
         "asterism_disk_free_min_bytes",
-        "Less than this is an alarm: `[alarms] disk_free_min_mib`",
+        "Alarm threshold for free space: `[alarms] disk_free_min_mib`",
         [],
         disk_bytes(|it| it.min),
     );
@@ -43,7 +52,7 @@ pub(super) fn fill(sheet: &mut Sheet, vitals: &Vitals, clock: &Clock) {
     let last = backups.as_ref().and_then(|backups| backups.last);
     sheet.gauges(
         "asterism_backup_last_timestamp_seconds",
-        "When the state was last in a file of `snapshots.dir`, Unix time",
+        "Unix time of the last backup in `snapshots.dir`",
         [],
         last.map(|last| ([], seconds(last.0))),
     );
@@ -56,13 +65,13 @@ pub(super) fn fill(sheet: &mut Sheet, vitals: &Vitals, clock: &Clock) {
     let ends = vitals.certificates().into_iter();
     sheet.gauges(
         "asterism_certificate_end_timestamp_seconds",
-        "When a certificate of this replica ends, Unix time; `key` is its place in the configuration",
+        "Unix time at which a certificate of this replica expires, by configuration key",
         ["key"],
         ends.map(|certificate| ([certificate.key.to_owned()], seconds(certificate.ends.0))),
     );
 }
 
-/// Of milliseconds.
+/// Converts milliseconds.
 pub(super) fn seconds(ms: u64) -> f64 {
     ms as f64 / 1000.0
 }

@@ -26,7 +26,7 @@ pub use sheet::{Definition, Sheet};
 
 use crate::{agreement::Compared, clock::Clock, counters::Counters, leader::LeaderWatch, vitals::Vitals};
 
-/// Where a scrape looks.
+/// The sources of the metrics.
 #[derive(Clone)]
 pub struct Metrics {
     pub replica: Replica,
@@ -41,7 +41,7 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// All there is to tell.
+    /// The current values of all metrics.
     pub fn sheet(&self) -> Sheet {
         let mut sheet = Sheet::default();
         let status = self.replica.status();

@@ -27,11 +27,13 @@ pub(super) fn fill(sheet: &mut Sheet, state: &NetworkState, leading: Option<&Lea
     seen("asterism_network_hosts", "On the leader: hosts that a network spans", |status| status.hosts);
     seen(
         "asterism_network_hosts_programmed",
-        "On the leader: those of them that have what they shall have",
+        "On the leader: hosts of a network that match their target",
         |status| status.hosts_programmed,
     );
     seen("asterism_network_links", "On the leader: links of a network", |status| status.links);
-    seen("asterism_network_links_up", "On the leader: those of them with BFD up at both ends", |status| {
-        status.links_up
-    });
+    seen(
+        "asterism_network_links_up",
+        "On the leader: links of a network with BFD up at both ends",
+        |status| status.links_up,
+    );
 }

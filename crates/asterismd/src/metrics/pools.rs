@@ -35,14 +35,12 @@ pub(super) fn fill(
     });
     seen(
         "asterism_pool_event_age_seconds",
-        "On the leader: since the pool last answered the question for events; some 30 s where nothing happens",
+        "On the leader: age of the last answer to `event.from`; up to about 30 s in an idle pool",
         &|health| Some(clock.since(health.watch.as_ref()?.current()?.1?).as_secs_f64()),
     );
-    seen(
-        "asterism_pool_obstacles",
-        "On the leader: things that stand in the way of a network in the pool",
-        &|health| Some(health.obstacles.len() as f64),
-    );
+    seen("asterism_pool_obstacles", "On the leader: problems that block a network in the pool", &|health| {
+        Some(health.obstacles.len() as f64)
+    });
     seen("asterism_pool_calls_under_way", "On the leader: calls that wait for their answer", &|health| {
         Some(health.under_way.len() as f64)
     });

@@ -16,8 +16,8 @@ const ROLES: [(Role, &str); 5] = [
 
 pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Meters) {
     let role = ROLES.map(|(role, name)| ([name.to_owned()], f64::from(role == status.role)));
-    sheet.gauges("asterism_raft_role", "1 at the role that this replica has", ["role"], role);
-    sheet.gauge("asterism_raft_term", "The term that it knows", status.term as f64);
+    sheet.gauges("asterism_raft_role", "1 for this replica's role", ["role"], role);
+    sheet.gauge("asterism_raft_term", "Current Raft term", status.term as f64);
     let leader = status.leader.as_ref().map(|peer| peer.node.0);
     sheet.gauge(
         "asterism_raft_leader",
@@ -26,16 +26,16 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
     );
     sheet.gauge("asterism_raft_voters", "Replicas that vote", voters(status) as f64);
     let index = |index: Option<u64>| index.unwrap_or(0) as f64;
-    sheet.gauge("asterism_raft_log_index", "The last entry of its log", index(status.last_log));
+    sheet.gauge("asterism_raft_log_index", "Index of the last log entry", index(status.last_log));
     sheet.gauge(
         "asterism_raft_committed_index",
-        "The last entry that it knows to be committed",
+        "Index of the last committed entry",
         index(status.committed),
     );
-    sheet.gauge("asterism_raft_applied_index", "The last entry that it applied", index(status.applied));
+    sheet.gauge("asterism_raft_applied_index", "Index of the last applied entry", index(status.applied));
     sheet.gauge(
         "asterism_raft_snapshot_index",
-        "The last entry in its last snapshot, 0 without one",
+        "Index of the last snapshot, 0 without one",
         index(status.snapshot),
     );
     let others = || status.members.iter().filter(|member| member.peer.node != status.node);
@@ -57,7 +57,7 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
         [],
         status.last_quorum_ack.map(|age| ([], age.as_secs_f64())),
     );
-    sheet.gauge("asterism_state_epoch", "The epoch that it has applied", view.state.epoch() as f64);
+    sheet.gauge("asterism_state_epoch", "Last applied epoch", view.state.epoch() as f64);
     sheet.gauge(
         "asterism_state_revision",
         "The revision of the replicated state",
@@ -70,13 +70,13 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
     );
     sheet.kept(
         "asterism_raft_proposals",
-        "Entries proposed here, by what became of them",
+        "Entries proposed here, by outcome",
         &["outcome"],
         meters.proposals.clone(),
     );
     sheet.kept(
         "asterism_raft_commit_seconds",
-        "From a proposal here to its being applied",
+        "Time from proposing an entry to applying it",
         &[],
         meters.commit.clone(),
     );

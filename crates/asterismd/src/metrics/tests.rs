@@ -114,7 +114,7 @@ async fn a_scrape_is_openmetrics_with_types_and_help() {
         "# TYPE asterism_receipt_seconds histogram",
         "asterism_receipt_seconds_bucket{le=\"0.01\",stage=\"committed\"} 1",
         "asterism_raft_proposals_total{outcome=\"applied\"} 2",
-        "# HELP asterism_raft_term The term that it knows.",
+        "# HELP asterism_raft_term Current Raft term.",
     ] {
         assert!(text.lines().any(|found| found == line), "{line} is missing in:\n{text}");
     }

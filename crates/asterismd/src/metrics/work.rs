@@ -25,7 +25,7 @@ pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &
     );
     sheet.gauges(
         "asterism_leader_at_rest",
-        "On the leader: 1 if nothing is to be planned or done on a host that answers",
+        "On the leader: 1 if no plan and no change of a connected host is pending",
         [],
         leading.map(|leading| ([], f64::from(leading.is_at_rest))),
     );
@@ -35,25 +35,15 @@ pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &
         &[],
         counters.leaderships.clone(),
     );
-    sheet.kept(
-        "asterism_plans",
-        "Topologies proposed, by what became of them",
-        &["outcome"],
-        counters.plans.clone(),
-    );
-    sheet.kept(
-        "asterism_choices",
-        "Networks for which something new was chosen",
-        &[],
-        counters.choices.clone(),
-    );
+    sheet.kept("asterism_plans", "Topologies proposed, by outcome", &["outcome"], counters.plans.clone());
+    sheet.kept("asterism_choices", "Changes of a network's centers or VNI", &[], counters.choices.clone());
     let mut findings: BTreeMap<&str, usize> = KINDS.iter().map(|kind| (*kind, 0)).collect();
     for finding in leading.iter().flat_map(|leading| &leading.findings) {
         *findings.entry(kind(finding)).or_default() += 1;
     }
     sheet.gauges(
         "asterism_findings",
-        "On the leader: what the planner did not do or waits for, as `asterctl plan` tells, by kind",
+        "On the leader: findings of `asterctl plan`, by kind",
         ["kind"],
         findings
             .into_iter()
@@ -62,7 +52,7 @@ pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &
     );
     sheet.kept(
         "asterism_writes",
-        "Operators' changes proposed here, by what became of them",
+        "Operators' changes proposed here, by outcome",
         &["outcome"],
         counters.writes.clone(),
     );

@@ -51,8 +51,8 @@ struct Own {
 #[derive(Clone)]
 pub struct HostIdentity {
     pub identity: Identity,
-    /// PEM of the authority that signed it, and of no other: installed in pools, so that their hosts believe
-    /// us.
+    /// The PEM of only the CA that signed the certificate. It is installed in pools, so that their hosts
+    /// trust us.
     pub authority_pem: String,
     pub authority: CertificateFingerprint,
 }
@@ -78,7 +78,7 @@ impl HostIdentity {
         let signed = |authority: &X509| {
             authority.public_key().and_then(|key| certificate.verify(&key)).is_ok_and(|signed| signed)
         };
-        // One that was renewed stands there beside the one before, with the same key.
+        // A renewed CA is in the file together with its predecessor, and both have the same key.
         let newest = |one: &&X509, other: &&X509| {
             one.not_after().compare(other.not_after()).unwrap_or(std::cmp::Ordering::Equal)
         };
@@ -221,7 +221,7 @@ pub enum HostTrust<'a> {
     Unreported,
 }
 
-/// A host of a pool behind a XAPI has its database at its management address.
+/// A host of a XAPI pool has its database at its management address.
 fn address_of(host: &Host) -> Option<IpAddr> {
     match &host.ovsdb {
         OvsdbEndpoint::Ssl(address) | OvsdbEndpoint::Tcp(address) => Some(address.ip()),

@@ -29,11 +29,11 @@ const OPEN_VSWITCH: &str = "openvswitch";
 /// What was seen of a pool.
 pub struct Sight<'a> {
     pub survey: &'a PoolSurvey,
-    /// Of the hosts that have an address.
+    /// The OVSDB port of each host that has an address.
     pub ports: &'a BTreeMap<Name, Port>,
-    /// Of the authority that signed what this node shows hosts; none where it has nothing to show.
+    /// The CA of this node's certificate for hosts, if it has one.
     pub authority: Option<CertificateFingerprint>,
-    /// Of the cluster's authority that the pool had last, where that was another.
+    /// The cluster's previous CA, if the pool last had that one.
     pub former: Option<CertificateFingerprint>,
     /// What became of the cluster's authority in the pool.
     pub history: History,
@@ -355,7 +355,7 @@ fn controller(survey: &PoolSurvey) -> CheckItem {
     }
 }
 
-/// Creating goes on; what is deleted, or changes its encapsulation or transport, waits.
+/// Networks can still be created. Deletions and changes of encapsulation or transport wait.
 fn protection(survey: &PoolSurvey) -> Option<CheckItem> {
     let text = format!(
         "XAPI takes no tunnel off a host, so networks that are deleted stay in the pool while {}",

@@ -13,7 +13,7 @@ const DEADLINE: Duration = Duration::from_secs(60);
 /// The deadline for one address. An operator waits, and needs to know which address is silent.
 const LOGIN: Duration = Duration::from_secs(20);
 
-/// Looks at a pool.
+/// Examines a pool.
 ///
 /// # Errors
 /// Why there is nothing to see, or that it took too long.

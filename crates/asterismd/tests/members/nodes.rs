@@ -205,7 +205,7 @@ impl Nodes {
         self.call(v1::ChangeMembersRequest { change: Some(change), force: false }).await
     }
 
-    /// The cluster once it is as it shall be.
+    /// The cluster once it is as it should be.
     pub async fn status_where(
         &mut self,
         what: &str,

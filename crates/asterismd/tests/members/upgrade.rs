@@ -1,5 +1,5 @@
 //! A replica on the data of the first version, which knew no feature levels: `first_version/` is a data
-//! directory as that version's program left it, and is never made anew.
+//! directory as that version's program left it, and is never made again.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Pools behind a XAPI, from an operator's request to what is stored: a replica as a process against
+//! XAPI pools, from an operator's request to what is stored: a replica as a process against
 //! simulated pools.
 
 // Clippy takes only functions with #[test] for tests; all of this is one.
@@ -381,7 +381,7 @@ async fn a_master_that_loses_its_power_after_the_first_network_is_mended() {
     until("all is made again", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
 }
 
-/// As seen with a real pool, where each host without a running VM lost its bridge for good.
+/// As seen with a real pool, where each host without a running VM lost its bridge permanently.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_longer() {
     let agent = Arc::new(RecordingAgent::default());

@@ -68,7 +68,7 @@ impl Replica {
         self.call(v1::ListPoolsRequest::default()).await.unwrap().pools
     }
 
-    /// The pool of that name, once it is as it shall be.
+    /// The pool of that name, once it is as it should be.
     pub async fn pool_where(
         &mut self,
         name: &str,
@@ -104,7 +104,7 @@ impl Replica {
         }
     }
 
-    /// Waits for what a pool shall show.
+    /// Waits for what a pool should show.
     pub async fn until(&self, what: &str, holds: impl Fn() -> bool) {
         let deadline = Instant::now() + PATIENCE;
         while !holds() {

@@ -84,7 +84,7 @@ fn trust(observed: &ObservedPool, known: Option<&PoolAuthority>) -> Trust {
     match observed.authority {
         ObservedAuthority::Unknown => Trust::Unknown,
         ObservedAuthority::Absent => Trust::Nobody,
-        // By its name alone, which is that of any.
+        // Only the file's name is known, and every controller's CA has that name.
         ObservedAuthority::Installed if installed.is_none() => {
             let is_former =
                 known.is_some_and(|known| observed.own_authority.is_some_and(|own| own != known.ours));

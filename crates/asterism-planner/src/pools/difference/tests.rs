@@ -57,7 +57,7 @@ impl Story {
         self.pool.shows.networks.values_mut().next().unwrap()
     }
 
-    /// What is asked for after an edit, and how often something is called until nothing is.
+    /// Checks the calls after an edit, and how many are needed until nothing differs.
     fn check(mut self, expected: Expect) {
         let found = self.difference();
         let before = self.pool.done.len();
@@ -338,7 +338,8 @@ impl Story {
     }
 }
 
-/// Seen with a real pool: hosts lost the network for good, and VMs could neither start nor go there.
+/// With a real pool, hosts lost the network permanently, and VMs could neither start on them nor migrate to
+/// them.
 #[test]
 fn tunnels_stay_where_the_pool_has_moved_them() {
     let mut story = Story::settled(CARRYING);
@@ -443,7 +444,7 @@ fn an_adopted_network_is_hidden_from_the_plugin_and_given_back_when_it_is_releas
     story.settle();
     assert_eq!(hides(&story), 1, "{:?}", story.pool.done);
     assert!(!story.network().is_plugins);
-    // By a version that did not know better.
+    // An older version left this key.
     story.network().is_plugins = true;
     let earlier = state(&format!("{POOL}{adopted}"));
     let now = std::mem::replace(&mut story.state, earlier);

@@ -14,12 +14,12 @@ pub fn protection(observed: &ObservedPool, tunnel: &ObservedTunnel) -> Option<Po
     observed.protection.filter(|_| tunnel.is_attached)
 }
 
-/// Where a host's tunnels go out.
+/// The PIF that carries a host's tunnels.
 enum Carrier<'a> {
-    /// By its PIF on the transport that is wanted.
+    /// The PIF on the wanted transport.
     Wanted(&'a ObservedTransport),
-    /// By another one, which has the address now: a bond takes over that of its first NIC, and gives it back
-    /// when it is undone. XAPI moves the tunnels along.
+    /// Another PIF that has the address now. A bond takes the address of its first NIC, and returns it when
+    /// the bond is destroyed. XAPI moves the tunnels with the address.
     Moved(&'a TransportName, &'a ObservedTransport),
     Nowhere,
 }
@@ -46,7 +46,7 @@ impl<'a> Differ<'a> {
         }
     }
 
-    /// Says which networks the pool has moved to another transport, and how to have that for good.
+    /// Reports networks that the pool has moved to another transport, and how to make this permanent.
     pub(super) fn report_moves(&mut self) {
         let pool = self.state.pool_label(self.target.pool);
         for (id, wanted) in &self.target.networks {
@@ -115,7 +115,7 @@ impl<'a> Differ<'a> {
             is_on(&wanted.transport) || matches!(carrier, Carrier::Moved(transport, _) if is_on(transport));
         if tunnel.protocol != Some(wanted.protocol) || !is_in_place {
             match carrier {
-                // With the tunnel the host would lose the network, and could get it back nowhere.
+                // Destroying the tunnel would remove the network from the host, with no replacement.
                 Carrier::Nowhere => self.miss_transport(wanted, uuid),
                 Carrier::Wanted(_) | Carrier::Moved(..) if host.is_live => {
                     match protection(self.observed, tunnel) {

@@ -36,7 +36,7 @@ fn ready() -> (Lane, FakeHost) {
     (lane, host)
 }
 
-/// [`ready`] with a transaction under way.
+/// [`ready`] with a transaction in progress.
 fn in_flight() -> (Lane, FakeHost, Fence) {
     let (mut lane, host) = ready();
     let target = HostTarget { host: HostId(1), revision: 10, bridges: Default::default() };
@@ -168,8 +168,7 @@ fn a_refused_transaction_is_tried_again_after_a_pause_that_grows() {
 
 #[test]
 fn a_later_leaders_fence_is_never_written_upon() {
-    // Our transaction was refused for its own sake; before we hear of it, a later leader has claimed the
-    // host.
+    // The host rejected our transaction, and a later leader claims the host before the answer arrives.
     let (mut lane, mut host, sent) = in_flight();
     host.claim(fence(6, 1));
     observe(&mut lane, &host);

@@ -297,7 +297,7 @@ fn hosts_are_not_taken_for_disabled_while_their_xapi_starts() {
     story.wait(STARTING);
     assert_eq!(story.state.revision(), revision);
 
-    // Maintenance is known at once over a session that stands, and in the end over a new one too.
+    // An established session shows maintenance at once, and a new session after a delay.
     story.show(Some(disabled.clone()));
     assert_eq!(is_enabled(&story), [false, true]);
     story.show(Some(enabled));

@@ -94,7 +94,7 @@ fn a_failure_is_over_when_nothing_is_asked_for_any_more() {
 fn certificates_are_copied_though_the_pool_is_busy_or_refuses_at_first() {
     let mut story = Story::of(CARRYING);
     story.settle_and_save();
-    // Something else is under way when the hosts turn out to be deaf.
+    // Another call is in progress when the hosts turn out to lack our CA.
     story.ask("update n mtu=1300");
     story.show(None);
     story.wait(DEAF);

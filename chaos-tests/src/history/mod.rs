@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn what_overlaps_may_come_in_either_order() {
+    fn concurrent_operations_may_take_effect_in_either_order() {
         assert_eq!(order(vec![done(0, 10, 7, true), done(5, 20, 6, true)]), Ok(()));
     }
 

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_must_show_what_was_told_before_and_not_taken_back_meanwhile() {
+    fn a_read_must_show_acknowledged_changes_that_were_not_undone() {
         let mut names = Names::default();
         names.acknowledged("a".into());
         names.acknowledged("b".into());

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_value_after_a_new_one_is_told() {
+    fn an_old_value_after_a_new_one_is_reported() {
         let mut register = Register::new(7);
         register.wrote(8, 10, Some(20));
         register.read(7, 30, 40);

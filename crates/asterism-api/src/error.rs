@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn not_leader_tells_whom_to_ask() {
+    fn not_leader_names_the_node_to_ask() {
         let error = ApiError::NotLeader { leader: Some((NodeId(2), "10.0.0.2:7400".into())) };
         let failure = Failure::from_status(&error.into());
         assert_eq!(failure.leader.as_deref(), Some("10.0.0.2:7400"));

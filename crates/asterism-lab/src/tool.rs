@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failing_program_is_quoted_with_what_it_said() {
+    fn the_error_of_a_failing_program_quotes_its_output() {
         let error = Tool::new("ls").arg("/nowhere/at/all").run("looking").unwrap_err();
         let text = error.to_string();
         assert!(text.starts_with("looking: `ls /nowhere/at/all` ended with exit status: 2"), "{text}");

@@ -104,7 +104,7 @@ fn a_vm_that_is_not_found_costs_the_others_no_probe() {
 }
 
 #[test]
-fn a_broadcast_comes_once_to_each_in_a_star_and_a_ring_is_called_a_storm() {
+fn a_star_delivers_a_broadcast_once_and_a_loop_is_reported_as_a_storm() {
     in_sandbox!(
         || {
             let lab = star()?;
@@ -133,7 +133,7 @@ fn a_broadcast_comes_once_to_each_in_a_star_and_a_ring_is_called_a_storm() {
 }
 
 #[test]
-fn a_stranger_with_the_right_vni_reaches_nobody() {
+fn an_intruder_with_the_right_vni_reaches_nobody() {
     in_sandbox!(
         || {
             let lab = star()?;

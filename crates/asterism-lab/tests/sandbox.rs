@@ -224,7 +224,7 @@ fn an_ordinary_user_may_do_all_that_the_laboratory_needs() {
 }
 
 #[test]
-fn an_ordinary_user_without_tun_is_told_what_to_do() {
+fn an_ordinary_user_without_tun_gets_instructions() {
     let Some(output) = as_nobody("600") else { return };
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success());

@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_for_all_addresses_reaches_nobody() {
+    fn wildcard_addresses_are_not_reachable() {
         for text in ["0.0.0.0:7400", "[::]:7400", "[ff02::1]:7400"] {
             assert!(text.parse::<HostPort>().is_ok());
             assert!(HostPort::reachable(text).unwrap_err().to_string().contains("reaches nobody"));

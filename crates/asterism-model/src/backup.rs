@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_one_is_told_from_a_damaged_one() {
+    fn a_newer_format_is_distinguished_from_damage() {
         let text = String::from_utf8(sample().encode()).unwrap().replacen("snapshot 1", "snapshot 2", 1);
         let error = Backup::decode(text.as_bytes()).unwrap_err();
         assert_eq!(error.to_string(), "it has format 2, and this program reads up to 1: use a newer version");

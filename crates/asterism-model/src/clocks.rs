@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn the_majority_is_believed_whoever_compares() {
+    fn every_node_accepts_the_majoritys_clock() {
         assert_eq!(compare(&[0, 20, -30], 3), Some((0, vec![])));
         assert_eq!(compare(&[0, 20 * DAY, 40], 3), Some((40, vec![2])));
         assert_eq!(compare(&[0, -20 * DAY, 40 - 20 * DAY], 3), Some((40 - 20 * DAY, vec![1])));
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_that_agrees_nobody_is_wrong() {
+    fn without_an_agreeing_majority_no_clock_counts_as_wrong() {
         assert_eq!(compare(&[0, DAY], 3), None);
         assert_eq!(compare(&[0, DAY, -DAY], 3), None);
         assert_eq!(compare(&[0, 5], 4), None);

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn what_reaches_nobody_is_refused() {
+    fn unreachable_addresses_are_refused() {
         for bad in ["10.0.0.1", "tcp:host", "tcp:0.0.0.0", "tcp:10.0.0.1:0", "unix:db.sock", "udp:10.0.0.1"] {
             assert!(bad.parse::<OvsdbEndpoint>().is_err(), "{bad}");
         }

@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn old_versions_are_told_by_what_they_lack() {
+    fn old_versions_are_reported_with_their_missing_features() {
         assert_eq!(OvsVersion(2, 13).shortcomings(), None);
         assert_eq!(OvsVersion(2, 12).shortcomings().unwrap(), "older than 2.13: not tested");
         let oldest = OvsVersion(2, 5).shortcomings().unwrap();

@@ -458,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tunnels_name_tells_its_peer() {
+    fn a_tunnels_name_identifies_its_peer() {
         assert_eq!(tunnel_peer(NetworkId(1), "at1-z"), Some(HostId(35)));
         for other in ["at2-z", "at1-Z", "at1-0z", "at1-+z", "at1-", "at01-z", "vxlan0"] {
             assert_eq!(tunnel_peer(NetworkId(1), other), None, "{other}");

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_object_is_refused_and_nothing_is_read_after_it() {
+    fn json_other_than_an_object_is_refused_and_ends_the_stream() {
         let mut codec = Codec::new(Limits::default());
         codec.feed(b"[1]{}");
         assert_eq!(codec.next_message(), Err(CodecError::NoObject { byte: b'[' }));

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_message_is_refused() {
+    fn a_malformed_message_is_refused() {
         for bad in
             [json!([]), json!({}), json!({"id": 1}), json!({"id": null, "result": 1}), json!({"method": 1})]
         {

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_value_is_refused() {
+    fn a_malformed_value_is_refused() {
         let bad = [
             json!(null),
             json!({}),

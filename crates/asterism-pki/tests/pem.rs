@@ -67,7 +67,7 @@ fn how_a_file_was_saved_does_not_matter() {
 }
 
 #[test]
-fn a_key_with_a_passphrase_is_told_from_a_damaged_one() {
+fn an_encrypted_key_is_distinguished_from_a_damaged_one() {
     let key = ec();
     let cipher = Cipher::aes_256_cbc();
     let traditional = key.private_key_to_pem_passphrase(cipher, b"x").unwrap();
@@ -81,7 +81,7 @@ fn a_key_with_a_passphrase_is_told_from_a_damaged_one() {
 }
 
 #[test]
-fn what_is_wrong_with_a_file_is_told_with_its_line_and_without_the_key() {
+fn a_file_error_names_the_line_but_not_the_key() {
     let pkcs8 = text(PKey::from_ec_key(ec()).unwrap().private_key_to_pem_pkcs8().unwrap());
     let secret = pkcs8.lines().nth(1).unwrap().to_owned();
     let utf16: Vec<u8> = pkcs8.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -137,7 +137,7 @@ fn an_authority_made_with_openssl_issues_whatever_form_its_key_has() {
 }
 
 #[test]
-fn a_secret_that_others_can_read_is_told_with_two_ways_out() {
+fn a_secret_that_others_can_read_is_reported_with_two_fixes() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("node.key");
     fs::write(&path, "").unwrap();

@@ -19,7 +19,7 @@ use support::{
 };
 
 #[tokio::test]
-async fn what_is_committed_is_seen_by_a_linearizable_read_on_every_node() {
+async fn a_linearizable_read_on_any_node_sees_committed_entries() {
     let cluster = Cluster::new(3).await;
     let proposed = cluster.commit(add_pool("p")).await;
     assert!(is_applied(&proposed.reply));
@@ -42,7 +42,7 @@ async fn a_follower_names_the_leader_instead_of_proposing() {
 }
 
 #[tokio::test]
-async fn what_is_applied_is_told_to_those_who_watch() {
+async fn watchers_are_notified_of_applied_entries() {
     let cluster = Cluster::new(1).await;
     let mut applied = cluster.replica(1).watch_applied();
     let proposed = cluster.commit(add_pool("p")).await;

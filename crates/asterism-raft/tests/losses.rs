@@ -64,7 +64,7 @@ fn position(index: u64) -> Position {
 }
 
 #[tokio::test]
-async fn a_leader_whose_disk_went_back_votes_for_nobody_who_lacks_what_it_had() {
+async fn a_leader_with_a_reverted_disk_votes_for_no_node_that_lacks_its_former_entries() {
     let (disks, now) = ([1, 2].map(|_| Arc::new(SimLog::default())), Arc::default());
     let (leader, follower) = (start(1, &disks[0], &now).await, start(2, &disks[1], &now).await);
     leader.append_up_to(3);
@@ -116,7 +116,7 @@ async fn a_message_from_before_the_last_start_is_no_sign_of_a_second_process() {
 }
 
 #[tokio::test]
-async fn a_node_that_lost_data_tells_of_that_and_judges_nobody() {
+async fn a_node_that_lost_data_reports_it_and_judges_no_peer() {
     let (disks, now) = ([1, 2].map(|_| Arc::new(SimLog::default())), Arc::default());
     let (lost, other) = (start(1, &disks[0], &now).await, start(2, &disks[1], &now).await);
     lost.hears(&other).await.unwrap();

@@ -113,7 +113,7 @@ async fn a_voter_that_is_demoted_still_follows() {
 }
 
 #[tokio::test]
-async fn a_removed_node_that_goes_on_is_refused_and_disturbs_nobody() {
+async fn a_removed_node_that_keeps_running_is_refused_and_disturbs_no_member() {
     let cluster = some_of(3, 3).await;
     let leader = cluster.leader().await;
     let gone = (1..=3).find(|node| *node != leader).unwrap();

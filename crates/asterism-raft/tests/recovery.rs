@@ -184,7 +184,7 @@ fn slow(disk: &Arc<SimLog>) -> (LogStore, Sender<()>) {
 }
 
 #[test]
-fn what_waits_for_its_sync_is_acknowledged_only_after_it_and_lost_from_the_end() {
+fn unsynced_entries_are_not_acknowledged_and_are_lost_from_the_end() {
     for kept in 0..=5 {
         let disk = Arc::new(SimLog::default());
         let (log, word) = slow(&disk);
@@ -206,7 +206,7 @@ fn what_waits_for_its_sync_is_acknowledged_only_after_it_and_lost_from_the_end()
 }
 
 #[test]
-fn a_vote_is_not_told_before_it_is_durable() {
+fn a_vote_is_not_sent_before_it_is_durable() {
     let disk = Arc::new(SimLog::default());
     let (log, word) = slow(&disk);
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
@@ -235,7 +235,7 @@ fn what_is_known_to_be_committed_may_be_lost_and_nothing_else() {
 }
 
 #[test]
-fn a_record_damaged_at_run_time_ends_the_log_for_good() {
+fn a_record_damaged_at_run_time_ends_the_log_permanently() {
     let disk = Arc::new(SimLog::default());
     let entries = (0..10).map(|index| blank(1, index)).collect();
     // What was written since the start is read from memory.
@@ -251,7 +251,7 @@ fn a_record_damaged_at_run_time_ends_the_log_for_good() {
 }
 
 #[test]
-fn a_full_disk_ends_the_log_for_good() {
+fn a_full_disk_ends_the_log_permanently() {
     let disk = Arc::new(SimLog::default());
     let failure = Failure::default();
     let log = LogStore::open(disk.clone(), Blocking::Inline, failure.clone()).unwrap();

@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_that_share_a_label_are_told_apart() {
+    fn hosts_that_share_a_label_are_distinguished() {
         let long = "x".repeat(63);
         let named = names_of(&[("xcp", ""), ("xcp", ""), ("other", ""), (&long, ""), (&long, "")]);
         let cut = &long[..54];

@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn results_and_failures_are_told_apart() {
+    fn results_and_failures_are_distinguished() {
         let result = br#"{"jsonrpc":"2.0","result":"OpaqueRef:1","id":7}"#;
         assert_eq!(decode(result, 7), Ok(Ok(json!("OpaqueRef:1"))));
         let refused =

@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sealed_opens_with_the_same_key_for_the_same_owner() {
+    fn a_sealed_secret_opens_with_the_same_key_and_owner() {
         for text in ["", "hunter2", "pässwörd with spaces"] {
             assert_eq!(ring(&[1]).open(POOL, &sealed(text)).unwrap(), Secret::new(text));
             assert_eq!(ring(&[2, 1, 3]).open(POOL, &sealed(text)).unwrap(), Secret::new(text));
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sealed_anew_keeps_its_nonce_and_opens_with_the_other_key() {
+    fn a_resealed_secret_keeps_its_nonce_and_opens_with_the_new_key() {
         let before = sealed("hunter2");
         let after = key(2).reseal(POOL, &before, &Secret::new("hunter2")).unwrap();
         assert_eq!(after.sealed[..2 * NONCE], before.sealed[..2 * NONCE]);

@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_start_refuses_is_told_in_the_same_words() {
+    fn check_and_startup_refuse_with_the_same_messages() {
         let dir = files();
         fs::write(dir.path().join("file"), "").unwrap();
         for (from, to, told) in [
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_is_wrong_is_told_at_once() {
+    fn all_problems_are_reported_at_once() {
         let dir = files();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let listen = listener.local_addr().unwrap().to_string();
@@ -255,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_that_no_replica_accepts_is_told_with_the_reason() {
+    fn a_certificate_that_no_replica_accepts_is_reported_with_the_reason() {
         let dir = files();
         let config = load(dir.path(), "1", "1");
         for (now, told) in [

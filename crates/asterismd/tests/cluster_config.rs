@@ -39,7 +39,7 @@ fn the_examples_are_valid_with_the_certificates_that_a_cluster_starts_with() {
 }
 
 #[test]
-fn what_stands_in_a_comment_is_the_default() {
+fn commented_values_are_the_defaults() {
     let dir = cluster_config();
     let example = dir.path().join("node1.toml");
     let text = fs::read_to_string(&example).unwrap();

@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_synced_stays_and_of_the_rest_a_beginning() {
+    fn synced_data_and_a_prefix_of_the_rest_survive() {
         let mut lengths = BTreeSet::new();
         for seed in 0..200 {
             let (mut storage, file) = with_file();

@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_switch_tells_for_how_long_it_did_not_run() {
+    fn a_switch_reports_for_how_long_it_did_not_run() {
         let line = "2026-12-18T04:15:50.122Z|00034|bfd(monitor6)|INFO|at1-3: long delay of 433ms (expected 100ms) sending \
                     BFD control message";
         assert_eq!(parse(line), Some((1_797_567_350_122, 433)));

@@ -309,7 +309,7 @@ fn nothing_is_adopted_without_a_yes() {
 }
 
 #[test]
-fn a_slash_tells_a_host_from_a_network() {
+fn a_slash_distinguishes_a_host_from_a_network() {
     let subject = |words: &str| match parse(words) {
         Noun::Explain(explain) => explain.request().0.subject.unwrap(),
         other => panic!("{other:?}"),

@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_does_not_make_what_a_replica_said_forgotten() {
+    fn a_silent_replica_keeps_its_last_report() {
         let said = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
         let attempt =
             |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };

@@ -171,7 +171,7 @@ async fn a_refusal_is_final_and_the_next_write_goes_on() {
 
 /// A node that waits to join refuses requests that the cluster would carry out, so its refusal is not final.
 #[tokio::test]
-async fn a_node_that_waits_to_join_is_passed_over_and_no_cluster_at_all_is_told_at_once() {
+async fn a_node_that_waits_to_join_is_passed_over_and_no_cluster_at_all_is_reported_at_once() {
     let cluster = FakeCluster::start(2).await;
     let mut client = Client::new(cluster.config()).unwrap();
     cluster.replicas[0].fail([Fault::NoCluster]);
@@ -184,7 +184,7 @@ async fn a_node_that_waits_to_join_is_passed_over_and_no_cluster_at_all_is_told_
 }
 
 #[tokio::test]
-async fn what_a_replica_does_not_permit_is_final() {
+async fn a_permission_error_is_not_retried() {
     let cluster = FakeCluster::start(2).await;
     cluster.replicas[0].fail([Fault::NotPermitted]);
     let mut client = Client::new(cluster.config()).unwrap();

@@ -72,7 +72,7 @@ async fn a_certificate_for_another_name_is_no_replicas() {
 }
 
 #[tokio::test]
-async fn a_client_of_another_authority_is_told_so() {
+async fn a_client_of_another_ca_gets_an_explanation() {
     let (ours, theirs) = (Authority::new(), Authority::new());
     let cluster = FakeCluster::start_with(1, Some(ours.server(SERVER_NAME))).await;
     let failure = list_pools(&cluster, security(&ours, &theirs)).await.unwrap_err();

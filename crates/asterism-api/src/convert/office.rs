@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_has_the_offices_that_it_holds_or_is_to_hold() {
+    fn a_host_lists_its_current_and_future_roles() {
         let state = lab();
         let of = |host: &str| {
             let label: HostRef = format!("p/{host}").parse().unwrap();

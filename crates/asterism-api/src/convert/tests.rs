@@ -282,7 +282,7 @@ fn host_message() -> v1::AddHost {
 }
 
 #[test]
-fn what_is_left_out_has_its_default() {
+fn omitted_values_have_defaults() {
     let request = v1::WriteRequest {
         request_id: None,
         operation: Some(v1::write_request::Operation::AddHost(host_message())),

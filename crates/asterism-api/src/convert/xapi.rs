@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_malformed_is_named() {
+    fn malformed_input_is_named() {
         let with = |by| v1::XapiAccess { trust: Some(v1::XapiTrust { by: Some(by) }), ..access() };
         let prints = |prints: &[&str]| {
             let sha256 = prints.iter().map(ToString::to_string).collect();

@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn each_gap_that_is_long_enough_is_told() {
+    fn each_gap_that_is_long_enough_is_reported() {
         let gaps = log("x.x...xx..").gaps((ms(0), ms(100)), ms(20));
         assert_eq!(gaps, [(ms(30), ms(30)), (ms(80), ms(20))]);
     }

@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_is_told_from_a_write_where_records_have_whole_columns() {
+    fn a_claim_is_distinguished_from_a_write_in_records_with_whole_columns() {
         let ids = |pairs: &str| format!(r#"{{"Open_vSwitch":{{"r":{{"external_ids":["map",[{pairs}]]}}}}}}"#);
         let records = [
             ids(r#"["system-id","x"]"#),

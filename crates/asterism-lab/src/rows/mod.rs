@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn what_carries_the_key_is_the_controllers_and_all_else_is_foreign() {
+    fn only_rows_with_our_key_are_ours() {
         let key = json!(["map", [["asterism-network", "7"]]]);
         let options = json!(["map", [["key", "5"], ["remote_ip", "10.20.1.2"]]]);
         let ours = row(json!({"external_ids": key, "options": options}));

@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_survives_the_wire_and_a_stranger_is_ignored() {
+    fn a_frame_round_trips_and_foreign_frames_are_ignored() {
         assert_eq!(decode(&encode(3, 70_000)), Some((3, 70_000)));
         assert_eq!(decode(b"hello"), None);
         assert_eq!(decode(b"ASTp00000000"), None);

@@ -105,14 +105,14 @@ mod tests {
     }
 
     #[test]
-    fn each_frame_once_is_as_it_shall_be() {
+    fn a_single_copy_of_each_frame_is_correct() {
         let heard = tally().since(1, |_| true);
         assert_eq!((heard.expected, heard.heard, heard.twice, heard.strange), (6, 3, 0, 0));
         assert_eq!(heard.worst, None);
     }
 
     #[test]
-    fn a_second_copy_and_a_stranger_are_counted() {
+    fn duplicates_and_foreign_frames_are_counted() {
         let mut tally = tally();
         tally.heard(1, 0, 2);
         tally.heard(2, 0, 3);

@@ -52,7 +52,7 @@ fn rows_of_others_are_untouched_while_networks_come_are_rewired_and_go() {
 }
 
 #[test]
-fn networks_with_equal_addresses_do_not_hear_one_another_nor_a_stranger_with_the_right_vni() {
+fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_the_right_vni() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         for network in ["blue", "green"] {

@@ -5,7 +5,7 @@ use asterism_lab::{BridgeRef, Daemons, HostName, TRANSPORT, wait};
 use crate::stage::{self, CALM, PATIENCE, end_to_end};
 
 #[test]
-fn a_mute_host_and_a_frozen_one_keep_nobody_waiting_and_the_frozen_one_is_brought_to_target_on_its_return() {
+fn silent_and_frozen_hosts_block_no_other_and_the_frozen_one_catches_up() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         let mute = lab.add_mute_host(1)?.name();

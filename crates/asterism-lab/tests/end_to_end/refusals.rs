@@ -67,7 +67,7 @@ const CASES: &[Case] = &[
 ];
 
 #[test]
-fn bad_input_is_told_what_is_wrong_and_what_would_be_valid_and_changes_nothing() {
+fn bad_input_is_refused_with_the_valid_values_and_changes_nothing() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 1)?;
         lab.asterctl_ok(&["pool", "add", "idle"])?;

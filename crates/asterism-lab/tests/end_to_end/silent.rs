@@ -9,7 +9,7 @@ const NETWORK: &str = "blue";
 
 /// Both others knew it behind the tunnel between center and leaf, by which the leaf does not send any more.
 #[test]
-fn it_is_reached_after_its_hosts_switch_has_started_anew_and_sends_by_another_uplink() {
+fn it_is_reached_after_its_hosts_switch_has_started_again_and_sends_by_another_uplink() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         let id = stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;

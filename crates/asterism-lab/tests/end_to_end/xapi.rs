@@ -314,7 +314,7 @@ fn a_vm_moves_within_its_pool_and_to_others() {
 }
 
 #[test]
-fn what_is_done_behind_our_back_is_made_good() {
+fn external_changes_are_repaired() {
     end_to_end!(|| {
         let lab = cluster()?;
         let probe = stage::probe(&lab)?;

@@ -23,7 +23,7 @@ fn check(text: &str, expected: Expect) {
 }
 
 #[test]
-fn a_change_is_kept_with_who_asked_and_what_came_of_it() {
+fn a_change_is_recorded_with_its_caller_and_result() {
     check(
         "
         by=root:admin@10.0.0.1 pool p0
@@ -55,7 +55,7 @@ fn a_change_is_kept_with_who_asked_and_what_came_of_it() {
 }
 
 #[test]
-fn what_the_controllers_do_by_themselves_is_not_in_the_trail() {
+fn the_controllers_own_commands_are_not_audited() {
     check(
         "init lab\nclaim c1\npool p1\nhost p1/a 10.0.0.1\nnetwork n1 p1\nadopt n1:vni=1:p1=h1:center=p1",
         expect![""],
@@ -63,7 +63,7 @@ fn what_the_controllers_do_by_themselves_is_not_in_the_trail() {
 }
 
 #[test]
-fn details_tell_the_fields_and_no_secret() {
+fn details_report_the_fields_and_no_secret() {
     let mut world = World::of("init lab");
     for line in ["pool p1", "host p1/a lan=10.0.0.1/9000", "xapi-pool x1 pin=ab"] {
         let line = format!("by=alice:operator@10.0.0.9 {line}");
@@ -76,7 +76,7 @@ fn details_tell_the_fields_and_no_secret() {
 }
 
 #[test]
-fn the_trail_is_bounded_and_its_numbers_tell_what_was_dropped() {
+fn the_trail_is_bounded_and_its_numbers_report_what_was_dropped() {
     let mut world = World::of("init lab");
     let caller = Caller { name: "x".repeat(64), role: AccessRole::Operator, from: "10.0.0.9".into() };
     let operation = Operation::RecordDenied { method: "Write".into() };

@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::check;
 
 #[test]
-fn what_is_named_changes_and_nothing_else() {
+fn only_the_named_fields_change() {
     check(
         "
         init lab

@@ -100,7 +100,7 @@ fn an_inventory_of_another_pool_or_of_a_deposed_leader_is_refused() {
 }
 
 #[test]
-fn what_cannot_be_taken_over_is_left_out_and_said() {
+fn what_cannot_be_taken_over_is_left_out_and_reported() {
     check_pool(
         "
         pool p1
@@ -158,7 +158,7 @@ fn what_cannot_be_taken_over_is_left_out_and_said() {
 }
 
 #[test]
-fn a_pool_tells_the_certificates_of_its_hosts() {
+fn a_pool_reports_the_certificates_of_its_hosts() {
     check(
         "
         init lab

@@ -227,7 +227,7 @@ fn a_move_is_asked_of_a_host_that_may_be_center_where_there_is_one() {
 }
 
 #[test]
-fn a_change_of_the_standby_is_told_and_keeps_the_centers_age() {
+fn a_change_of_the_standby_is_reported_and_keeps_the_centers_age() {
     check_moves(
         "
         @20 adopt n1:vni=5:p1=h1+h3:p2=h4:center=p1:cause=dead
@@ -256,7 +256,7 @@ fn a_change_of_the_standby_is_told_and_keeps_the_centers_age() {
 }
 
 #[test]
-fn what_was_seen_of_a_center_before_is_kept_with_the_choice_and_cut_between_characters() {
+fn evidence_is_stored_with_the_choice_and_truncated_between_characters() {
     let evidence = "é".repeat(100);
     check_moves(
         &format!(

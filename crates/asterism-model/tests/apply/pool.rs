@@ -100,7 +100,7 @@ fn authority(state: &NetworkState) -> &PoolAuthority {
 }
 
 #[test]
-fn what_a_pool_trusts_is_told_when_it_is_news() {
+fn a_pools_trust_causes_an_event_only_when_it_changes() {
     check(
         "
         init lab

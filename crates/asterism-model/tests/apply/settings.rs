@@ -88,7 +88,7 @@ fn detection_is_kept_and_changed_like_any_other_property() {
 }
 
 #[test]
-fn what_a_host_can_do_is_recorded_by_the_leader_of_the_epoch() {
+fn only_the_current_leader_records_a_hosts_abilities() {
     check(
         "
         init lab

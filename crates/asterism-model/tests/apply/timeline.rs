@@ -30,7 +30,7 @@ fn restore(world: &mut World, old: &NetworkState, members: &[u64]) -> Reply {
 }
 
 #[test]
-fn what_came_after_the_backup_is_gone_and_what_was_deleted_is_back() {
+fn a_restore_removes_later_objects_and_brings_deleted_ones_back() {
     let old = World::of(BEFORE).state;
     let mut world = with(World { state: old.clone() }, "delete n1\nnetwork n2 p1\nremove p1/a force");
     assert!(matches!(restore(&mut world, &old, &[1]), Reply::Applied { .. }));
@@ -40,7 +40,7 @@ fn what_came_after_the_backup_is_gone_and_what_was_deleted_is_back() {
 }
 
 #[test]
-fn the_epoch_is_raised_above_both_timelines_for_good() {
+fn the_epoch_is_raised_above_both_timelines_permanently() {
     let old = World::of(BEFORE).state;
     let mut world = with(World { state: old.clone() }, "claim c2\nclaim c3");
     restore(&mut world, &old, &[1]);

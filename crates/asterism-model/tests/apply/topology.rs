@@ -302,7 +302,7 @@ fn one_bad_network_refuses_the_whole_plan() {
 }
 
 #[test]
-fn what_is_gone_stands_in_the_events_with_its_id() {
+fn events_name_deleted_objects_by_id() {
     check(
         "
         init lab

@@ -225,7 +225,7 @@ fn states_of_version_1_are_read_and_written_byte_for_byte() {
 /// The audit trail keeps a refusal's sentence: two versions that put it differently would come to different
 /// states.
 #[test]
-fn refusals_of_version_1_are_told_in_the_same_words() {
+fn refusals_of_version_1_keep_their_text() {
     let mut sentences = BTreeSet::new();
     for Kept { file, .. } in STATES {
         let state: Value = serde_json::from_slice(&kept(file)).unwrap();

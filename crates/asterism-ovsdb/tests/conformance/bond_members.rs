@@ -272,7 +272,7 @@ async fn a_port_may_bear_a_label_that_is_no_interfaces_name() {
 }
 
 #[tokio::test]
-async fn a_drained_tunnel_is_told_to_its_peer_and_undrained_in_place() {
+async fn a_drained_tunnel_signals_its_peer_and_is_undrained_in_place() {
     let (server, session) = server_with(&[("au7", &[2])]).await;
     for (is_drained, shows) in [(true, "cpath_down=\"true\""), (false, "")] {
         let before = shown(&session);

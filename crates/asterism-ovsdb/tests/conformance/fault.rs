@@ -80,7 +80,7 @@ async fn a_host_that_stays_frozen_loses_its_session_and_gets_it_back() {
 }
 
 #[tokio::test]
-async fn what_was_asked_of_a_session_that_dies_is_unknown() {
+async fn requests_of_a_dead_session_have_an_unknown_outcome() {
     let mut server = Server::start();
     let session = claimed(server.endpoint(), &config()).await;
     server.freeze();
@@ -127,7 +127,7 @@ async fn a_host_that_is_killed_and_restarted_is_seen_again() {
 }
 
 #[tokio::test]
-async fn a_host_that_comes_back_empty_is_noticed_and_must_be_claimed_anew() {
+async fn a_host_that_comes_back_empty_is_noticed_and_must_be_claimed_again() {
     let mut server = Server::start();
     let session = claimed(server.endpoint(), &config()).await;
     session.transact(add_bridge(bridge(7, &[2])), fence(1, 1)).await;

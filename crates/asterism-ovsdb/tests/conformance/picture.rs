@@ -182,7 +182,7 @@ async fn removals_and_cleared_columns_are_seen() {
 }
 
 #[tokio::test]
-async fn what_bfd_says_is_told_apart() {
+async fn bfd_states_are_distinguished() {
     let server = Server::start();
     edit(&server, EDITS);
     let session = open(server.endpoint(), &config());

@@ -65,7 +65,7 @@ async fn what_is_the_pools_is_neither_removed_nor_given_to_another_network() {
 
 /// XAPI tells a VM's interface the network's MTU, and not the emulated device that stands in for it.
 #[tokio::test]
-async fn the_mtu_of_a_vms_interface_is_told_and_not_that_of_its_stand_in() {
+async fn the_mtu_of_a_vms_interface_is_reported_and_not_that_of_its_stand_in() {
     let server = Server::start();
     let session = claimed(server.endpoint(), &config()).await;
     server.vsctl(PLUG);

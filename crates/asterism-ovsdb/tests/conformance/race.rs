@@ -114,7 +114,7 @@ async fn a_bridge_that_vanished_takes_no_half_of_a_transaction_with_it() {
 }
 
 #[tokio::test]
-async fn a_bridge_that_was_made_anew_is_another_one() {
+async fn a_recreated_bridge_is_a_different_bridge() {
     let server = server().await;
     let look = Look::at(&server).await;
     let made =
@@ -202,7 +202,7 @@ async fn an_interface_that_is_gone_is_not_changed() {
 }
 
 #[tokio::test]
-async fn a_fence_raised_at_the_last_moment_is_told_from_other_failures() {
+async fn a_fence_raised_at_the_last_moment_is_distinguished_from_other_failures() {
     let server = server().await;
     let look = Look::at(&server).await;
     let made =

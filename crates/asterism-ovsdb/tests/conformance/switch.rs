@@ -69,7 +69,7 @@ fn device(server: &Server, interface: &str) -> u32 {
 }
 
 #[tokio::test]
-async fn an_interface_that_moves_is_made_anew_in_its_new_port_and_others_stay() {
+async fn an_interface_that_moves_is_made_again_in_its_new_port_and_others_stay() {
     let (server, session) = server_with(&[("au7", &[2, 3]), ("at7-4", &[4])]).await;
     let switch = Switch::start(&server);
     let [stays, other, moves] = ["at7-2", "at7-4", "at7-3"].map(|name| device(&server, name));
@@ -148,7 +148,7 @@ fn end(seen: &ObservedHost, network: u32) -> &ObservedInterface {
 }
 
 #[tokio::test]
-async fn the_end_that_is_told_shows_a_drained_path_and_the_end_that_tells_shows_it_up() {
+async fn only_the_receiving_end_shows_a_drained_path_as_drained() {
     let server = Server::start();
     // Two bridges with a patch between them, which carries BFD as a tunnel does.
     for (network, peer) in [(7, 8), (8, 7)] {

@@ -224,7 +224,7 @@ fn a_plan_of_both_uplinks_adds_to_what_was_taken_over() {
 }
 
 #[test]
-fn an_end_that_leads_nowhere_goes_last_and_a_lost_mark_is_told() {
+fn an_end_that_leads_nowhere_goes_last_and_a_lost_mark_is_reported() {
     let mut place = Place::of(TWO_POOLS, "1>2 2>1 2>3 3>2 2>4 4>2 2>5 5>2 3>1");
     for bridge in place.hosts.get_mut(&HostId(1)).unwrap().pool_bridges.values_mut() {
         bridge.ports.values_mut().for_each(|port| port.is_marked = false);
@@ -241,7 +241,7 @@ fn an_end_that_leads_nowhere_goes_last_and_a_lost_mark_is_told() {
 }
 
 #[test]
-fn what_is_no_star_is_refused_by_its_links() {
+fn a_topology_other_than_a_star_is_refused_with_its_links() {
     let found = Place::of(TWO_POOLS, "1>2 2>1 3>4 4>3 4>5 5>4").find();
     assert!(found[0].spec.is_none());
     assert!(

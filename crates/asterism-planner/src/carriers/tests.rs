@@ -58,7 +58,7 @@ fn two_hosts_have_one_carrier_for_each_kind_however_many_networks_need_it() {
 }
 
 #[test]
-fn hosts_with_certificates_are_told_one_anothers_names() {
+fn hosts_with_certificates_get_their_peers_names() {
     let world = state(&format!(
         "{HOSTS}
          guard h1 present certificate=hv-a
@@ -253,7 +253,7 @@ fn watch(world: &mut World, seconds: u64) -> Vec<String> {
 }
 
 #[test]
-fn the_carriers_of_a_way_that_carries_nothing_are_made_anew() {
+fn the_carriers_of_a_dead_path_are_recreated() {
     let mut world = encrypted();
     world.set_link_cut(HostId(1), HostId(2), true);
     world.deliver_all();

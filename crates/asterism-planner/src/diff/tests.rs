@@ -117,7 +117,7 @@ fn a_host_that_has_everything_is_left_alone() {
 }
 
 #[test]
-fn what_bfd_and_the_switch_say_is_no_difference() {
+fn status_columns_are_no_difference() {
     check(
         |rows| {
             interface(rows, "at1-2").bfd_state = BfdState::Up;
@@ -204,7 +204,7 @@ fn the_kernels_datapath_may_be_left_out() {
 }
 
 #[test]
-fn what_was_deleted_by_hand_is_added_again() {
+fn rows_deleted_by_hand_are_added_again() {
     check(
         |rows| {
             take_port(rows, "at1-3");

@@ -127,7 +127,7 @@ fn a_way_that_was_lost_long_before_the_session_says_nothing_of_it() {
 }
 
 #[test]
-fn a_host_on_which_nobody_has_a_word_is_dead_after_silence() {
+fn a_host_without_tunnel_reports_is_dead_after_the_silence_timeout() {
     let silent = "
         h1 lost 4000
         h9 up 0";
@@ -218,7 +218,7 @@ fn cut_at(at: u64, before: impl Fn(&mut BTreeMap<HostId, HostEvidence>)) -> Opti
 }
 
 #[test]
-fn who_came_back_by_itself_before_is_given_up_later_each_time() {
+fn a_flapping_host_is_declared_dead_later_each_time() {
     let flapping = |times: u64| {
         move |hosts: &mut BTreeMap<HostId, HostEvidence>| {
             let h1 = hosts.get_mut(&HostId(1)).unwrap();
@@ -232,7 +232,7 @@ fn who_came_back_by_itself_before_is_given_up_later_each_time() {
 }
 
 #[test]
-fn who_is_lost_to_a_peer_with_new_carriers_may_only_wait_for_its_ipsec_daemon() {
+fn a_host_lost_after_new_carriers_may_be_waiting_for_its_ipsec_daemon() {
     let peer_has_new_carriers = |hosts: &mut BTreeMap<HostId, HostEvidence>| {
         hosts.get_mut(&HostId(3)).unwrap().agreeing_since = Some(Tick(3000));
     };
@@ -308,7 +308,7 @@ const DARK_BESIDE_A_FROZEN_ONE: &str = "
     h4 up 0: h1 down 4310, h2 up 100";
 
 #[test]
-fn a_host_that_hangs_does_not_outweigh_those_who_speak() {
+fn a_hanging_host_does_not_outweigh_hosts_that_answer() {
     check(
         DARK_BESIDE_A_FROZEN_ONE,
         5310,

@@ -66,7 +66,7 @@ fn a_leaf_whose_answer_is_awaited_has_one_uplink_or_the_other() {
 }
 
 #[test]
-fn a_port_whose_other_end_is_not_there_closes_no_ring() {
+fn a_port_whose_other_end_is_not_there_closes_no_loop() {
     let ledger = ledger(&[(1, &[2]), (2, &[1]), (3, &[])]);
     check(&ledger, 3, &[(1, Want::Link), (2, Want::Link)], &[]);
 }
@@ -79,7 +79,7 @@ fn a_third_center_is_not_tunnelled_to_two_hosts_that_may_be_linked() {
 }
 
 #[test]
-fn a_host_of_which_nothing_is_known_may_be_linked_to_all_who_have_a_port_to_it() {
+fn an_unknown_host_may_be_linked_to_every_host_with_a_port_to_it() {
     let ledger = ledger(&[(2, &[1, 3]), (3, &[2])]);
     check(&ledger, 3, &[(2, Want::Keep), (1, Want::Prepare)], &[1]);
 }
@@ -92,7 +92,7 @@ fn two_hosts_of_which_nothing_is_known_may_be_linked_to_one_another() {
 }
 
 #[test]
-fn what_is_there_and_works_is_never_taken_back() {
+fn a_working_tunnel_is_never_withheld() {
     // Right after a leader change nothing is known of 2, 3 and 4.
     let ledger = ledger(&[(1, &[2, 3, 4]), (5, &[1])]);
     let held = [(2, Want::Keep), (3, Want::Keep), (4, Want::Keep)];
@@ -133,7 +133,7 @@ fn other_networks_are_no_concern() {
 }
 
 #[test]
-fn learning_tells_where_it_makes_a_difference() {
+fn learning_returns_the_affected_networks() {
     let mut ledger = Ledger::default();
     let mut learn = |peers| ledger.learn(h(1), Certainty::Switch, [&ports(peers)]);
     assert_eq!(learn(&[2]), Scope::All, "anything was possible before");
@@ -149,7 +149,7 @@ fn learning_tells_where_it_makes_a_difference() {
 /// Found by the simulation: 3 has an earlier database again, in which it was center, and 1 does not answer
 /// since it was.
 #[test]
-fn a_ring_that_nobody_decided_on_is_opened() {
+fn a_loop_that_no_leader_created_is_opened() {
     let mut ledger = ledger(&[(1, &[2, 3]), (2, &[1, 3]), (3, &[1, 2]), (4, &[3])]);
     let wants = [(2, Want::Keep), (4, Want::Keep), (1, Want::Spare)];
     check(&ledger, 3, &wants, &[1]);

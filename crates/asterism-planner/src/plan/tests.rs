@@ -165,7 +165,7 @@ fn a_disabled_center_makes_its_successor_ready_before_it_hands_over() {
 }
 
 #[test]
-fn a_disabled_center_stays_where_nobody_else_is_able() {
+fn a_drained_center_stays_if_no_other_host_is_eligible() {
     check(
         &settled("disable p1/a\ndisable p1/b"),
         "",

@@ -160,7 +160,7 @@ mod tests {
     /// removed and added again meanwhile. When it is back, that tunnel must find no other end, or it closes a
     /// loop.
     #[test]
-    fn a_host_that_is_added_again_gets_no_tunnel_that_closes_a_ring_through_a_dead_one() {
+    fn a_host_that_is_added_again_gets_no_tunnel_that_closes_a_loop_through_a_dead_one() {
         let mut world = World::of(
             "pool p1
              host p1/a 10.0.0.1

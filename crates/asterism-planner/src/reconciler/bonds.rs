@@ -75,7 +75,7 @@ mod tests {
     /// A host hangs while it becomes standby, with its old uplink beside the new ones. It applies this change
     /// after its neighbours' roles have changed.
     #[test]
-    fn an_old_member_that_is_written_late_closes_no_ring() {
+    fn an_old_member_that_is_written_late_closes_no_loop() {
         let mut world = World::of(
             "pool p1
              host p1/a 10.0.0.1

@@ -84,7 +84,7 @@ fn a_leaf_takes_nothing_with_it() {
 }
 
 #[test]
-fn with_dual_resilience_the_switches_mend_the_death_of_any_center() {
+fn with_dual_resilience_the_switches_survive_the_death_of_any_center() {
     check(
         &dual(),
         &kill(&[1]),
@@ -249,7 +249,7 @@ fn an_election_takes_as_long_as_what_it_waits_for() {
 }
 
 #[test]
-fn an_election_hears_of_a_death_as_soon_as_bfd_tells_it() {
+fn an_election_starts_as_soon_as_bfd_reports_a_death() {
     let within = |detections: &[&str]| {
         let networks: String =
             detections.iter().map(|it| format!("\nnetwork {it} p1 p2 p3 detection={it}")).collect();
@@ -264,7 +264,7 @@ fn an_election_hears_of_a_death_as_soon_as_bfd_tells_it() {
 }
 
 #[test]
-fn what_is_dead_already_is_no_consequence() {
+fn earlier_failures_are_not_listed_as_consequences() {
     let state = dual();
     let text = "h2 lost 1000\nh1 up 0: h2 down 1000\nh4 up 0: h2 down 1000\nh5 up 0: h2 down 1000";
     let evidence = evidence_of(&state, text);

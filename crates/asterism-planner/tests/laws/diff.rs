@@ -64,7 +64,7 @@ proptest! {
     }
 
     #[test]
-    fn rows_that_are_as_they_shall_be_are_not_named((wanted, rows) in target_and_rows()) {
+    fn correct_rows_are_not_in_the_difference((wanted, rows) in target_and_rows()) {
         let after = carry_out(&rows, &diff(&wanted, &rows).diff);
         for (uuid, bridge) in &rows.bridges {
             let Some(kept) = after.bridges.get(uuid) else { continue };

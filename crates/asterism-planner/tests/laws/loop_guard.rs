@@ -289,7 +289,7 @@ impl Verb {
 
 proptest! {
     #[test]
-    fn no_order_of_events_closes_a_ring_and_what_answers_is_made_whole(
+    fn no_order_of_events_creates_a_loop_and_answering_hosts_converge(
         pools in pools(),
         is_dual in prop::bool::weighted(0.7),
         steps in collection::vec(step(), 0..150),
@@ -344,7 +344,7 @@ fn world_with_a_stalled_center() -> World {
 }
 
 #[test]
-fn ports_that_a_stalled_switch_kept_from_an_earlier_leader_close_no_ring() {
+fn ports_that_a_stalled_switch_kept_from_an_earlier_leader_close_no_loop() {
     let mut world = world_with_a_stalled_center();
     world.operate("update n0 resilience=dual");
     world.settle();

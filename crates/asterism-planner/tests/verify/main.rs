@@ -345,7 +345,7 @@ fn a_switch_that_is_too_old_is_a_note_with_what_it_lacks() {
 }
 
 #[test]
-fn pools_without_center_or_standby_are_told() {
+fn pools_without_center_or_standby_are_reported() {
     let mut world = world();
     let state = |world: &World| world.state().clone();
     for label in ["p2/e", "p2/f"] {

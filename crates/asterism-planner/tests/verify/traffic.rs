@@ -8,7 +8,7 @@ use asterism_testkit::model::state;
 use super::*;
 
 #[test]
-fn what_keeps_frames_from_vms_is_broken_though_every_tunnel_is_up() {
+fn a_network_that_blocks_vm_traffic_is_broken_though_every_tunnel_is_up() {
     let mut world = world();
     doctor(&mut world, "p1/c", |rows| {
         let ours = rows.bridges.values().flat_map(|bridge| bridge.ports.values());
@@ -72,7 +72,7 @@ fn a_tunnel_that_is_in_the_way_of_ours_is_named_with_the_error() {
 }
 
 #[test]
-fn ports_with_a_larger_mtu_than_their_network_are_told() {
+fn ports_with_a_larger_mtu_than_their_network_are_reported() {
     let mut world = world();
     let guest = |mtu| ObservedGuest { mtu: Some(mtu), ..ObservedGuest::default() };
     let guests =
@@ -102,7 +102,7 @@ fn ports_with_a_larger_mtu_than_their_network_are_told() {
 }
 
 #[test]
-fn a_protected_port_of_a_vm_is_told_where_the_uplink_is_protected() {
+fn a_protected_port_of_a_vm_is_reported_where_the_uplink_is_protected() {
     let mut world = world();
     let isolated = ObservedGuest { is_protected: true, ..ObservedGuest::default() };
     let guests = BTreeMap::from([("v1".to_owned(), isolated), ("v2".to_owned(), ObservedGuest::default())]);

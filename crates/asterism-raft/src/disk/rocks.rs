@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_handle_on_a_directory_is_told_that_it_is_in_use() {
+    fn a_second_handle_on_a_directory_is_refused_as_in_use() {
         let dir = tempfile::tempdir().unwrap();
         let _first = RocksLog::open(dir.path(), true).unwrap();
         let second = RocksLog::open(dir.path(), true).err().unwrap();

@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_record_is_told_from_a_damaged_one() {
+    fn a_newer_record_is_distinguished_from_a_damaged_one() {
         let mut bytes = encode_entry(&entry(9));
         bytes[0] = 2;
         let error = decode_entry(9, &bytes).unwrap_err();

@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_committed_goes_with_the_next_entries_or_alone_after_a_moment() {
+    async fn the_commit_index_is_sent_with_the_next_entries_or_alone_after_a_delay() {
         let together = stream::iter([message(1, &[]), message(2, &[]), message(2, &[3]), message(3, &[])]);
         assert_eq!(sent(together).await, [(2, 1), (3, 0)]);
         let slow = stream::iter([message(1, &[]), message(1, &[2])]).then(|message| async {

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_problem_is_said_once_and_its_end_once() {
+    fn a_problem_and_its_end_are_each_logged_once() {
         let notes = Notes::default();
         let node = NodeId(2);
         let said: Vec<News> =

@@ -197,21 +197,21 @@ mod tests {
     }
 
     #[test]
-    fn what_was_made_and_changed_is_one_add() {
+    fn a_creation_and_a_change_merge_into_one_add() {
         let (mut database, network) = with_network();
         database.set("network", &network, "name_label", Value::text("a"));
         assert_eq!(shown(&database.changes(&all(), 0)), ["add network"]);
     }
 
     #[test]
-    fn what_was_made_and_deleted_never_was() {
+    fn a_creation_and_a_deletion_cancel_out() {
         let (mut database, network) = with_network();
         database.destroy("network", &network);
         assert_eq!(database.changes(&all(), 0), Changes { events: vec![], generation: 0 });
     }
 
     #[test]
-    fn a_deletion_has_no_snapshot_and_reaches_also_who_never_saw_the_object() {
+    fn a_deletion_has_no_snapshot_and_reaches_clients_that_never_saw_the_object() {
         let (mut database, network) = with_network();
         let since = database.generation();
         database.destroy("network", &network);

@@ -48,7 +48,7 @@ mod tests {
     use crate::{database::Database, datamodel::Version, value::Value};
 
     #[test]
-    fn what_a_destroyed_host_leaves_behind_goes_later() {
+    fn the_objects_of_a_destroyed_host_are_removed_later() {
         let mut database = Database::new(Version::V23_4, 1);
         let metrics = database.create("host_metrics", []);
         let host = database.create("host", [("metrics", Value::text(&metrics))]);

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_call_is_not_read() {
+    fn a_malformed_call_is_not_parsed() {
         for body in
             ["", "x", "<methodCall>", "<methodCall/>", "<a/><b/>", "<methodResponse/>", "<methodCall></b>"]
         {

@@ -17,7 +17,7 @@ use super::{Client, host, pool};
 const CA: &str = "sdn-controller-ca.pem";
 
 #[test]
-fn hosts_are_told_of_the_controller_with_the_ca_that_was_installed() {
+fn hosts_get_the_controller_with_the_installed_ca() {
     let (simulator, agent) = pool();
     let mut client = Client::of(&simulator, "h1");
     agent.clear();
@@ -107,7 +107,7 @@ fn a_ca_is_installed_on_all_hosts_or_on_none() {
 }
 
 #[test]
-fn a_crashed_host_is_not_told_and_nobody_hears_of_it() {
+fn a_crashed_host_gets_no_message_and_causes_no_event() {
     let (simulator, agent) = pool();
     let mut client = Client::of(&simulator, "h1");
     simulator.set_live("h3", false);

@@ -65,7 +65,7 @@ fn injecting_answers_a_token_from_before_the_change() {
 }
 
 #[test]
-fn counts_tell_of_deletions_that_were_lost() {
+fn counts_reveal_lost_deletions() {
     let (simulator, _) = pool();
     let mut client = Client::of(&simulator, "h1");
     let networks: Vec<String> =

@@ -14,7 +14,7 @@ use openssl::{
 use super::start;
 
 #[test]
-fn https_offers_tls_1_2_and_the_certificate_that_the_records_tell() {
+fn https_offers_tls_1_2_and_the_certificate_that_the_records_report() {
     let (simulator, _) = start(|spec| spec, Listen::https(0));
     let mut seen = Vec::new();
     for host in ["h1", "h2"] {
@@ -31,7 +31,7 @@ fn https_offers_tls_1_2_and_the_certificate_that_the_records_tell() {
 }
 
 #[test]
-fn a_slave_tells_the_masters_fingerprint_to_who_asks() {
+fn a_slave_reports_the_masters_fingerprint() {
     let (simulator, _) = start(|spec| spec, Listen::https(0));
     let mut stream = connect(&simulator, "h2");
     let answer = call(&mut stream, "x-xenapi-request-host-certificate-thumbprint: sha-256:master\r\n");

@@ -33,7 +33,7 @@ async fn an_expired_session_is_renewed_in_the_middle_of_waiting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_changed_while_there_was_no_session_is_seen() {
+async fn changes_between_sessions_are_seen() {
     let simulator = start(spec(2));
     let session = open(&config(&simulator, &["h1"]));
     connected(&session).await;

@@ -77,7 +77,7 @@ async fn only_certificates_signed_by_the_ca_are_trusted() {
 /// A real host serves port 443 with stunnel: TLS 1.2, two cipher suites and one curve. This server has the
 /// same TLS settings, but no XAPI.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_real_hosts_stunnel_offers_is_enough() {
+async fn the_ciphers_of_a_real_hosts_stunnel_are_sufficient() {
     let shown = identity();
     let mut acceptor = SslAcceptor::mozilla_intermediate(SslMethod::tls_server()).unwrap();
     acceptor.set_max_proto_version(Some(SslVersion::TLS1_2)).unwrap();

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_caller_is_refused_and_not_passed_over() {
+    fn an_invalid_caller_is_refused_and_not_ignored() {
         for text in ["", "!", "e30", "bm9uZQ=="] {
             let headers = [(HEADER_NAME, text.parse().unwrap())].into_iter().collect();
             assert!(matches!(from_headers(&headers), Err(ApiError::NotPermitted(_))), "{text}");

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn people_are_told_of_before_their_newest_certificate_ends() {
+    fn users_are_warned_before_their_newest_certificate_expires() {
         const DAY: i64 = asterism_pki::DAY;
         let callers = SeenCallers::default();
         for (name, days) in [("alice", 5), ("bob", 5), ("bob", 300), ("carol", 40), ("dave", -1)] {

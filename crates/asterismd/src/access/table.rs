@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_viewer_may_call_changes_nothing() {
+    fn calls_permitted_to_viewers_change_nothing() {
         for (name, _, need, _) in CALLS {
             let path = format!("{ADMIN}{name}");
             let is_for_viewers = matches!(need, Need::Role(Viewer) | Need::NodeOr(Viewer));
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_listed_needs_an_admin() {
+    fn unlisted_calls_need_an_admin() {
         for path in ["/asterism.admin.v1.Admin/RemoveEverything", "/other.Service/Call", "", "/"] {
             assert_eq!(need(path), Need::Role(Admin), "{path}");
         }

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_network_none_of_whose_hosts_answers_is_verified_by_nobody() {
+    fn a_changed_network_is_not_verified_if_none_of_its_hosts_answers() {
         let state = two_networks();
         let revision = |name: &str| {
             state.networks().values().find(|it| it.name.as_str() == name).expect("it is there").revision

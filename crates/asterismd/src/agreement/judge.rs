@@ -93,13 +93,13 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_said_of_what_cannot_be_compared() {
+    fn incomparable_values_cause_no_finding() {
         check(1, &["1: 10=a"], Agreement::Unknown);
         check(1, &["1: 10=a", "2: 20=b", "3:"], Agreement::Unknown);
     }
 
     #[test]
-    fn equal_states_agree_at_the_last_entry_that_a_majority_tells() {
+    fn equal_states_agree_at_the_last_entry_that_a_majority_reports() {
         check(1, &["1: 10=a 20=b", "2: 10=a 20=b", "3: 10=a"], Agreement::Agreed { index: 20 });
         check(1, &["1: 10=a 20=b 30=c", "2: 10=a 20=b", "3: 20=b"], Agreement::Agreed { index: 20 });
         check(1, &["1: 10=a", "2: 10=a", "3:", "4:", "5:"], Agreement::Agreed { index: 10 });
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_majority_nobody_is_odd() {
+    fn without_a_majority_no_replica_counts_as_diverged() {
         check(1, &["1: 10=a", "2: 10=b", "3:"], differ(10, &[1, 2]));
         check(1, &["1: 10=a", "2: 10=b", "3: 10=c"], differ(10, &[1, 2, 3]));
         check(1, &["1: 10=a", "2: 10=b"], differ(10, &[1, 2]));

@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_ended_or_is_not_valid_yet_is_named_with_both_times() {
+    fn a_certificate_outside_its_validity_is_reported_with_both_times() {
         let authority = Authority::create("test", Keys::Ecdsa, START, 100).unwrap();
         let [old, new] =
             [(0, 10), (8, 20)].map(|(from, days)| certificate(&authority, START + from * DAY, days));

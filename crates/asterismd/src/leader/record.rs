@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_can_be_replayed_and_old_records_make_room() {
+    fn records_can_be_replayed_and_old_ones_are_deleted() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("notes.txt"), "mine").unwrap();
         for number in 0..KEPT {

@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_fingerprint_tells_the_one_seen_and_how_to_accept_it() {
+    fn a_wrong_fingerprint_reports_the_one_seen_and_how_to_accept_it() {
         let found = CertificateFingerprint([0xab; 32]);
         let expected = [CertificateFingerprint([1; 32])].into();
         let (reason, _, text) = told(&XapiError::Fingerprint { address: address(), found, expected });
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_attempts_the_one_that_says_most_is_told() {
+    fn the_most_informative_failure_of_all_attempts_is_reported() {
         let password = XapiError::Authentication { address: address(), user: "root".into() };
         let alone = XapiError::LoginDelayed { address: address(), user: "root".into() };
         let (reason, field, text) = told(&XapiError::NoMaster { attempts: vec![alone, password] });

@@ -45,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_older_or_silent_is_named() {
+    fn older_and_silent_replicas_are_named() {
         let own = FeatureLevel::HIGHEST.number();
         let members = [member(1, Ok(own)), member(2, Ok(0)), member(3, Err("connection refused"))];
         assert_eq!(

@@ -115,7 +115,7 @@ async fn a_node_speaks_with_replicas_and_for_others_and_never_for_itself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_nobody_foreign_expired_or_without_a_role_gets_in_nowhere() {
+async fn missing_foreign_expired_and_roleless_certificates_are_refused_everywhere() {
     let cluster = Cluster::start(1, "").await;
     let (at, ca, authority) = (cluster.addresses[0], cluster.ca(), cluster.authority());
     let admin = Subject::Caller { name: "eve".parse().unwrap(), role: AccessRole::Admin };
@@ -241,7 +241,7 @@ async fn admin_status(cluster: &Cluster, ca: &str, admin: &Issued) -> v1::Cluste
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_too_large_too_fast_or_too_many_is_refused_and_said_so() {
+async fn requests_beyond_the_limits_are_refused_with_the_reason() {
     let limits = "[limits]\nconnections_per_address = 16\nwrites_per_second = 3\nrequest_bytes = 65536\n";
     let cluster = Cluster::start(1, limits).await;
     let mut admin = cluster.client("admin", &cluster.addresses);

@@ -74,7 +74,7 @@ async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_i
 
 /// The copy and the one that missed the change would be a majority.
 #[tokio::test]
-async fn what_a_reverted_member_acknowledged_is_not_lost_when_the_other_one_that_has_it_stops() {
+async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other_holder() {
     let mut nodes = three().await;
     nodes.kill(3);
     nodes.save_data(3);

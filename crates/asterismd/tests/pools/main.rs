@@ -96,7 +96,7 @@ fn told(failure: &Failure) -> (&str, &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_wrong_with_a_pool_is_told_and_nothing_is_stored() {
+async fn a_pools_problem_is_reported_and_nothing_is_stored() {
     let pool = pool(41, 2);
     let (master, slave) = (pool.url("h1"), pool.url("h2"));
     let shown = pool.fingerprint("h1").unwrap();
@@ -366,7 +366,7 @@ async fn a_host_that_is_down_is_named_with_what_it_keeps_from_the_pool() {
 /// The master has its last changes in memory only. Its database forgets the CA then, and the CA's file is
 /// still there.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_master_that_loses_its_power_after_the_first_network_is_mended() {
+async fn a_master_that_loses_its_power_after_the_first_network_is_repaired() {
     let pool = pool(48, 2);
     let mut replica = with_pool(&pool).await;
     let before = pool.database();
@@ -446,7 +446,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
 
 /// As seen with a real pool: the network was deleted here, and stayed there without a word.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_deleted_while_a_pool_has_ha_goes_as_soon_as_that_is_off() {
+async fn deletions_blocked_by_ha_complete_when_ha_is_disabled() {
     let pool = pool(50, 2);
     let mut replica = with_pool(&pool).await;
     create_network(&mut replica, "blue").await;

@@ -73,7 +73,7 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
 
 /// More attempts might lock the account, whoever else uses it.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_account_is_told_with_what_helps_and_tried_seldom() {
+async fn a_refused_account_is_reported_with_a_fix_and_retried_rarely() {
     let pool = pool(53, 1);
     let mut replica = with_pool(&pool).await;
     pool.set_password("another");

@@ -54,7 +54,7 @@ fn adoption() -> v1::Adoption {
 }
 
 #[test]
-fn what_can_be_adopted_and_what_not() {
+fn adoptable_networks_are_distinguished_from_others() {
     let view = AdoptionView::from(adoption());
     assert!(!view.is_adoptable());
     check_item(

@@ -122,7 +122,7 @@ fn a_hindered_center_is_followed_by_its_standby() {
 }
 
 #[test]
-fn what_an_operator_asked_for_outlives_the_centers_death_and_not_the_successors() {
+fn a_requested_move_survives_the_centers_death_but_not_the_successors() {
     let asked = dual("move n p2/f");
     let others = "h1 up 0: h4 down 1300, h6 down 1300";
     let center = format!("h4 lost 1000\nh5 up 0: h4 down 1300\nh6 up 0: h4 down 1300\n{others}");
@@ -162,7 +162,7 @@ fn a_pool_without_bonds_says_so_where_standbys_are_chosen() {
 }
 
 #[test]
-fn a_standby_that_was_forgotten_holds_no_office_though_its_successor_is_in_doubt() {
+fn a_standby_that_was_forgotten_holds_no_role_though_its_successor_is_in_doubt() {
     let script = dual("move n p2/f\nremove p2/e force");
     check(
         &script,

@@ -262,7 +262,7 @@ fn a_network_that_an_import_has_made_stays_for_its_vm_and_is_taken_over() {
 }
 
 #[test]
-fn what_a_removed_pool_keeps_for_its_vms_holds_up_nothing() {
+fn networks_that_a_removed_pool_keeps_for_its_vms_block_nothing() {
     let removed = |is_plugged| {
         let mut story = Story::settled(CARRYING);
         story.state = state(&format!("{POOL}{CARRYING}\ndelete n\nremove-pool x1"));
@@ -294,7 +294,7 @@ fn networks_of_other_clusters_and_of_later_leaders_are_left_alone() {
 }
 
 #[test]
-fn what_stands_in_the_way_is_said() {
+fn obstacles_are_reported() {
     let mut story = Story::of(&format!("{CARRYING}\nnetwork m x1:xenbr1"));
     let shows = &mut story.pool.shows;
     shows.authority = ObservedAuthority::Other;
@@ -367,7 +367,7 @@ fn tunnels_stay_where_the_pool_has_moved_them() {
 }
 
 #[test]
-fn a_move_is_permanent_once_the_network_is_said_to_be_there() {
+fn a_move_is_permanent_once_the_network_has_the_new_transport() {
     let mut story = Story::settled(CARRYING);
     for host in [1, 2] {
         story.move_address(host, "xenbr1", "xapi0", true);

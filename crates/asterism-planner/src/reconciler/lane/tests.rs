@@ -99,7 +99,7 @@ fn no_two_writes_share_a_fence() {
 }
 
 #[test]
-fn what_was_not_answered_may_be_there_until_the_host_is_claimed_again() {
+fn an_unanswered_write_may_apply_until_the_host_is_claimed_again() {
     let (mut lane, mut host) = ready();
     let tunnel = asterism_model::Tunnel {
         name: "at1-2".into(),
@@ -228,7 +228,7 @@ fn an_emptied_host_may_hold_anything_and_waits_for_the_log() {
 }
 
 #[test]
-fn a_loss_counts_once_however_many_offices_it_costs_and_a_death_not_at_all() {
+fn a_loss_counts_once_however_many_roles_it_costs_and_a_death_not_at_all() {
     let (mut lane, _) = ready();
     let path = |lane: &mut Lane, path| lane.evidence.paths.insert(HostId(2), path);
     let dead = "all its tunnels are down".to_owned();

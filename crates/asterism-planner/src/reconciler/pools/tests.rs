@@ -337,7 +337,7 @@ fn a_host_that_is_listed_no_longer_is_forgotten_once_it_has_been_silent_for_long
 }
 
 #[test]
-fn another_access_makes_another_session_and_certificates_that_the_pool_tells_do_not() {
+fn another_access_makes_another_session_and_certificates_that_the_pool_reports_do_not() {
     let mut story = Story::of(CARRYING);
     story.settle();
     story.said();

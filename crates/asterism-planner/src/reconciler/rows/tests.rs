@@ -55,7 +55,7 @@ proptest! {
     }
 
     #[test]
-    fn what_two_pictures_share_is_read_as_anew(
+    fn shared_parts_of_pictures_read_like_fresh_ones(
         before in observed(wanted()),
         mut after in observed(wanted()),
     ) {

@@ -70,7 +70,7 @@ fn first(items: &[CheckItem]) -> (Severity, String, String) {
 }
 
 #[test]
-fn nothing_is_said_against_a_sound_pool() {
+fn a_healthy_pool_has_no_findings() {
     let items = judge(&sight(&pool(), &open()));
     let bad: Vec<_> = items.iter().filter(|item| item.severity() != Severity::Ok).collect();
     assert!(bad.is_empty(), "{bad:?}");
@@ -125,7 +125,7 @@ fn each_thing_that_stops_a_network_is_found() {
 }
 
 #[test]
-fn what_stops_a_part_only_is_a_warning() {
+fn a_partial_failure_is_a_warning() {
     type Change = fn(&mut PoolSurvey);
     let cases: [(Change, &str, &str); 7] = [
         (
@@ -198,7 +198,7 @@ fn an_old_open_vswitch_is_a_note_with_what_it_lacks() {
 }
 
 #[test]
-fn what_became_of_our_ca_is_told_with_what_helps() {
+fn the_state_of_our_ca_is_reported_with_a_fix() {
     let theirs = CertificateFingerprint([8; 32]);
     let mut survey = pool();
     survey.authorities[0].fingerprint = Some(theirs);

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn what_the_pool_does_not_show_is_asked_for_again_and_then_a_failure() {
+fn a_call_without_visible_effect_is_repeated_and_then_fails() {
     let mut story = Story::of(CARRYING);
     let call = PoolCall::InstallAuthority;
     story.show(None);
@@ -107,7 +107,7 @@ fn certificates_are_copied_though_the_pool_is_busy_or_refuses_at_first() {
 }
 
 #[test]
-fn what_fails_while_it_is_taken_away_is_in_no_hosts_way() {
+fn a_failed_removal_blocks_no_host() {
     let mut story = Story::of(CARRYING);
     story.settle();
     story.ask("delete n");

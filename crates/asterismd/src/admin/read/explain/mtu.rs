@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn an_echo_of_the_told_size_fills_what_it_probes() {
+    fn an_echo_of_the_reported_size_fills_what_it_probes() {
         let state = state_after(&[
             r#"{"init_cluster":{"cluster":"00000000000000000000000000000007","name":"lab"}}"#,
             r#"{"add_pool":{"name":"p"}}"#,
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_network_beside_an_encrypted_one_is_told_what_fits() {
+    fn a_plain_network_beside_an_encrypted_one_is_refused_with_the_mtu_that_fits() {
         let state = state_after(&[
             r#"{"init_cluster":{"cluster":"00000000000000000000000000000007","name":"lab"}}"#,
             r#"{"claim_epoch":{"node":1}}"#,

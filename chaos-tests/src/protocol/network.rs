@@ -1,6 +1,6 @@
 //! The network between replicas: every message takes its own time, may be lost, and may come twice.
 //!
-//! Each message has its envelope, which the product's own [`Station`] writes and checks: who may take part is
+//! Each message has its envelope, which the product's own [`LocalNode`] writes and checks: who may take part is
 //! decided as in production.
 
 use std::{
@@ -11,7 +11,7 @@ use std::{
 
 use asterism_model::NodeId;
 use asterism_raft::parts::{
-    Address, CommittedLeaderId, Envelope, LogId, LossTold, Misdirected, SnapshotData, Vote, past,
+    Address, CommittedLeaderId, Envelope, LogId, LossReport, Misdirected, SnapshotData, Vote, past,
 };
 use openraft::{
     AsyncRuntime as _, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2,
@@ -142,7 +142,7 @@ impl Links {
 #[derive(Debug)]
 pub(super) struct Refusal {
     sentence: String,
-    loss: Option<LossTold>,
+    loss: Option<LossReport>,
 }
 
 impl From<Misdirected> for Refusal {
@@ -178,14 +178,14 @@ pub(super) struct Network {
 pub(super) struct Own {
     pub node: u64,
     pub boot_id: BootId,
-    pub station: Arc<asterism_raft::parts::Station>,
+    pub local_node: Arc<asterism_raft::parts::LocalNode>,
     /// Whether its messages say nothing of its disk's history, as in versions that had none.
     pub is_silent: bool,
 }
 
 impl Own {
     fn write(&self, to: u64) -> Result<Envelope, Misdirected> {
-        let mut envelope = self.station.write(NodeId(to), &())?;
+        let mut envelope = self.local_node.write(NodeId(to), &())?;
         if self.is_silent {
             envelope.history = None;
         }
@@ -255,7 +255,7 @@ impl Client {
             Ok(Ok(Ok(answer))) => Ok(answer),
             Ok(Ok(Err(refusal))) => {
                 if let Some(loss) = refusal.loss {
-                    self.network.own.station.told_of_loss(NodeId(to), loss, &refusal.sentence);
+                    self.network.own.local_node.take_loss_report(NodeId(to), loss, &refusal.sentence);
                 }
                 Err(Unanswered::Refused(refusal.sentence))
             }
@@ -303,17 +303,17 @@ impl Client {
 
     /// Checks who answered, and remembers it.
     pub async fn open(&self, envelope: &Envelope, takes_part: bool) -> Result<(), Unanswered> {
-        let station = &self.network.own.station;
-        let opened = station.open_answer::<()>(envelope, NodeId(self.to));
+        let local_node = &self.network.own.local_node;
+        let opened = local_node.open_answer::<()>(envelope, NodeId(self.to));
         let ((), sender) = opened.map_err(|problem| Unanswered::Refused(problem.to_string()))?;
         let met =
-            station.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), takes_part);
+            local_node.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), takes_part);
         met.await.map_err(|error| Unanswered::Refused(error.to_string()))
     }
 
     /// The peer voted for this node, or has the log up to `last`.
     fn acknowledged(&self, vote: &Vote, last: Option<&LogId>) -> Result<(), RPCError<Types>> {
-        let known_peers = &self.network.own.station.known_peers;
+        let known_peers = &self.network.own.local_node.known_peers;
         known_peers.acknowledged(NodeId(self.to), vote.leader_id().term, last.into()).map_err(unnoted)
     }
 }
@@ -343,7 +343,7 @@ impl RaftNetworkV2<Types> for Client {
             }
         };
         let answer = self.consult(RPCTypes::AppendEntries, deadline, serve).await?;
-        let known_peers = &self.network.own.station.known_peers;
+        let known_peers = &self.network.own.local_node.known_peers;
         known_peers.appended(NodeId(self.to), &rpc, &answer).map_err(unnoted)?;
         Ok(answer)
     }
@@ -358,7 +358,7 @@ impl RaftNetworkV2<Types> for Client {
             let rpc = rpc.clone();
             async move {
                 peer.note_leader(from, &rpc.vote, None)?;
-                peer.station.require_entries(rpc.last_log_id.as_ref()).ok()?;
+                peer.local_node.require_entries(rpc.last_log_id.as_ref()).ok()?;
                 peer.raft.vote(rpc).await.ok()
             }
         };
@@ -377,7 +377,7 @@ impl RaftNetworkV2<Types> for Client {
         let serve = move |peer: Peer| {
             let rpc = rpc.clone();
             async move {
-                peer.station.require_entries(rpc.last_log_id.as_ref()).ok()?;
+                peer.local_node.require_entries(rpc.last_log_id.as_ref()).ok()?;
                 peer.raft.pre_vote(rpc).await.ok()
             }
         };

@@ -9,8 +9,8 @@ use asterism_model::{DirectoryId, NodeId};
 use asterism_raft::{
     ReplicaConfig,
     parts::{
-        Addresses, Blocking, Clearance, Failure, Fault, Identity, LogStore, Snapshots, StateMachine, Station,
-        Vote, openraft_config,
+        Addresses, Blocking, Clearance, Failure, Fault, Identity, LocalNode, LogStore, Snapshots,
+        StateMachine, Vote, openraft_config,
     },
 };
 use openraft::{AsyncRuntime as _, Instant as _};
@@ -46,7 +46,7 @@ pub(super) struct Alive {
     pub raft: Raft,
     pub machine: StateMachine,
     pub log: LogStore,
-    pub station: Arc<Station>,
+    pub local_node: Arc<LocalNode>,
     boot_id: BootId,
     disk: Arc<Mounted>,
     failure: Failure,
@@ -118,15 +118,16 @@ impl Node {
         let began = SimInstant::now();
         let clock = Arc::new(move || SimInstant::now() - began);
         let addresses = Addresses::new(at.clone(), [].into());
-        let station = Station::open(self.storage.identity.clone(), addresses, &log, &machine, clock).await;
-        let station = Arc::new(station.map_err(|error| format!("the peers of {}: {error}", self.id))?);
+        let local_node =
+            LocalNode::open(self.storage.identity.clone(), addresses, &log, &machine, clock).await;
+        let local_node = Arc::new(local_node.map_err(|error| format!("the peers of {}: {error}", self.id))?);
         let mut config =
             ReplicaConfig::new(NodeId(self.id), "simulated".parse().expect("a name"), "/nowhere".into(), at);
         config.snapshot_every = SNAPSHOT_EVERY;
         let timeout = config.timing.election_max;
         let config = openraft_config(&config).map_err(|error| error.to_string())?;
         let is_silent = self.broken == Some(Breakage::LossesHidden);
-        let own = Own { node: self.id, boot_id: self.boot_id, station: station.clone(), is_silent };
+        let own = Own { node: self.id, boot_id: self.boot_id, local_node: local_node.clone(), is_silent };
         let network = Network { links: links.clone(), own };
         let raft = Raft::new(self.id, config, network.clone(), log.clone(), machine.clone()).await;
         let raft = raft.map_err(|error| format!("{} does not start: {error}", self.id))?;
@@ -136,7 +137,7 @@ impl Node {
             node: self.id,
             boot_id: self.boot_id,
             raft: raft.clone(),
-            station: station.clone(),
+            local_node: local_node.clone(),
             machine: machine.clone(),
             log: log.clone(),
             is_silent,
@@ -150,7 +151,7 @@ impl Node {
         let _detached = SimRuntime::spawn(ask_for_clearance(peer.clone(), network.clone(), timeout));
         let _detached = SimRuntime::spawn(Renewer { peer, network }.work());
         self.alive =
-            Some(Alive { raft, machine, log, station, boot_id: self.boot_id, disk, failure, renewal });
+            Some(Alive { raft, machine, log, local_node, boot_id: self.boot_id, disk, failure, renewal });
         Ok(vote)
     }
 
@@ -188,7 +189,7 @@ impl Node {
     /// Whether it runs, its peers let it take part, and it lacks no entries that it sent as leader: until
     /// then another disk may hold the only copy of them.
     pub fn takes_part(&self) -> bool {
-        let gate = self.alive.as_ref().map(|alive| &alive.station.gate);
+        let gate = self.alive.as_ref().map(|alive| &alive.local_node.gate);
         gate.is_some_and(|gate| gate.state() == Clearance::Granted && gate.is_complete())
     }
 }

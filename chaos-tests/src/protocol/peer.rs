@@ -10,7 +10,7 @@ use std::{
 
 use asterism_model::{DirectoryId, NodeId};
 use asterism_raft::parts::{
-    Clearance, Envelope, LogId, LogStore, Position, StateMachine, Station, Vote, past,
+    Clearance, Envelope, LocalNode, LogId, LogStore, Position, StateMachine, Vote, past,
 };
 use openraft::{AsyncRuntime as _, async_runtime::watch::WatchReceiver as _, raft::AppendEntriesRequest};
 use openraft_rt_sim::SimRuntime;
@@ -26,7 +26,7 @@ pub(super) struct Peer {
     pub node: u64,
     pub boot_id: BootId,
     pub raft: Raft,
-    pub station: Arc<Station>,
+    pub local_node: Arc<LocalNode>,
     pub machine: StateMachine,
     pub log: LogStore,
     pub is_silent: bool,
@@ -47,42 +47,42 @@ pub(super) struct Description {
 
 impl Peer {
     pub fn own(&self) -> Own {
-        let Self { node, boot_id, station, is_silent, .. } = self.clone();
-        Own { node, boot_id, station, is_silent }
+        let Self { node, boot_id, local_node, is_silent, .. } = self.clone();
+        Own { node, boot_id, local_node, is_silent }
     }
 
     /// Whether this replica and the sender may both take part. `takes_part` is false for messages that also a
     /// sender that lost data may send.
     pub async fn admit(&self, envelope: &Envelope, takes_part: bool) -> Result<(), Refusal> {
-        let sender = self.station.check(envelope)?;
-        self.station.require_clearance()?;
-        let known_peers = &self.station.known_peers;
+        let sender = self.local_node.check(envelope)?;
+        self.local_node.require_clearance()?;
+        let known_peers = &self.local_node.known_peers;
         let met = known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), takes_part).await;
         met.map_err(|_| Refusal::stopped())
     }
 
     /// Answers even if this node may not participate.
     async fn describe(&self, envelope: &Envelope) -> Result<Description, Refusal> {
-        let sender = self.station.check(envelope)?;
+        let sender = self.local_node.check(envelope)?;
         let met = self
-            .station
+            .local_node
             .known_peers
             .meet(sender.node, sender.directory, sender.history.as_ref(), false)
             .await;
         met.map_err(|_| Refusal::stopped())?;
-        let is_refused = matches!(self.station.gate.state(), Clearance::Refused(_));
+        let is_refused = matches!(self.local_node.gate.state(), Clearance::Refused(_));
         let config = self.raft.metrics().borrow_watched().membership_config.clone();
         let is_voter = config.voter_ids().any(|voter| voter == self.node);
-        let sent = self.station.known_peers.sent(sender.node, is_voter);
+        let sent = self.local_node.known_peers.sent(sender.node, is_voter);
         Ok(Description { is_empty: self.members().is_empty(), is_refused, loss: None, sent })
     }
 
     fn renew(&self, envelope: &Envelope, loss: Option<&str>) -> Result<(), Refusal> {
-        self.station.check(envelope)?;
+        self.local_node.check(envelope)?;
         if let Some(loss) = loss {
-            self.station.gate.refuse(loss);
+            self.local_node.gate.refuse(loss);
         }
-        if matches!(self.station.gate.state(), Clearance::Refused(_)) {
+        if matches!(self.local_node.gate.state(), Clearance::Refused(_)) {
             self.renewal.store(true, Ordering::SeqCst);
         }
         Ok(())
@@ -90,12 +90,12 @@ impl Peer {
 
     /// Notes what the log of a leader or candidate holds, before it is answered.
     pub fn note_leader(&self, from: u64, vote: &Vote, last: Option<&LogId>) -> Option<()> {
-        self.station.known_peers.led(NodeId(from), vote.leader_id().term, last.into()).ok()
+        self.local_node.known_peers.led(NodeId(from), vote.leader_id().term, last.into()).ok()
     }
 
     /// Whether it stands for election, as `Replica::allow_election` has it.
     pub fn stand_if_complete(&self) {
-        let gate = &self.station.gate;
+        let gate = &self.local_node.gate;
         self.raft.runtime_config().elect(gate.state() == Clearance::Granted && gate.is_complete());
     }
 
@@ -136,10 +136,10 @@ impl Network {
     ) -> Result<(DirectoryId, Description), Unanswered> {
         let serve = |peer: Peer, envelope: Envelope| async move { peer.describe(&envelope).await };
         let (envelope, mut description) = self.client(node).ask(deadline, serve).await?;
-        let opened = self.own.station.open_anyhow::<()>(&envelope, NodeId(node));
+        let opened = self.own.local_node.open_anyhow::<()>(&envelope, NodeId(node));
         let ((), sender) = opened.map_err(|problem| Unanswered::Refused(problem.to_string()))?;
         let (directory, told) = (sender.directory, sender.history.as_ref());
-        let checked = self.own.station.known_peers.check(sender.node, directory, told);
+        let checked = self.own.local_node.known_peers.check(sender.node, directory, told);
         description.loss = checked.err().map(|loss| loss.to_string());
         Ok((directory, description))
     }
@@ -162,7 +162,7 @@ pub(super) async fn ask_for_clearance(peer: Peer, network: Network, deadline: Du
             SimRuntime::spawn(async move {
                 // A refusal is noted where it arrives, and a disk that fails ends the replica.
                 if let Ok(Description { sent: Some(sent), .. }) = network.describe(node, deadline).await {
-                    let _ = network.own.station.gate.wait_for(sent).await;
+                    let _ = network.own.local_node.gate.wait_for(sent).await;
                 }
             })
         })
@@ -170,6 +170,6 @@ pub(super) async fn ask_for_clearance(peer: Peer, network: Network, deadline: Du
     for question in asked {
         let _ = question.await;
     }
-    peer.station.gate.grant();
+    peer.local_node.gate.grant();
     peer.stand_if_complete();
 }

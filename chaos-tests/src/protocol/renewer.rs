@@ -48,7 +48,8 @@ impl Renewer {
     /// Asks members that have not answered lately, as every replica does.
     async fn ask_silent(&self) {
         let members = self.peer.members().into_iter().filter(|node| *node != self.peer.node);
-        for node in members.filter(|node| !self.peer.station.known_peers.has_answered(NodeId(*node), LATELY))
+        for node in
+            members.filter(|node| !self.peer.local_node.known_peers.has_answered(NodeId(*node), LATELY))
         {
             let _ = self.network.describe(node, ANSWER).await;
         }
@@ -56,7 +57,7 @@ impl Renewer {
 
     async fn reconcile(&self, metrics: &RaftMetrics<Types>) -> Option<()> {
         let config = &metrics.membership_config;
-        if matches!(self.peer.station.gate.state(), Clearance::Refused(_)) {
+        if matches!(self.peer.local_node.gate.state(), Clearance::Refused(_)) {
             let matched = metrics.replication.as_ref()?.iter().filter(|(node, _)| **node != self.peer.node);
             let (next, _) = matched.max_by_key(|(_, matched)| **matched)?;
             return self.peer.raft.trigger().transfer_leader(*next).await.ok();
@@ -70,7 +71,7 @@ impl Renewer {
             };
         }
         let membership = self.peer.machine.read(|state| state.membership().clone());
-        for (node, refused) in self.peer.station.known_peers.refused(LATELY) {
+        for (node, refused) in self.peer.local_node.known_peers.refused(LATELY) {
             let is_known = config.get_node(&node.0).is_some() || membership.invited().contains_key(&node);
             let is_due = is_known && !membership.renewing().contains_key(&node);
             if is_due && !refused.has_rival && refused.lasting >= RIVALS {

@@ -251,9 +251,9 @@ impl World<'_> {
 
     /// Whether each accepts the others' disks, as they are now.
     fn accept_one_another(&self) -> bool {
-        let stations = || self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.station));
-        stations().all(|judge| {
-            let others = stations().filter(|other| other.node() != judge.node());
+        let local_nodes = || self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.local_node));
+        local_nodes().all(|judge| {
+            let others = local_nodes().filter(|other| other.node() != judge.node());
             let mut envelopes = others.map(|other| other.write(judge.node(), &()));
             envelopes.all(|envelope| envelope.is_ok_and(|envelope| judge.check(&envelope).is_ok()))
         })
@@ -426,7 +426,7 @@ impl World<'_> {
         });
         let Some(alive) = self.node(id).alive.as_ref() else { return format!("{id}: down") };
         let it = alive.raft.metrics().borrow_watched().clone();
-        let (last, gate) = (it.last_log_index, &alive.station.gate);
+        let (last, gate) = (it.last_log_index, &alive.local_node.gate);
         format!(
             "{id}: {:?} of {} in {}, members {:?}, invited {invited:?}, renewing {renewing:?}, applied {applied:?} of {last:?}, \
              {:?}, awaits {:?}, refuses {:?}",
@@ -437,7 +437,7 @@ impl World<'_> {
             gate.state(),
             gate.awaited(),
             alive
-                .station
+                .local_node
                 .known_peers
                 .refused(Duration::MAX)
                 .into_values()

@@ -117,7 +117,7 @@ impl Election<'_> {
     /// Why the host can't have the network's bridge.
     pub fn hindrance(&self, host: HostId) -> Option<&str> {
         let seen = self.evidence.hosts.get(&host)?;
-        seen.hindered.get(&self.network).map(String::as_str)
+        seen.blocked.get(&self.network).map(String::as_str)
     }
 
     /// Why a host must be replaced: it is dead, or it can't have the network's bridge. `None` for a host that

@@ -96,7 +96,7 @@ pub struct HostEvidence {
     /// Why the leader must not change the host although it answers.
     pub barred: Option<String>,
     /// Networks whose bridge the host can't have, and why: a row of the operator's prevents it.
-    pub hindered: BTreeMap<NetworkId, String>,
+    pub blocked: BTreeMap<NetworkId, String>,
 }
 
 impl HostEvidence {
@@ -109,7 +109,7 @@ impl HostEvidence {
             is_down_in_pool: false,
             given_up: None,
             barred: None,
-            hindered: BTreeMap::new(),
+            blocked: BTreeMap::new(),
         }
     }
 

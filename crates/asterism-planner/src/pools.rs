@@ -5,16 +5,16 @@
 //! when the state says that their network is gone. A pool that is silent, slow or wrong delays only its own
 //! objects.
 
+mod blocked;
 mod difference;
 mod extension;
-mod hindered;
 mod lane;
 mod leftovers;
 mod target;
 
+pub use blocked::Blocked;
 pub use difference::{Obstacle, PoolDifference, difference, down};
 pub(crate) use extension::extension;
-pub use hindered::Hindered;
 pub use lane::{PoolLane, PoolSession};
-pub use leftovers::{Keeper, Leftover, UnservedVms, leftovers};
+pub use leftovers::{Leftover, RemovalBlocker, UnservedVms, leftovers};
 pub use target::pool_target;

@@ -235,7 +235,7 @@ impl Inspector<'_> {
         if let Some(why) = &seen.barred {
             self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
-        for (network, why) in seen.hindered.iter().filter(|(network, _)| self.scope.contains(**network)) {
+        for (network, why) in seen.blocked.iter().filter(|(network, _)| self.scope.contains(**network)) {
             let (place, text) = (Place::host(id).in_network(*network), format!("{label}: {why}"));
             match self.pool_delay(id, *network) {
                 None => self.report(Severity::Broken, Kind::Blocked, place, text),
@@ -249,9 +249,9 @@ impl Inspector<'_> {
                 }
             }
         }
-        let hindered: BTreeSet<&String> = seen.hindered.values().collect();
+        let blocked: BTreeSet<&String> = seen.blocked.values().collect();
         let conflicts = self.lane(id).map(|lane| lane.conflicts.clone()).unwrap_or_default();
-        for why in conflicts.iter().filter(|why| !hindered.contains(why)) {
+        for why in conflicts.iter().filter(|why| !blocked.contains(why)) {
             self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
     }

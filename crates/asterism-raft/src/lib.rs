@@ -60,7 +60,7 @@ pub mod parts {
         history::Position,
         log::{LogStore, RecordError},
         machine::{SnapshotData, SnapshotError, Snapshots, StateMachine},
-        net::{Addresses, Clearance, Clock, LossTold, Misdirected, Station, past},
+        net::{Addresses, Clearance, Clock, LocalNode, LossReport, Misdirected, past},
         proto::Envelope,
         types::{
             Address, Answer, CommittedLeaderId, Entry, LeaderId, LogId, Membership, Payload, Proposal,

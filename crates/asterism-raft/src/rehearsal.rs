@@ -64,7 +64,7 @@ pub fn rehearse(config: &ReplicaConfig, scratch: &Path) -> Result<(), StartError
         }
     }
     let opened = DataDir::open(scratch, &config.cluster, config.node, Failure::default());
-    opened.map(|data| data.log.close()).map_err(|error| error.told_of(scratch, dir))
+    opened.map(|data| data.log.close()).map_err(|error| error.with_directory(scratch, dir))
 }
 
 /// Copies a directory of files, if it exists.
@@ -84,7 +84,7 @@ fn copy_file(file: &Path, into: &Path) -> io::Result<()> {
 
 impl StartError {
     /// The same error, naming another directory than the one that was opened.
-    fn told_of(mut self, opened: &Path, meant: &Path) -> Self {
+    fn with_directory(mut self, opened: &Path, meant: &Path) -> Self {
         if let Self::DataDir { path, .. }
         | Self::InUse { path }
         | Self::Foreign { path, .. }

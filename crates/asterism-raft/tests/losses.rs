@@ -13,15 +13,15 @@ use std::{
 
 use asterism_model::{DirectoryId, NodeId};
 use asterism_raft::parts::{
-    Addresses, Blocking, CommittedLeaderId, Entry, Failure, Identity, LogId, LogStore, LossTold, Misdirected,
-    Payload, Position, SimLog, SimSnapshots, Snapshots, StateMachine, Station,
+    Addresses, Blocking, CommittedLeaderId, Entry, Failure, Identity, LocalNode, LogId, LogStore, LossReport,
+    Misdirected, Payload, Position, SimLog, SimSnapshots, Snapshots, StateMachine,
 };
 
 const LATELY: Duration = Duration::from_secs(10);
 
 /// A node that was started on a disk.
 struct Started {
-    station: Station,
+    local_node: LocalNode,
     log: LogStore,
 }
 
@@ -35,14 +35,14 @@ async fn start(node: u64, disk: &Arc<SimLog>, now: &Arc<AtomicU64>) -> Started {
     let now = now.clone();
     let clock = Arc::new(move || Duration::from_millis(now.load(Ordering::SeqCst)));
     let addresses = Addresses::new(format!("node-{node}:7400"), [].into());
-    Started { station: Station::open(identity, addresses, &log, &machine, clock).await.unwrap(), log }
+    Started { local_node: LocalNode::open(identity, addresses, &log, &machine, clock).await.unwrap(), log }
 }
 
 impl Started {
     async fn hears(&self, other: &Self) -> Result<(), Misdirected> {
-        let envelope = other.station.write(self.station.node(), &()).unwrap();
-        let sender = self.station.check(&envelope)?;
-        let known_peers = &self.station.known_peers;
+        let envelope = other.local_node.write(self.local_node.node(), &()).unwrap();
+        let sender = self.local_node.check(&envelope)?;
+        let known_peers = &self.local_node.known_peers;
         known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), true).await.unwrap();
         Ok(())
     }
@@ -72,8 +72,8 @@ async fn a_leader_with_a_reverted_disk_votes_for_no_node_that_lacks_its_former_e
     leader.append_up_to(6);
     follower.hears(&leader).await.unwrap();
     follower.append_up_to(5);
-    follower.station.known_peers.led(NodeId(1), 1, position(6)).unwrap();
-    let known_peers = &follower.station.known_peers;
+    follower.local_node.known_peers.led(NodeId(1), 1, position(6)).unwrap();
+    let known_peers = &follower.local_node.known_peers;
     assert_eq!(known_peers.sent(NodeId(1), false), None, "what a learner has was not committed by it");
     let sent = known_peers.sent(NodeId(1), true).unwrap();
     assert_eq!(sent, position(5), "what the follower never had can't have been committed by it");
@@ -81,19 +81,19 @@ async fn a_leader_with_a_reverted_disk_votes_for_no_node_that_lacks_its_former_e
     for round in ["started on the backup", "started once more"] {
         let reverted = start(1, &backup, &now).await;
         if round == "started on the backup" {
-            reverted.station.gate.wait_for(sent).await.unwrap();
+            reverted.local_node.gate.wait_for(sent).await.unwrap();
         }
-        assert!(!reverted.station.gate.is_complete(), "{round}");
-        let refused = reverted.station.require_entries(Some(&id(4))).unwrap_err();
+        assert!(!reverted.local_node.gate.is_complete(), "{round}");
+        let refused = reverted.local_node.require_entries(Some(&id(4))).unwrap_err();
         assert_eq!(
             refused.to_string(),
             "node c1 votes only for replicas that have entry 5, which it sent as leader"
         );
-        reverted.station.require_entries(Some(&id(5))).unwrap();
+        reverted.local_node.require_entries(Some(&id(5))).unwrap();
     }
     let reverted = start(1, &backup, &now).await;
     reverted.append_up_to(5);
-    assert!(reverted.station.gate.is_complete());
+    assert!(reverted.local_node.gate.is_complete());
 }
 
 #[tokio::test]
@@ -107,11 +107,11 @@ async fn a_message_from_before_the_last_start_is_no_sign_of_a_second_process() {
     assert!(matches!(judge.hears(&before).await, Err(Misdirected::Lost { .. })));
     now.store(1_100, Ordering::SeqCst);
     judge.hears(&after).await.unwrap();
-    assert!(judge.station.known_peers.refused(LATELY).is_empty());
+    assert!(judge.local_node.known_peers.refused(LATELY).is_empty());
 
     now.store(2_100, Ordering::SeqCst);
     judge.hears(&before).await.unwrap_err();
-    let refused = judge.station.known_peers.refused(LATELY);
+    let refused = judge.local_node.known_peers.refused(LATELY);
     assert!(refused[&NodeId(2)].has_rival, "one that still sends a second later is another process");
 }
 
@@ -123,7 +123,7 @@ async fn a_node_that_lost_data_reports_it_and_judges_no_peer() {
     // The other one came back with another directory since, of which an older disk knows nothing.
     let renewed = start(2, &Arc::new(SimLog::default()), &now).await;
     assert!(lost.hears(&renewed).await.is_err());
-    lost.station.told_of_loss(NodeId(2), LossTold::Data, "its data directory is an older copy");
+    lost.local_node.take_loss_report(NodeId(2), LossReport::Data, "its data directory is an older copy");
     lost.hears(&renewed).await.unwrap();
-    assert_eq!(lost.station.require_clearance().unwrap_err().loss(), Some(LossTold::Own));
+    assert_eq!(lost.local_node.require_clearance().unwrap_err().loss(), Some(LossReport::Own));
 }

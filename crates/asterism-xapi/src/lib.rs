@@ -57,7 +57,7 @@ pub use asterism_model::Backoff;
 pub use config::{Deadlines, Limits, XapiConfig};
 pub use error::{CallError, NotXapi, XapiError};
 pub use failure::{FailureKind, XapiFailure};
-pub use plugin_probe::{PluginTunnel, is_plugin_at_work};
+pub use plugin_probe::{PluginTunnel, is_plugin_active};
 pub use pool_session::{ConnectedPool, NetworkLabel, PoolPicture, PoolSession, PoolSessionState};
 pub use secret::Secret;
 pub use survey::{PoolSurvey, SurveyedAuthority, SurveyedController, SurveyedHost, SurveyedNetwork, survey};

@@ -41,7 +41,7 @@ impl PluginTunnel {
 ///
 /// # Errors
 /// The pool is unreachable or refuses a call.
-pub async fn is_plugin_at_work(config: &XapiConfig, tunnel: &PluginTunnel) -> Result<bool, XapiError> {
+pub async fn is_plugin_active(config: &XapiConfig, tunnel: &PluginTunnel) -> Result<bool, XapiError> {
     let session = find_master(config, None, &BTreeSet::new(), &mut Refusals::default()).await?;
     let probe = Probe { session, config, tunnel };
     let found = probe.run().await;

@@ -46,7 +46,7 @@ pub struct PoolNetwork {
 
 /// Why the target pool has no matching network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum NoPlace {
+pub enum NoDestination {
     /// A private network of a cluster does not span the pool.
     NotSpanned,
     /// The pool has no network of that name.
@@ -89,7 +89,7 @@ impl PoolNetwork {
     }
 
     /// Finds the matching network of another pool: by key for a private network, else by name.
-    pub fn choose<'a>(&self, there: &'a [PoolNetwork]) -> Result<&'a PoolNetwork, NoPlace> {
+    pub fn choose<'a>(&self, there: &'a [PoolNetwork]) -> Result<&'a PoolNetwork, NoDestination> {
         let fits = |network: &&PoolNetwork| match &self.key {
             Some(_) => network.key == self.key,
             None => network.key.is_none() && network.label == self.label,
@@ -97,9 +97,9 @@ impl PoolNetwork {
         let mut fitting = there.iter().filter(fits);
         match (fitting.next(), fitting.next()) {
             (Some(network), None) => Ok(network),
-            (Some(_), Some(_)) => Err(NoPlace::Several),
-            (None, _) if self.key.is_some() => Err(NoPlace::NotSpanned),
-            (None, _) => Err(NoPlace::Unknown),
+            (Some(_), Some(_)) => Err(NoDestination::Several),
+            (None, _) if self.key.is_some() => Err(NoDestination::NotSpanned),
+            (None, _) => Err(NoDestination::Unknown),
         }
     }
 }
@@ -188,9 +188,9 @@ mod tests {
             network("twice", None),
         ];
         assert_eq!(network("blue", Some("c/1")).choose(&there), Ok(&there[0]));
-        assert_eq!(network("blue", Some("c/2")).choose(&there), Err(NoPlace::NotSpanned));
+        assert_eq!(network("blue", Some("c/2")).choose(&there), Err(NoDestination::NotSpanned));
         assert_eq!(network("Storage", None).choose(&there), Ok(&there[2]));
-        assert_eq!(network("renamed", None).choose(&there), Err(NoPlace::Unknown));
-        assert_eq!(network("twice", None).choose(&there), Err(NoPlace::Several));
+        assert_eq!(network("renamed", None).choose(&there), Err(NoDestination::Unknown));
+        assert_eq!(network("twice", None).choose(&there), Err(NoDestination::Several));
     }
 }

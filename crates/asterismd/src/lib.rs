@@ -137,13 +137,13 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         credentials: watch_credentials.clone(),
         record_dir: config.record_dir.clone(),
     }));
-    let members_keeper = members::Keeper {
+    let membership_task = members::MembershipTask {
         node: config.node,
         replica: replica.clone(),
         clock: clock.clone(),
         failover: config.failover(),
     };
-    let tending = tokio::spawn(members::run(members_keeper, config.advertise.clone(), stopped.clone()));
+    let tending = tokio::spawn(members::run(membership_task, config.advertise.clone(), stopped.clone()));
     let (kept, watch_kept) = watch::channel(BackupState::found(&config.snapshots));
     let moving = tokio::spawn(addresses::run(replica.clone(), config.advertise.clone(), stopped.clone()));
     let timekeeping = tokio::spawn(timekeeping::run(replica.clone(), clock.clone(), stopped.clone()));

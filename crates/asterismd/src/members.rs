@@ -36,7 +36,7 @@ pub const CAUGHT_UP: u64 = 64;
 pub const MAX_VOTERS: usize = 7;
 
 /// What the task works with.
-pub struct Keeper {
+pub struct MembershipTask {
     pub node: NodeId,
     pub replica: Replica,
     pub clock: Clock,
@@ -45,7 +45,7 @@ pub struct Keeper {
 }
 
 /// Runs until `stopped`. `advertise` is this node's address for other replicas.
-pub async fn run(keeper: Keeper, advertise: String, mut stopped: watch::Receiver<bool>) {
+pub async fn run(task: MembershipTask, advertise: String, mut stopped: watch::Receiver<bool>) {
     let mut ticks = interval(PACE);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut logged = BTreeMap::new();
@@ -56,20 +56,20 @@ pub async fn run(keeper: Keeper, advertise: String, mut stopped: watch::Receiver
             _ = ticks.tick() => {}
             _ = stopped.wait_for(|stopped| *stopped) => {
                 // From here on this replica answers nobody. If it were elected, everybody would wait for it.
-                return keeper.replica.allow_election(false);
+                return task.replica.allow_election(false);
             }
         }
-        let status = keeper.replica.status();
+        let status = task.replica.status();
         if status.members.is_empty() && !is_waiting {
-            info!(node = %keeper.node, "{}", waits_for(keeper.node, &advertise));
+            info!(node = %task.node, "{}", waits_for(task.node, &advertise));
         }
         is_waiting = status.members.is_empty();
         if status.leader.is_some() {
             led_at = Instant::now();
         }
-        keeper.keep_from_leading(led_at.elapsed());
+        task.keep_from_leading(led_at.elapsed());
         if status.role == Role::Leader {
-            keeper.tend(&status, &mut logged).await;
+            task.tend(&status, &mut logged).await;
         } else {
             logged.clear();
         }
@@ -88,7 +88,7 @@ pub fn waits_for(node: NodeId, advertise: &str) -> String {
 /// The last message about each node, so that each message is logged once.
 pub(crate) type LoggedProblems = BTreeMap<NodeId, String>;
 
-impl Keeper {
+impl MembershipTask {
     fn keep_from_leading(&self, leaderless: Duration) {
         let is_drained = self.replica.read_stale().state.membership().drained().contains(&self.node);
         let is_fit = !is_drained && self.clock.error().is_none();

@@ -11,14 +11,14 @@ use asterism_model::{Invitation, MemberChange, MemberRole, Membership, NodeId};
 use asterism_raft::{MemberStatus, Peer, Refused, Status};
 use tracing::{info, warn};
 
-use crate::members::{Electorate, Keeper, LoggedProblems, STEP, is_member, log_once};
+use crate::members::{Electorate, LoggedProblems, MembershipTask, STEP, is_member, log_once};
 
 /// One of two processes under one id that was refused longer ago may have been stopped.
 pub const RECENT: Duration = Duration::from_secs(10);
 /// A second process with the same id is detected within this time.
 const DUPLICATE_WAIT: Duration = Duration::from_secs(2);
 
-impl Keeper {
+impl MembershipTask {
     /// One step for each member that lost data, also while it is joining.
     pub(crate) async fn renew_members(
         &self,

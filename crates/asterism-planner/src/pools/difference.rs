@@ -17,7 +17,7 @@ use asterism_model::{
     XapiUuid, pool_objects::UNINSTALL_AUTHORITY,
 };
 
-use super::leftovers::{Keeper, Leftover, UnservedVms, is_live, leftovers};
+use super::leftovers::{Leftover, RemovalBlocker, UnservedVms, is_live, leftovers};
 
 /// The necessary calls, in order, and the obstacles.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -256,10 +256,10 @@ impl Differ<'_> {
                 self.found.calls.push(PoolCall::DestroyNetwork { network: (*reference).clone() });
             }
         }
-        let obstacles = leftover.kept_by(self.observed).into_iter().map(|keeper| match keeper {
-            Keeper::Vms(vms) => Obstacle::Unserved(vms),
-            Keeper::Host(host) => Obstacle::HostDown { network: network.label.clone(), host },
-            Keeper::Protection(by) => Obstacle::Protected { network: network.label.clone(), by },
+        let obstacles = leftover.kept_by(self.observed).into_iter().map(|blocker| match blocker {
+            RemovalBlocker::Vms(vms) => Obstacle::Unserved(vms),
+            RemovalBlocker::Host(host) => Obstacle::HostDown { network: network.label.clone(), host },
+            RemovalBlocker::Protection(by) => Obstacle::Protected { network: network.label.clone(), by },
         });
         self.found.obstacles.extend(obstacles);
     }

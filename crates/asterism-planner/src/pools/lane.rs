@@ -16,7 +16,7 @@ use asterism_model::{
     XapiAccess, XapiUuid,
 };
 
-use super::{Hindered, Obstacle, PoolDifference};
+use super::{Blocked, Obstacle, PoolDifference};
 use crate::{Tick, reconciler::Settings};
 
 /// How long to wait for a picture that shows a call's effect before retrying.
@@ -148,13 +148,13 @@ impl PoolLane {
     }
 
     /// The hosts and networks that are currently blocked.
-    pub fn hindered(&self) -> BTreeSet<Hindered> {
+    pub fn blocked(&self) -> BTreeSet<Blocked> {
         let failed =
             self.calls.iter().filter(|(call, it)| call.is_awaited_by_hosts() && it.last_error.is_some());
         let obstacles = self.obstacles.iter().filter(|it| it.is_awaited_by_hosts());
         failed
-            .map(|(call, _)| Hindered::by_call(call))
-            .chain(obstacles.flat_map(Hindered::by_obstacle))
+            .map(|(call, _)| Blocked::by_call(call))
+            .chain(obstacles.flat_map(Blocked::by_obstacle))
             .collect()
     }
 

@@ -29,7 +29,7 @@ pub struct Leftover<'a> {
 
 /// What keeps such a network in the pool.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Keeper {
+pub enum RemovalBlocker {
     Vms(UnservedVms),
     /// It is down, and has a tunnel.
     Host(XapiUuid),
@@ -96,13 +96,15 @@ impl Leftover<'_> {
     }
 
     /// What keeps it, for as long as that lasts.
-    pub fn kept_by(&self, observed: &ObservedPool) -> Vec<Keeper> {
+    pub fn kept_by(&self, observed: &ObservedPool) -> Vec<RemovalBlocker> {
         if self.has_vms() {
-            return vec![Keeper::Vms(self.unserved(observed))];
+            return vec![RemovalBlocker::Vms(self.unserved(observed))];
         }
         let down = self.network.tunnels.keys().filter(|host| !is_live(observed, **host));
         let protection = self.network.tunnels.values().find_map(|tunnel| protection(observed, tunnel));
-        down.map(|host| Keeper::Host(*host)).chain(protection.map(Keeper::Protection)).collect()
+        down.map(|host| RemovalBlocker::Host(*host))
+            .chain(protection.map(RemovalBlocker::Protection))
+            .collect()
     }
 
     fn unserved(&self, observed: &ObservedPool) -> UnservedVms {

@@ -438,7 +438,7 @@ impl Lane {
             | Conflict::EncryptedByOther { .. } => None,
         });
         self.awaits_pool = awaited.collect();
-        let hindered = self
+        let blocked = self
             .conflicts
             .iter()
             .filter_map(|conflict| match conflict {
@@ -450,8 +450,8 @@ impl Lane {
                 | Conflict::EncryptedByOther { .. } => None,
             })
             .collect();
-        let before = std::mem::replace(&mut self.evidence.hindered, hindered);
-        before != self.evidence.hindered
+        let before = std::mem::replace(&mut self.evidence.blocked, blocked);
+        before != self.evidence.blocked
     }
 
     /// The peers with a tunnel that is up.

@@ -48,9 +48,9 @@ impl Lanes {
                 }
             }
             Stale::KeptFor(host) => {
-                for (keeper, lane) in &mut self.0 {
+                for (blocker, lane) in &mut self.0 {
                     for (network, peers) in lane.leaving.iter().chain(&lane.readdressing) {
-                        if *keeper == host || peers.contains(&host) {
+                        if *blocker == host || peers.contains(&host) {
                             lane.agenda.add(*network);
                         }
                     }

@@ -65,10 +65,10 @@ impl Outbox {
         let is_known = (guard, &certificate) == (known.guard, &known.certificate);
         let record_guard = Operation::RecordGuard { host, epoch, guard, certificate };
         // Older replicas would not understand it, so it is reported after they are gone.
-        let is_guard_told = is_known || context.state.check_open(&record_guard).is_err();
+        let is_guard_known = is_known || context.state.check_open(&record_guard).is_err();
         let abilities = [
             (uplinks == known.uplinks, Report::Uplinks, Operation::RecordUplinks { host, epoch, uplinks }),
-            (is_guard_told, Report::Guard, record_guard),
+            (is_guard_known, Report::Guard, record_guard),
         ];
         for (is_known, report, operation) in abilities {
             if is_known {

@@ -31,9 +31,8 @@ impl Inspector<'_> {
     pub(super) fn inspect_uplinks(&mut self, network: &PrivateNetwork, host: HostId, uplinks: &[HostId]) {
         self.found.links += uplinks.len();
         let evidence = self.view.evidence;
-        let is_hindered =
-            evidence.hosts.get(&host).is_some_and(|seen| seen.hindered.contains_key(&network.id));
-        if uplinks.is_empty() || !evidence.answers(host) || is_hindered {
+        let is_blocked = evidence.hosts.get(&host).is_some_and(|seen| seen.blocked.contains_key(&network.id));
+        if uplinks.is_empty() || !evidence.answers(host) || is_blocked {
             return;
         }
         let links: Vec<(HostId, Link)> =

@@ -171,7 +171,7 @@ impl Scene<'_> {
             }
             if let Some(known) = self.known.and_then(|known| known.hosts.get(&host.id)) {
                 seen.barred.clone_from(&known.barred);
-                seen.hindered.clone_from(&known.hindered);
+                seen.blocked.clone_from(&known.blocked);
             }
             evidence.hosts.insert(host.id, seen);
         }

@@ -15,7 +15,7 @@ use asterism_model::NodeId;
 use tokio::time::Instant;
 use tonic::Request;
 
-use super::{Description, Links, Station, station::Misdirected};
+use super::{Description, Links, LocalNode, local_node::Misdirected};
 use crate::proto::raft_client::RaftClient;
 
 /// A connected peer sends or answers a message with each heartbeat.
@@ -125,7 +125,7 @@ impl Links {
     pub async fn seek(&self, node: NodeId, candidates: Vec<String>, deadline: Duration) -> bool {
         for address in candidates {
             if self.answers_at(node, &address, deadline).await {
-                self.station.addresses.found(node, address);
+                self.local_node.addresses.found(node, address);
                 return true;
             }
         }
@@ -136,17 +136,17 @@ impl Links {
     /// too.
     async fn answers_at(&self, node: NodeId, address: &str, deadline: Duration) -> bool {
         let Ok(channel) = self.connector.channel(node, address) else { return false };
-        let Ok(envelope) = self.station.write(node, &()) else { return false };
+        let Ok(envelope) = self.local_node.write(node, &()) else { return false };
         let mut client = RaftClient::new(channel);
         let answer = tokio::time::timeout(deadline, client.describe(Request::new(envelope))).await;
         match answer {
             Ok(Ok(answer)) => {
                 let envelope = answer.into_inner();
-                let is_it = self.station.check_names(&envelope).is_ok_and(|sender| sender.node == node);
+                let is_it = self.local_node.check_names(&envelope).is_ok_and(|sender| sender.node == node);
                 if is_it {
-                    self.station.addresses.hear(node, &envelope.address);
-                    if let Ok(Description { members, .. }) = Station::body(&envelope) {
-                        self.station.addresses.take_hints(members);
+                    self.local_node.addresses.hear(node, &envelope.address);
+                    if let Ok(Description { members, .. }) = LocalNode::body(&envelope) {
+                        self.local_node.addresses.take_hints(members);
                     }
                 }
                 is_it

@@ -14,10 +14,10 @@ use serde::{Serialize, de::DeserializeOwned};
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use super::{
-    Addresses, Description, Gate, KnownPeers, MAX_MESSAGE_BYTES, PeerConnector, SNAPSHOT_CHUNK_BYTES,
-    SnapshotHead, Station,
+    Addresses, Description, Gate, KnownPeers, LocalNode, MAX_MESSAGE_BYTES, PeerConnector,
+    SNAPSHOT_CHUNK_BYTES, SnapshotHead,
+    local_node::{LossReport, Misdirected, Sender},
     notes::{News, Notes},
-    station::{LossTold, Misdirected, Sender},
     succession::Claim,
 };
 use crate::{
@@ -53,7 +53,7 @@ pub enum Method {
 
 /// The connections to all peers.
 pub struct Links {
-    pub(super) station: Arc<Station>,
+    pub(super) local_node: Arc<LocalNode>,
     pub(super) connector: Arc<dyn PeerConnector>,
     channels: Mutex<BTreeMap<(NodeId, Class), Known>>,
     problems: Notes,
@@ -84,35 +84,35 @@ pub enum CallErrorKind {
     /// The connection broke under the call; the next one may do.
     Broken,
     /// The peer refuses this node's data directory, or does not take part because of its own.
-    Lost(LossTold),
+    Lost(LossReport),
 }
 
 impl Links {
-    pub fn new(station: Arc<Station>, connector: Arc<dyn PeerConnector>) -> Self {
-        Self { station, connector, channels: Mutex::default(), problems: Notes::default() }
+    pub fn new(local_node: Arc<LocalNode>, connector: Arc<dyn PeerConnector>) -> Self {
+        Self { local_node, connector, channels: Mutex::default(), problems: Notes::default() }
     }
 
     /// The node that calls.
     pub fn own_node(&self) -> NodeId {
-        self.station.node()
+        self.local_node.node()
     }
 
     /// The address to dial for this entry of the member list.
     pub fn address<'a>(&self, listed: &'a Peer) -> Cow<'a, str> {
-        self.station.addresses.current(listed.node, &listed.address)
+        self.local_node.addresses.current(listed.node, &listed.address)
     }
 
     /// What is known of peers' addresses.
     pub fn addresses(&self) -> &Addresses {
-        &self.station.addresses
+        &self.local_node.addresses
     }
 
     pub fn gate(&self) -> &Gate {
-        &self.station.gate
+        &self.local_node.gate
     }
 
     pub fn known_peers(&self) -> &KnownPeers {
-        &self.station.known_peers
+        &self.local_node.known_peers
     }
 
     /// Sends `body` and returns the answer's body. `deadline` is for the peer's work; the way there takes its
@@ -125,7 +125,7 @@ impl Links {
         body: &Q,
         deadline: Duration,
     ) -> Result<A, CallError> {
-        let envelope = self.station.write(peer.node, body).map_err(refused)?;
+        let envelope = self.local_node.write(peer.node, body).map_err(refused)?;
         let deadline = deadline + on_the_way(envelope.body.len());
         let client = self.client(peer, class)?;
         let answer = within(deadline, send(client, method, envelope, deadline)).await;
@@ -142,7 +142,7 @@ impl Links {
         data: &SnapshotData,
         deadline: Duration,
     ) -> Result<A, CallError> {
-        let head = self.station.write(peer.node, head).map_err(refused)?;
+        let head = self.local_node.write(peer.node, head).map_err(refused)?;
         let deadline = deadline + on_the_way(data.len());
         let mut client = self.client(peer, Class::Snapshot)?;
         let mut request = Request::new(pieces(head, data.clone()));
@@ -183,33 +183,37 @@ impl Links {
         takes_part: bool,
     ) -> Result<A, CallError> {
         let envelope = answer.inspect_err(|error| self.learn(peer, error))?.into_inner();
-        let (body, sender) = self.station.open_answer(&envelope, peer.node).map_err(refused)?;
-        self.station.addresses.hear(peer.node, &envelope.address);
-        let met =
-            self.station.known_peers.meet(peer.node, sender.directory, sender.history.as_ref(), takes_part);
+        let (body, sender) = self.local_node.open_answer(&envelope, peer.node).map_err(refused)?;
+        self.local_node.addresses.hear(peer.node, &envelope.address);
+        let met = self.local_node.known_peers.meet(
+            peer.node,
+            sender.directory,
+            sender.history.as_ref(),
+            takes_part,
+        );
         met.await.map_err(refused)?;
         Ok(body)
     }
 
     fn learn(&self, peer: &Peer, error: &CallError) {
         if let CallErrorKind::Lost(loss) = error.kind {
-            self.station.told_of_loss(peer.node, loss, &error.problem);
+            self.local_node.take_loss_report(peer.node, loss, &error.problem);
         }
     }
 
     /// Asks a node that may be refused what it is and on which data directory it runs.
     pub async fn inspect(&self, peer: &Peer, deadline: Duration) -> Result<(Sender, Description), CallError> {
-        let envelope = self.station.write(peer.node, &()).map_err(refused)?;
+        let envelope = self.local_node.write(peer.node, &()).map_err(refused)?;
         let client = self.client(peer, Class::Control)?;
         let answer = within(deadline, send(client, Method::Describe, envelope, deadline)).await?.into_inner();
-        let (description, sender) = self.station.open_anyhow(&answer, peer.node).map_err(refused)?;
+        let (description, sender) = self.local_node.open_anyhow(&answer, peer.node).map_err(refused)?;
         Ok((sender, description))
     }
 
     /// Instructs a node that lost data to set its data directory aside. `loss` is why this node refuses the
     /// directory, if it does: those whom the node asked at its start may not have known.
     pub async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), CallError> {
-        let envelope = self.station.write(peer.node, &loss).map_err(refused)?;
+        let envelope = self.local_node.write(peer.node, &loss).map_err(refused)?;
         let client = self.client(peer, Class::Control)?;
         within(deadline, send(client, Method::Renew, envelope, deadline)).await.map(drop)
     }
@@ -218,7 +222,7 @@ impl Links {
     /// answer, or is too old for this question, does not agree. This does not affect the state of the
     /// connection.
     pub(super) async fn ask_for_consent(&self, peer: &Peer, claim: &Claim, deadline: Duration) -> bool {
-        let Ok(envelope) = self.station.write(peer.node, claim) else { return false };
+        let Ok(envelope) = self.local_node.write(peer.node, claim) else { return false };
         let Ok(client) = self.client(peer, Class::Control) else { return false };
         let answer = within(deadline, send(client, Method::Consent, envelope, deadline)).await;
         self.open(peer, answer, true).await.unwrap_or(false)
@@ -298,17 +302,17 @@ const LOST: &str = "asterism-lost";
 const LOST_DATA: &str = "data";
 const LOST_OWN: &str = "own";
 
-fn loss_told(status: &Status) -> Option<LossTold> {
+fn loss_report(status: &Status) -> Option<LossReport> {
     let told = status.metadata().get(LOST)?.to_str().ok()?;
     match told {
-        LOST_DATA => Some(LossTold::Data),
-        LOST_OWN => Some(LossTold::Own),
-        told => told.parse().ok().map(|readmissions| LossTold::OtherDirectory { readmissions }),
+        LOST_DATA => Some(LossReport::Data),
+        LOST_OWN => Some(LossReport::Own),
+        told => told.parse().ok().map(|readmissions| LossReport::OtherDirectory { readmissions }),
     }
 }
 
 fn from_status(status: &Status) -> CallError {
-    if let Some(loss) = loss_told(status) {
+    if let Some(loss) = loss_report(status) {
         return CallError { kind: CallErrorKind::Lost(loss), problem: describe(status) };
     }
     let kind = match status.code() {
@@ -360,9 +364,9 @@ impl From<Misdirected> for Status {
     fn from(problem: Misdirected) -> Self {
         let mut status = Self::failed_precondition(problem.to_string());
         let told = match problem.loss() {
-            Some(LossTold::OtherDirectory { readmissions }) => readmissions.to_string(),
-            Some(LossTold::Data) => LOST_DATA.to_owned(),
-            Some(LossTold::Own) => LOST_OWN.to_owned(),
+            Some(LossReport::OtherDirectory { readmissions }) => readmissions.to_string(),
+            Some(LossReport::Data) => LOST_DATA.to_owned(),
+            Some(LossReport::Own) => LOST_OWN.to_owned(),
             None => return status,
         };
         status.metadata_mut().insert(LOST, told.parse().expect("digits and letters are valid in metadata"));

@@ -10,12 +10,12 @@ mod client;
 mod connector;
 mod known_peers;
 mod link;
+mod local_node;
 mod merging;
 mod notes;
 pub mod past;
 mod rounds;
 mod service;
-mod station;
 mod succession;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -26,10 +26,10 @@ pub use client::Network;
 pub use connector::{PeerConnector, PlainPeers, TlsPeers};
 pub use known_peers::{Clock, KnownPeers, Refused};
 pub use link::{CallError, CallErrorKind, Class, Links, Method};
+pub use local_node::{LocalNode, LossReport, Misdirected};
 pub use rounds::ReadRounds;
 use serde::{Deserialize, Serialize};
 pub use service::{PeerService, describe};
-pub use station::{LossTold, Misdirected, Station};
 pub use succession::Succession;
 
 use crate::{

@@ -17,11 +17,11 @@ use tokio::{
 use tonic::{Request, Response, Status, Streaming, transport::CertificateDer};
 
 use super::{
-    Clearance, Description, MAX_SNAPSHOT_BYTES, PeerConnector, ReadIndex, ReadRounds, SNAPSHOT_IDLE,
-    SnapshotHead, Station, Succession,
+    Clearance, Description, LocalNode, MAX_SNAPSHOT_BYTES, PeerConnector, ReadIndex, ReadRounds,
+    SNAPSHOT_IDLE, SnapshotHead, Succession,
+    local_node::{Misdirected, Sender},
     notes::{News, Notes},
     past,
-    station::{Misdirected, Sender},
     succession::Claim,
 };
 use crate::{
@@ -46,7 +46,7 @@ struct Inner {
     raft: Raft,
     reads: ReadRounds,
     succession: Succession,
-    station: Arc<Station>,
+    local_node: Arc<LocalNode>,
     connector: Arc<dyn PeerConnector>,
     /// Knows whose ids are used up.
     machine: StateMachine,
@@ -63,15 +63,25 @@ impl PeerService {
         raft: Raft,
         reads: ReadRounds,
         succession: Succession,
-        station: Arc<Station>,
+        local_node: Arc<LocalNode>,
         connector: Arc<dyn PeerConnector>,
         machine: StateMachine,
         log: LogStore,
     ) -> Self {
         let (refusals, receiving) = (Notes::default(), Mutex::default());
         let renewal = watch::Sender::new(false);
-        let inner =
-            Inner { raft, reads, succession, station, connector, machine, log, refusals, renewal, receiving };
+        let inner = Inner {
+            raft,
+            reads,
+            succession,
+            local_node,
+            connector,
+            machine,
+            log,
+            refusals,
+            renewal,
+            receiving,
+        };
         Self { inner: Arc::new(inner) }
     }
 
@@ -93,13 +103,13 @@ impl PeerService {
         envelope: &Envelope,
         takes_part: bool,
     ) -> Result<(NodeId, T), Status> {
-        let station = &self.inner.station;
+        let local_node = &self.inner.local_node;
         let sender = self.inner.identify(certificates, envelope)?;
-        station.require_clearance()?;
+        local_node.require_clearance()?;
         let from = sender.node;
-        let met = station.known_peers.meet(from, sender.directory, sender.history.as_ref(), takes_part);
+        let met = local_node.known_peers.meet(from, sender.directory, sender.history.as_ref(), takes_part);
         met.await.map_err(stopped)?;
-        let body = Station::body(envelope).inspect_err(|problem| self.give_up_if_too_old(problem));
+        let body = LocalNode::body(envelope).inspect_err(|problem| self.give_up_if_too_old(problem));
         Ok((from, body?))
     }
 
@@ -112,7 +122,7 @@ impl PeerService {
     }
 
     fn answer<T: Serialize>(&self, to: NodeId, body: &T) -> Answer {
-        Ok(Response::new(self.inner.station.write(to, body)?))
+        Ok(Response::new(self.inner.local_node.write(to, body)?))
     }
 
     async fn receive(&self, mut parts: Streaming<SnapshotPart>, length: u64) -> Result<Bytes, Status> {
@@ -154,7 +164,7 @@ impl Inner {
             (News::Problem | News::Nothing, _) => (),
         }
         if sender.is_ok() {
-            self.station.addresses.hear(from, &envelope.address);
+            self.local_node.addresses.hear(from, &envelope.address);
         }
         sender
     }
@@ -168,11 +178,11 @@ impl Inner {
     ) -> Result<Sender, Status> {
         let verified = self.connector.verify(from, certificates.map(Vec::as_slice));
         verified.map_err(|problem| Status::permission_denied(format!("not node {from}: {problem}")))?;
-        let checked = self.station.check(envelope);
+        let checked = self.local_node.check(envelope);
         if matches!(checked, Err(Misdirected::Lost { .. })) && !envelope.address.is_empty() {
             // At this address it is told to restart with an empty directory, if the process that is accepted
             // has ended.
-            self.station.addresses.take_hints([(from.0, envelope.address.clone())].into());
+            self.local_node.addresses.take_hints([(from.0, envelope.address.clone())].into());
         }
         let sender = checked?;
         if self.is_removed(from) {
@@ -208,23 +218,26 @@ impl raft_server::Raft for PeerService {
         self.inner.require_same_past(&message)?;
         let last = message.entries.last().map(|entry| &entry.log_id).or(message.prev_log_id.as_ref());
         let term = message.vote.leader_id().term;
-        self.inner.station.known_peers.led(from, term, last.into()).map_err(stopped)?;
+        self.inner.local_node.known_peers.led(from, term, last.into()).map_err(stopped)?;
         let answer = self.inner.raft.append_entries(message).await.map_err(stopped)?;
         self.answer(from, &answer)
     }
 
     async fn vote(&self, request: Request<Envelope>) -> Answer {
         let (from, message): (_, VoteRequest<TokioTypes>) = self.open(&request).await?;
-        let station = &self.inner.station;
-        station.known_peers.led(from, message.vote.leader_id().term, Position::default()).map_err(stopped)?;
-        station.require_entries(message.last_log_id.as_ref())?;
+        let local_node = &self.inner.local_node;
+        local_node
+            .known_peers
+            .led(from, message.vote.leader_id().term, Position::default())
+            .map_err(stopped)?;
+        local_node.require_entries(message.last_log_id.as_ref())?;
         let answer = self.inner.raft.vote(message).await.map_err(stopped)?;
         self.answer(from, &answer)
     }
 
     async fn pre_vote(&self, request: Request<Envelope>) -> Answer {
         let (from, message): (_, VoteRequest<TokioTypes>) = self.open(&request).await?;
-        self.inner.station.require_entries(message.last_log_id.as_ref())?;
+        self.inner.local_node.require_entries(message.last_log_id.as_ref())?;
         let answer = self.inner.raft.pre_vote(message).await.map_err(stopped)?;
         self.answer(from, &answer)
     }
@@ -247,20 +260,20 @@ impl raft_server::Raft for PeerService {
     async fn describe(&self, request: Request<Envelope>) -> Answer {
         let certificates = request.peer_certs();
         let sender = self.inner.identify(certificates.as_deref(), request.get_ref())?;
-        let station = &self.inner.station;
-        let met = station.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), false);
+        let local_node = &self.inner.local_node;
+        let met = local_node.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), false);
         met.await.map_err(stopped)?;
-        let refused = match station.gate.state() {
+        let refused = match local_node.gate.state() {
             Clearance::Refused(why) => Some(why),
             Clearance::Pending | Clearance::Granted => None,
         };
         let config = metrics(&self.inner.raft).membership_config;
-        let is_voter = config.voter_ids().any(|voter| voter == station.node().0);
-        let sent = station.known_peers.sent(sender.node, is_voter);
+        let is_voter = config.voter_ids().any(|voter| voter == local_node.node().0);
+        let sent = local_node.known_peers.sent(sender.node, is_voter);
         let mut description = Description { refused, sent, ..describe(&self.inner.raft) };
         for (node, address) in &mut description.members {
             // A node that searches for its peers needs their current addresses.
-            *address = station.addresses.current(NodeId(*node), address).into_owned();
+            *address = local_node.addresses.current(NodeId(*node), address).into_owned();
         }
         self.answer(sender.node, &description)
     }
@@ -270,10 +283,10 @@ impl raft_server::Raft for PeerService {
         let certificates = request.peer_certs();
         let sender = self.inner.identify(certificates.as_deref(), request.get_ref())?;
         // Earlier versions do not send it.
-        if let Some(loss) = Station::body::<Option<String>>(request.get_ref())? {
-            self.inner.station.gate.refuse(&loss);
+        if let Some(loss) = LocalNode::body::<Option<String>>(request.get_ref())? {
+            self.inner.local_node.gate.refuse(&loss);
         }
-        if !matches!(self.inner.station.gate.state(), Clearance::Refused(_)) {
+        if !matches!(self.inner.local_node.gate.state(), Clearance::Refused(_)) {
             return Err(Status::failed_precondition("no replica refuses this node's data directory"));
         }
         self.inner.renewal.send_replace(true);
@@ -298,14 +311,14 @@ impl raft_server::Raft for PeerService {
         let snapshot = self.receive(parts, head.length).await?;
         if let Err(problem) = check_snapshot(&head, &snapshot) {
             let problem = match problem {
-                Unfit::TooOld(problem) => Misdirected::TooOld { node: self.inner.station.node(), problem },
+                Unfit::TooOld(problem) => Misdirected::TooOld { node: self.inner.local_node.node(), problem },
                 Unfit::Wrong(problem) => return Err(Status::invalid_argument(problem)),
             };
             self.give_up_if_too_old(&problem);
             return Err(problem.into());
         }
         let (term, last) = (head.vote.leader_id().term, head.meta.last_log_id.as_ref().into());
-        self.inner.station.known_peers.led(from, term, last).map_err(stopped)?;
+        self.inner.local_node.known_peers.led(from, term, last).map_err(stopped)?;
         let snapshot = Snapshot { meta: head.meta, snapshot };
         let answer = self.inner.raft.install_full_snapshot(head.vote, snapshot).await.map_err(stopped)?;
         self.answer(from, &answer)

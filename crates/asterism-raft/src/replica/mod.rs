@@ -44,7 +44,7 @@ use crate::{
     machine::StateMachine,
     meters::Meters,
     net::{
-        Addresses, Links, MAX_MESSAGE_BYTES, Network, PeerConnector, PeerService, ReadRounds, Station,
+        Addresses, Links, LocalNode, MAX_MESSAGE_BYTES, Network, PeerConnector, PeerService, ReadRounds,
         Succession,
     },
     proto,
@@ -124,10 +124,10 @@ impl Replica {
         let addresses = Addresses::new(config.advertise.clone(), config.peers.clone());
         let began = Instant::now();
         let clock = Arc::new(move || began.elapsed());
-        let station = Station::open(data.identity, addresses, &log, &machine, clock).await;
-        let station = station.map_err(unreadable)?;
-        let station = Arc::new(station);
-        let links = Arc::new(Links::new(station.clone(), peers.clone()));
+        let local_node = LocalNode::open(data.identity, addresses, &log, &machine, clock).await;
+        let local_node = local_node.map_err(unreadable)?;
+        let local_node = Arc::new(local_node);
+        let links = Arc::new(Links::new(local_node.clone(), peers.clone()));
         let network = Network { links: links.clone(), append_deadline: APPEND_DEADLINE };
         let raft = Raft::new(config.node.0, raft_config, network, log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| start_failed(&failure, &error))?;
@@ -139,7 +139,7 @@ impl Replica {
             raft.clone(),
             reads.clone(),
             succession.clone(),
-            station,
+            local_node,
             peers,
             machine.clone(),
             log.clone(),

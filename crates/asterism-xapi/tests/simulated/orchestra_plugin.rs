@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, thread, time::Duration};
 
 use asterism_model::{CallOutcome, ObjectRef, PoolCall};
-use asterism_xapi::{PluginTunnel, is_plugin_at_work};
+use asterism_xapi::{PluginTunnel, is_plugin_active};
 use asterism_xapi_sim::{Simulator, Value};
 
 use crate::{
@@ -136,7 +136,7 @@ async fn the_plugin_is_active_if_it_reacts_to_a_change() {
         if is_loaded {
             answer_as_plugin(&simulator);
         }
-        assert_eq!(is_plugin_at_work(&config, &tunnel).await.unwrap(), is_loaded);
+        assert_eq!(is_plugin_active(&config, &tunnel).await.unwrap(), is_loaded);
         let database = simulator.database();
         let left = |class: &str, field: &str| {
             let rows = database.refs(class);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_api::v1;
 use asterism_model::{NetworkState, ObservedPool, PoolId, TransportName, XapiUuid};
-use asterism_planner::pools::{self, Keeper, PoolSession};
+use asterism_planner::pools::{self, PoolSession, RemovalBlocker};
 use asterism_xapi::{ConnectedPool, NetworkLabel, PoolSessionState};
 
 use super::pool_vms;
@@ -104,16 +104,16 @@ pub(super) fn in_names(state: &NetworkState, picture: Option<&ObservedPool>, tex
 
 fn leftovers(state: &NetworkState, pool: PoolId, picture: &ObservedPool) -> Vec<v1::PoolLeftover> {
     let left = pools::leftovers(state, pool, picture).map(|left| {
-        let keepers = left.kept_by(picture);
-        let kept_by: Vec<String> = keepers.iter().map(|keeper| why(state, keeper)).collect();
+        let blockers = left.kept_by(picture);
+        let kept_by: Vec<String> = blockers.iter().map(|blocker| why(state, blocker)).collect();
         let mut message = v1::PoolLeftover {
             network_id: left.id.0,
             network: left.network.label.clone(),
             kept_by: kept_by.join("; "),
             ..Default::default()
         };
-        for keeper in keepers {
-            if let Keeper::Vms(vms) = keeper {
+        for blocker in blockers {
+            if let RemovalBlocker::Vms(vms) = blocker {
                 message.vms = pool_vms::of_network(state, pool, left.network);
                 (message.problem, message.remedy) = (vms.to_string(), vms.remedy());
             }
@@ -123,11 +123,11 @@ fn leftovers(state: &NetworkState, pool: PoolId, picture: &ObservedPool) -> Vec<
     left.collect()
 }
 
-fn why(state: &NetworkState, keeper: &Keeper) -> String {
-    match keeper {
-        Keeper::Vms(vms) => vms.describe_for_network(),
-        Keeper::Host(host) => format!("host {} is down", host_label(state, *host)),
-        Keeper::Protection(protection) => protection.to_string(),
+fn why(state: &NetworkState, blocker: &RemovalBlocker) -> String {
+    match blocker {
+        RemovalBlocker::Vms(vms) => vms.describe_for_network(),
+        RemovalBlocker::Host(host) => format!("host {} is down", host_label(state, *host)),
+        RemovalBlocker::Protection(protection) => protection.to_string(),
     }
 }
 

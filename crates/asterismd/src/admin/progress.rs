@@ -6,7 +6,7 @@ use asterism_api::{ApiError, v1};
 use asterism_model::{HostId, Mode, NetworkId, NetworkState};
 use asterism_planner::{
     HealthTimeouts, LaneStatus, SessionEvidence,
-    pools::{Hindered, PoolSession},
+    pools::{Blocked, PoolSession},
     verify,
 };
 use asterism_raft::Replica;
@@ -241,12 +241,12 @@ fn is_served_by_pool(
     };
     let carries_networks = state.networks().values().any(|network| network.spans(host));
     let network = network.and_then(|network| state.networks().get(&network));
-    let lacking = network.map_or(Hindered::Silent, |network| Hindered::Network(network.name.to_string()));
+    let lacking = network.map_or(Blocked::Silent, |network| Blocked::Network(network.name.to_string()));
     // What the pool can't remove, such as a deleted network with VMs, prevents nothing.
     let is_pool_well = leading.pools.get(&host.pool).is_some_and(|pool| {
         matches!(pool.session, PoolSession::Up { .. })
-            && !pool.hindered.contains(&Hindered::Host(xapi.uuid))
-            && !pool.hindered.contains(&lacking)
+            && !pool.blocked.contains(&Blocked::Host(xapi.uuid))
+            && !pool.blocked.contains(&lacking)
     });
     carries_networks && is_pool_well
 }

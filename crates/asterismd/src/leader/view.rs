@@ -8,7 +8,7 @@ use std::{
 use asterism_model::{HostId, ObservedPool, PoolId, StateVersion, XapiUuid};
 use asterism_planner::{
     Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
-    pools::{Hindered, Obstacle, PoolLane, PoolSession},
+    pools::{Blocked, Obstacle, PoolLane, PoolSession},
     verify,
 };
 use tokio::sync::watch;
@@ -57,7 +57,7 @@ pub struct PoolHealth {
     /// The last failed calls, by the host that had to act.
     pub troubles: Vec<(Option<XapiUuid>, String)>,
     /// The hosts and networks that currently wait in vain for the pool.
-    pub hindered: BTreeSet<Hindered>,
+    pub blocked: BTreeSet<Blocked>,
     /// Calls without an answer yet.
     pub under_way: Vec<String>,
 }
@@ -71,7 +71,7 @@ impl PoolHealth {
             obstacles: lane.obstacles.clone(),
             problems: lane.problems().collect(),
             troubles: lane.troubles().map(|(host, why)| (host, why.to_owned())).collect(),
-            hindered: lane.hindered(),
+            blocked: lane.blocked(),
             under_way: lane.under_way().collect(),
         }
     }

@@ -75,9 +75,9 @@ async fn the_documentation_lists_each_metric_there_is() {
     let stage = Stage::new().await;
     let mut text = String::from(
         "# Metrics\n\n\
-         What a replica tells Prometheus at `http://ADDRESS/metrics` once `[metrics] listen` is set, as OpenMetrics text. What\n\
-         begins with \"On the leader\" has values on the leader only; ask all replicas and take the one that has them. Dashboard\n\
-         and alert rules are in [cluster-config/monitoring](../cluster-config/monitoring). This page is made by a test\n\
+         With `[metrics] listen`, a replica serves these metrics at `http://ADDRESS/metrics`, as OpenMetrics text. A metric that\n\
+         begins with \"On the leader\" has values on the leader only; scrape all replicas. Dashboard\n\
+         and alert rules are in [cluster-config/monitoring](../cluster-config/monitoring). A test generates this page\n\
          (`UPDATE_EXPECT=1 cargo nextest run -p asterismd metrics`).\n\n\
          | metric | kind | labels | |\n|---|---|---|---|\n",
     );

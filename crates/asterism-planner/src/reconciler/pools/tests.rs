@@ -6,7 +6,7 @@ use asterism_testkit::{model::script, pool::FakePool};
 use super::*;
 use crate::{
     Event, Reconciler, Settings,
-    pools::{Hindered, PoolSession},
+    pools::{Blocked, PoolSession},
     reconciler::removal::UNLISTED,
     testing::state,
 };

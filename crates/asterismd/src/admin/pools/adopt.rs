@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_api::{ApiError, Reason, convert, v1};
 use asterism_model::{Caller, HostRef, Name, NetworkState, Operation, PoolId, Refusal, XapiUuid, chain};
 use asterism_planner::adoption::{self, Found, Sight};
-use asterism_xapi::{PluginTunnel, is_plugin_at_work};
+use asterism_xapi::{PluginTunnel, is_plugin_active};
 use futures::future::join_all;
 
 use super::XapiPools;
@@ -29,7 +29,7 @@ impl XapiPools {
         let found = adoption::find(&asked.sight(&view.state, leading));
         let mut signs = asked.signs(&view.state, leading);
         if !found.is_empty() {
-            signs.extend(self.plugins_at_work(&view.state, leading, &asked).await);
+            signs.extend(self.active_plugins(&view.state, leading, &asked).await);
         }
         let networks = found.iter().map(|found| to_proto(&view.state, found)).collect();
         let mut answer = v1::Adoption { networks, signs, receipt: None };
@@ -42,7 +42,7 @@ impl XapiPools {
 
     /// Pools where Xen Orchestra's plugin reacts to a change of its tunnels, unless the operator has
     /// confirmed that it is off.
-    async fn plugins_at_work(
+    async fn active_plugins(
         &self,
         state: &NetworkState,
         leading: &LeadingView,
@@ -56,7 +56,7 @@ impl XapiPools {
         let questions = pools.map(|(pool, config, tunnel)| async move {
             let text = match config {
                 Err(error) => format!("it can't be asked ({})", chain(&error)),
-                Ok(config) => match is_plugin_at_work(&config, &tunnel).await {
+                Ok(config) => match is_plugin_active(&config, &tunnel).await {
                     Ok(false) => return None,
                     Ok(true) => "it answers to a change of one of its tunnels".to_owned(),
                     Err(error) => format!("it can't be asked ({})", chain(&error)),

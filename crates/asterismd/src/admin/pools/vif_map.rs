@@ -2,7 +2,9 @@
 
 use asterism_api::{ApiError, FieldError, v1};
 use asterism_model::{NetworkState, PoolNetworkKey, PrivateNetwork};
-use asterism_xapi::vif_map::{MigratingVif, MigratingVm, NoPlace, PoolNetwork, find_vms, list_networks};
+use asterism_xapi::vif_map::{
+    MigratingVif, MigratingVm, NoDestination, PoolNetwork, find_vms, list_networks,
+};
 
 use super::XapiPools;
 use crate::pools::api_error;
@@ -64,15 +66,17 @@ fn mapped(state: &NetworkState, to: &str, vif: MigratingVif, there: &[PoolNetwor
     let is_ours = private_network(state, &vif.network);
     // An import may have created the network in a pool that it does not span.
     let chosen = match is_ours.filter(|known| !known.pools.keys().any(|pool| state.pool_label(*pool) == to)) {
-        Some(_) => Err(NoPlace::NotSpanned),
+        Some(_) => Err(NoDestination::NotSpanned),
         None => vif.network.choose(there),
     };
     let uuid = |network: &PoolNetwork| network.uuid.map(|uuid| uuid.to_string()).unwrap_or_default();
     let problem = match &chosen {
         Ok(_) => String::new(),
-        Err(NoPlace::NotSpanned) => not_spanned(state, to, &vif.network),
-        Err(NoPlace::Unknown) => format!("pool {to} has no network `{}`: choose one", vif.network.label),
-        Err(NoPlace::Several) => {
+        Err(NoDestination::NotSpanned) => not_spanned(state, to, &vif.network),
+        Err(NoDestination::Unknown) => {
+            format!("pool {to} has no network `{}`: choose one", vif.network.label)
+        }
+        Err(NoDestination::Several) => {
             format!("pool {to} has several networks `{}`: choose one", vif.network.label)
         }
     };

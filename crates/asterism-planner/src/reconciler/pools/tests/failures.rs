@@ -33,7 +33,7 @@ fn a_call_that_fails_holds_up_no_other() {
         story.pool.shows.networks.values().map(|it| (it.label.as_str(), it.tunnels.len())).collect();
     assert_eq!(networks, [("n", 2)]);
     assert_eq!(story.lane().troubles().collect::<Vec<_>>(), [(None, why)]);
-    assert_eq!(story.lane().hindered(), [Hindered::Silent, Hindered::Network("m".into())].into());
+    assert_eq!(story.lane().blocked(), [Blocked::Silent, Blocked::Network("m".into())].into());
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn a_host_that_is_down_keeps_the_others_from_our_ca_and_from_nothing_else() {
     assert_eq!(story.pool.shows.authority, asterism_model::ObservedAuthority::Absent);
     assert!(story.pool.shows.networks.values().all(|network| network.tunnels.len() == 1));
     assert_eq!(story.lane().obstacles, [Obstacle::NotInstalled { down: vec![XapiUuid(2)] }]);
-    assert_eq!(story.lane().hindered(), [Hindered::Silent].into());
+    assert_eq!(story.lane().blocked(), [Blocked::Silent].into());
     // No time has to pass once it is back.
     down(&mut story, false);
     story.settle();
@@ -114,9 +114,9 @@ fn a_failed_removal_blocks_no_host() {
     story.pool.hanging.insert(XapiUuid(1));
     story.settle();
     assert_eq!(story.lane().troubles().count(), 1);
-    assert_eq!(story.lane().hindered(), [].into());
+    assert_eq!(story.lane().blocked(), [].into());
     story.ask("network m x1:xenbr1");
     story.wait(Duration::from_secs(2));
     story.settle();
-    assert_eq!(story.lane().hindered(), [Hindered::Host(XapiUuid(1))].into());
+    assert_eq!(story.lane().blocked(), [Blocked::Host(XapiUuid(1))].into());
 }

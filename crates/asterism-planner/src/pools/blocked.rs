@@ -5,7 +5,7 @@ use asterism_model::{PoolCall, XapiUuid};
 use super::Obstacle;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Hindered {
+pub enum Blocked {
     /// Hosts that don't listen to us yet.
     Silent,
     Host(XapiUuid),
@@ -13,7 +13,7 @@ pub enum Hindered {
     Network(String),
 }
 
-impl Hindered {
+impl Blocked {
     /// The objects that a failed call blocks.
     pub(super) fn by_call(call: &PoolCall) -> Self {
         if let PoolCall::CreateNetwork { label, .. } = call {

@@ -23,7 +23,7 @@ use crate::{
 const VERSION: u32 = 1;
 
 /// This node, as its peers know it.
-pub struct Station {
+pub struct LocalNode {
     pub identity: Identity,
     pub known_peers: KnownPeers,
     pub addresses: Addresses,
@@ -41,7 +41,7 @@ pub struct Sender {
 
 /// The details that accompany a refusal's message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LossTold {
+pub enum LossReport {
     OtherDirectory {
         readmissions: u64,
     },
@@ -87,13 +87,13 @@ pub enum Misdirected {
 
 impl Misdirected {
     /// What the refused node learns in addition to the message, if a data directory is the reason.
-    pub fn loss(&self) -> Option<LossTold> {
+    pub fn loss(&self) -> Option<LossReport> {
         match self {
             Self::Lost { loss: Loss::OtherDirectory { readmissions } } => {
-                Some(LossTold::OtherDirectory { readmissions: *readmissions })
+                Some(LossReport::OtherDirectory { readmissions: *readmissions })
             }
-            Self::Lost { .. } => Some(LossTold::Data),
-            Self::Suspended { .. } => Some(LossTold::Own),
+            Self::Lost { .. } => Some(LossReport::Data),
+            Self::Suspended { .. } => Some(LossReport::Own),
             Self::Version { .. }
             | Self::Cluster { .. }
             | Self::To { .. }
@@ -109,7 +109,7 @@ impl Misdirected {
     }
 }
 
-impl Station {
+impl LocalNode {
     /// Begins a start on the data directory.
     ///
     /// # Errors
@@ -186,12 +186,12 @@ impl Station {
 
     /// A peer refuses this node's directory, or reports that its own is refused. A peer that knows of fewer
     /// readmissions of this node is outdated, and is ignored.
-    pub fn told_of_loss(&self, peer: NodeId, loss: LossTold, why: &str) {
+    pub fn take_loss_report(&self, peer: NodeId, loss: LossReport, why: &str) {
         let own = || self.known_peers.readmissions(self.node(), self.identity.incarnation);
         match loss {
-            LossTold::OtherDirectory { readmissions } if readmissions < own() => {}
-            LossTold::OtherDirectory { .. } | LossTold::Data => self.gate.refuse(why),
-            LossTold::Own => self.known_peers.refuse(peer, Loss::Told(why.to_owned())),
+            LossReport::OtherDirectory { readmissions } if readmissions < own() => {}
+            LossReport::OtherDirectory { .. } | LossReport::Data => self.gate.refuse(why),
+            LossReport::Own => self.known_peers.refuse(peer, Loss::Told(why.to_owned())),
         }
     }
 
@@ -268,7 +268,7 @@ mod tests {
     fn open(body: &str) -> Misdirected {
         let envelope =
             Envelope { to: 3, body: Bytes::copy_from_slice(body.as_bytes()), ..Envelope::default() };
-        Station::body::<Vec<Proposal>>(&envelope).unwrap_err()
+        LocalNode::body::<Vec<Proposal>>(&envelope).unwrap_err()
     }
 
     /// A follower must neither pass over what it can't apply nor take it for a message that was damaged on

@@ -158,7 +158,7 @@ impl FromStr for HostPort {
         if host.parse::<Ipv6Addr>().is_ok() {
             return refuse("lacks brackets around the IPv6 address", &format!("[{host}]:{port}"));
         }
-        // In brackets with no port behind them.
+        // An address in brackets without a port.
         if host.starts_with('[') && !host.ends_with(']') {
             return refuse("is not HOST:PORT", HOST_PORT);
         }

@@ -41,7 +41,7 @@ pub struct AuditEntry {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AuditResult {
-    /// It was done; the state has this revision since.
+    /// The change was applied, and produced this revision.
     Applied { revision: u64 },
     /// The state refused it, and why.
     Refused { reason: String },
@@ -58,7 +58,7 @@ impl AuditResult {
     }
 }
 
-/// An operation in words: its name, what it is about, and its fields.
+/// An operation as text: its name, subject and fields.
 pub(crate) struct Described {
     pub operation: String,
     pub subject: String,

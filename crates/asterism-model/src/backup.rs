@@ -149,7 +149,7 @@ impl Backup {
     }
 }
 
-/// Up to a line's end, and what follows it.
+/// Splits the bytes into the first line and the rest.
 fn line(bytes: &[u8]) -> Result<(&[u8], &[u8]), BackupError> {
     let end = bytes.iter().position(|byte| *byte == b'\n').ok_or(BackupError::Short)?;
     Ok((&bytes[..end], &bytes[end + 1..]))

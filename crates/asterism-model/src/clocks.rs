@@ -12,8 +12,7 @@ use crate::{NodeId, Timestamp};
 /// day; what is further off was set wrong.
 pub const CLOCK_TOLERANCE_MS: u64 = 60_000;
 
-/// What comparing the clocks of voters came to. All in milliseconds that a clock is ahead of the one that was
-/// compared with.
+/// The result of comparing the voters' clocks. Offsets are milliseconds ahead of the reference clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ComparedClocks {
     /// The majority's time.

@@ -126,7 +126,7 @@ pub enum Operation {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         certificate: Option<Name>,
     },
-    /// Gives the keys of encrypted networks another secret to come from.
+    /// Replaces the secret from which the keys of encrypted networks are derived.
     TurnTunnelKeys {
         secret: SealedSecret,
         /// An existing secret is kept.
@@ -146,7 +146,7 @@ pub enum Operation {
         to: Timestamp,
     },
     ChangeSettings(SettingsChange),
-    /// Opens what came with newer versions; an older replica can't follow from here on.
+    /// Enables the features of a newer version. Older replicas stop at this entry.
     RaiseLevel {
         level: FeatureLevel,
     },
@@ -286,8 +286,8 @@ pub struct TransportChange {
 pub struct NetworkSpec {
     pub name: Name,
     pub encapsulation: Encapsulation,
-    /// In bytes; absent: the largest that every transport carries, but 1500 at most; with no host yet, what
-    /// Ethernet carries over IPv6.
+    /// In bytes. The default is the largest MTU that fits all transports, at most 1500. Without hosts, it is
+    /// the MTU that fits Ethernet over IPv6.
     pub mtu: Option<u16>,
     /// Absent: the planner allocates one.
     pub vni: Option<Vni>,
@@ -355,7 +355,7 @@ pub enum Reply {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// It changed what was there, or found it as wanted already.
+    /// The operation changed existing objects, or found them correct.
     Done,
     Session(SessionId),
     Epoch(u64),

@@ -82,7 +82,7 @@ pub struct BridgeRemoval {
     pub name: String,
 }
 
-/// A port to add to a bridge that is there.
+/// A port to add to an existing bridge.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PortAddition {
     pub bridge: RowUuid,
@@ -107,7 +107,7 @@ pub struct BridgeChange {
     pub name: String,
     /// `Bridge.datapath_type`, where it differs.
     pub datapath_type: Option<String>,
-    /// Whether it is to forward by itself again (`Bridge.fail_mode`).
+    /// Whether to reset `Bridge.fail_mode`, so that the bridge forwards without a controller.
     pub ends_secure: bool,
     /// `mtu_request` of the bridge's own interface (its row and the value in bytes), where it differs.
     pub mtu_request: Option<(RowUuid, u16)>,
@@ -162,7 +162,7 @@ pub struct BridgeClaim {
     pub bridge: RowUuid,
     pub name: String,
     pub network: NetworkId,
-    /// That of its pool's network, which it must still carry.
+    /// The uuid of the pool's network, which the bridge must still have.
     pub uuid: XapiUuid,
 }
 

@@ -33,7 +33,8 @@ pub enum Guard {
     #[default]
     Absent,
     Present,
-    /// It does, and has a part of a certificate, with which its IPsec monitor takes neither keys nor names.
+    /// The guard is active, but the host has an incomplete certificate. Its IPsec monitor then accepts
+    /// neither keys nor names.
     PartialCertificate,
 }
 
@@ -123,10 +124,10 @@ pub enum EncryptionObstacle {
          and `ca_cert` and `external_ids:system-id` in its root row, or none of the first three"
     )]
     PartialCertificate,
-    /// Its network's hosts know one another by certificates.
+    /// The network authenticates with certificates, and the host has none.
     #[error("it has no certificate for IPsec; install one there (`cluster-config/host/README.md`)")]
     NoCertificate,
-    /// Its network's hosts know one another by keys.
+    /// The network authenticates with keys, and the host has a certificate.
     #[error(
         "it has a certificate for IPsec, and takes no keys beside it; when all hosts of the network have one, `asterctl network \
          update NETWORK --authentication certificates`"
@@ -176,7 +177,7 @@ pub enum Protection {
     /// Nothing.
     #[default]
     None,
-    /// They are marked, and leave the host by IPsec or not at all.
+    /// Packets are marked, and leave the host only through IPsec.
     Marked,
     /// None: the tunnel carries no frames. It has the host's IPsec daemon encrypt all others of its kind to
     /// that peer, with a key that comes from this secret.

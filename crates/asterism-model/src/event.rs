@@ -65,7 +65,7 @@ pub enum EventKind {
         host: Name,
         standing: Standing,
     },
-    /// Its Open vSwitch was seen to have active-backup bonds, or to have none.
+    /// The host's Open vSwitch has gained or lost support for active-backup bonds.
     HostUplinksChanged {
         pool: Name,
         host: Name,
@@ -148,11 +148,11 @@ pub enum EventKind {
     NetworkAdopted {
         network: Name,
     },
-    /// It is to be handed back.
+    /// The network is being returned to the plugin.
     NetworkReleasing {
         network: Name,
     },
-    /// It was handed back, and is known here no more.
+    /// The network was returned to the plugin, and deleted from the state.
     NetworkReleased {
         network: Name,
     },
@@ -233,9 +233,9 @@ pub enum HostReport {
     Dead,
     Listed,
     Unlisted,
-    /// Its addresses or transports are others.
+    /// The host's addresses or transports have changed.
     Readdressed,
-    /// It can't be taken over, or not whole; why.
+    /// The reason why the host can't be used, or only in part.
     LeftOut(String),
 }
 

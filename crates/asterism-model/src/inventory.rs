@@ -1,4 +1,4 @@
-//! What a pool says is there: always a whole picture, replicated when it changes.
+//! The inventory of a pool. It is always complete, and replicated when it changes.
 
 use std::{collections::BTreeMap, net::IpAddr};
 

@@ -5,7 +5,8 @@ use crate::{EncryptionObstacle, Host, PrivateNetwork, TransportName};
 /// Why a host in one of a network's pools does not get the network's bridge.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LeftOut {
-    /// Its pool's XAPI lists it without one. Hosts of static pools have one, or are refused.
+    /// The pool's XAPI lists the host without an address on this transport. Static hosts without one are
+    /// refused.
     #[error("it has no address on {0}")]
     NoAddress(TransportName),
     /// The network is encrypted.
@@ -14,7 +15,7 @@ pub enum LeftOut {
 }
 
 impl PrivateNetwork {
-    /// Why the host is not in the network; `None` where it is, is leaving, or is of another pool.
+    /// Why the host is excluded from the network. `None` if it takes part, is leaving, or is in another pool.
     pub fn left_out(&self, host: &Host) -> Option<LeftOut> {
         let attachment = self.pools.get(&host.pool).filter(|_| host.is_member())?;
         if !host.transports.contains_key(&attachment.transport) {

@@ -135,7 +135,7 @@ fn is_about_encryption(operation: &Operation) -> bool {
 }
 
 impl NetworkState {
-    /// Up to which level all replicas understand one another. Never falls.
+    /// The level that all replicas support. It never decreases.
     pub fn level(&self) -> FeatureLevel {
         self.level
     }

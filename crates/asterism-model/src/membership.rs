@@ -19,24 +19,24 @@ pub const MAX_INVITED: usize = 16;
 /// See the module.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Membership {
-    /// Those that are to become members; the leader sees to it.
+    /// Nodes that the leader should add as members.
     #[serde(default, skip_serializing_if = "is_default")]
     invited: BTreeMap<NodeId, Invitation>,
     /// Members that must not lead.
     #[serde(default, skip_serializing_if = "is_default")]
     drained: BTreeSet<NodeId>,
-    /// Those that were removed. None of them is a member ever again.
+    /// Removed nodes. Their ids are never used again.
     #[serde(default, skip_serializing_if = "is_default")]
     retired: BTreeSet<NodeId>,
-    /// Those that are to leave and come back with another data directory, with the role that they had.
+    /// Nodes that must rejoin with a new data directory, each with its former role.
     #[serde(default, skip_serializing_if = "is_default")]
     renewing: BTreeMap<NodeId, Invitation>,
-    /// Those that came back with another data directory.
+    /// Nodes that have rejoined with a new data directory.
     #[serde(default, skip_serializing_if = "is_default")]
     readmitted: BTreeMap<NodeId, Readmission>,
 }
 
-/// The data directory with which a node came back last. It may take part with no other.
+/// The data directory with which a node last rejoined. Any other directory is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readmission {
     pub directory: DirectoryId,
@@ -86,7 +86,7 @@ pub enum MemberChange {
     Join {
         node: NodeId,
     },
-    /// Its id is used up, and an invitation taken back.
+    /// Retires the node's id, and withdraws its invitation.
     Retire {
         node: NodeId,
     },
@@ -96,13 +96,12 @@ pub enum MemberChange {
     Undrain {
         node: NodeId,
     },
-    /// Its data directory has lost what it acknowledged. It leaves consensus, and joins again with an empty
-    /// one.
+    /// The node has lost acknowledged data. It leaves consensus, and rejoins with an empty data directory.
     Renew {
         node: NodeId,
         invitation: Invitation,
     },
-    /// It has left consensus and has an empty data directory: from now on, this one.
+    /// The node has left consensus. From now on, only this new data directory is accepted.
     Readmit {
         node: NodeId,
         directory: DirectoryId,
@@ -182,7 +181,7 @@ impl Membership {
         &self.retired
     }
 
-    /// Those that are to come back with another data directory, and have not yet.
+    /// Nodes that have yet to rejoin with a new data directory.
     pub fn renewing(&self) -> &BTreeMap<NodeId, Invitation> {
         &self.renewing
     }

@@ -35,7 +35,7 @@ pub struct PrivateNetwork {
     /// Whether its frames travel by IPsec or not at all.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_encrypted: bool,
-    /// How its hosts know one another where it is encrypted.
+    /// How the hosts of an encrypted network authenticate each other.
     #[serde(default, skip_serializing_if = "is_default")]
     pub authentication: Authentication,
     /// The state's revision when this record last changed.
@@ -79,7 +79,7 @@ pub struct PoolAttachment {
     pub transport: TransportName,
     /// The preferred star-center; a host of the pool.
     pub preferred_host: Option<HostId>,
-    /// The pool's own network that carries it, where that was there before.
+    /// The pool's existing network object, if the network was adopted.
     #[serde(default, skip_serializing_if = "is_default")]
     pub adopted: Option<AdoptedNetwork>,
 }
@@ -209,7 +209,7 @@ impl fmt::Display for Detection {
     }
 }
 
-/// For fields that a stored form leaves out where they say nothing.
+/// Lets the stored form omit fields that have their default.
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

@@ -24,7 +24,7 @@ impl OvsVersion {
     /// The oldest that is supported. Hosts with an older one are served as far as they go.
     pub const OLDEST: Self = Self(2, 13);
 
-    /// What an operator is to know of a host with this version; `None` where it is supported.
+    /// The limitations of this version, as text for operators; `None` if it is supported.
     pub fn shortcomings(self) -> Option<String> {
         let missing: Vec<&str> =
             USED.into_iter().filter(|(since, _)| self < *since).map(|(_, what)| what).collect();

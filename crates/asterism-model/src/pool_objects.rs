@@ -277,7 +277,7 @@ pub struct ObservedController {
 /// What the pool has under [`AUTHORITY_FILE`].
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum ObservedAuthority {
-    /// Not asked yet, or not answered.
+    /// The pool was not asked yet, or has not answered.
     #[default]
     Unknown,
     Absent,
@@ -292,7 +292,7 @@ pub enum ObservedAuthority {
 pub enum PoolCall {
     /// Installs our CA and has it copied to every host.
     InstallAuthority,
-    /// Installs our CA in the place of the one that is there.
+    /// Replaces the installed CA with ours.
     ReplaceAuthority,
     /// Has the certificates copied again, for a host that is new.
     SyncCertificates,
@@ -304,7 +304,7 @@ pub enum PoolCall {
         bridge: String,
         mtu: u16,
     },
-    /// Gives a network that is there our key.
+    /// Adds our key to an existing network.
     MarkNetwork {
         network: ObjectRef,
         key: PoolNetworkKey,
@@ -347,7 +347,7 @@ pub enum PoolCall {
         tunnel: ObjectRef,
         status: BTreeMap<String, String>,
     },
-    /// Has the pool write its database to disk, which it does by itself every few minutes only.
+    /// Makes the pool write its database to disk. Otherwise it does so only every few minutes.
     SyncDatabase,
 }
 
@@ -467,7 +467,7 @@ pub enum CallOutcome {
     Done,
     /// XAPI refused it: its code and parameters, for operators.
     Refused(String),
-    /// No answer, or the session went: it may have happened, and may yet.
+    /// The call timed out or lost its session. It may have taken effect, or do so later.
     Unknown(String),
 }
 

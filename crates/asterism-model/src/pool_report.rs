@@ -23,7 +23,7 @@ pub enum PoolReport {
     TrustsCluster(CertificateFingerprint),
     /// The hosts trust this CA, which belongs to other software.
     TrustsOther(CertificateFingerprint),
-    /// It refuses the account that is stored.
+    /// The pool refuses the stored account.
     RefusesAccount,
     AcceptsAccount,
 }
@@ -66,7 +66,7 @@ impl PoolAuthority {
 }
 
 impl XapiPool {
-    /// Takes a report in; whether it says something new.
+    /// Records a report, and returns whether it changed anything.
     pub(crate) fn learn(&mut self, report: PoolReport, now: Timestamp) -> bool {
         match report {
             PoolReport::TrustsCluster(ours) => {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::network::is_default;
 
-/// In force on every controller and for every host.
+/// The settings that apply to all controllers and hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterSettings {
     /// How many BFD packets a host may send in a second, over all of its tunnels. Intervals are lengthened to

@@ -39,8 +39,8 @@ pub struct ClusterIdentity {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NetworkState {
     pub(crate) cluster: Option<ClusterIdentity>,
-    /// Before what only newer versions know, so that an older one says that it is too old, and not what it
-    /// stumbled over.
+    /// Stored before all newer fields, so that an older version reports the level instead of an unknown
+    /// field.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) level: FeatureLevel,
     #[serde(default, skip_serializing_if = "is_default")]

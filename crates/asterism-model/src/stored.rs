@@ -51,8 +51,8 @@ pub enum StoredError {
 }
 
 impl StoredError {
-    /// In the words of [`StoredError::Unknown`], and of no other error: it may come through another
-    /// serialiser, as text.
+    /// Occurs only in the text of [`StoredError::Unknown`]. It identifies that error after another serialiser
+    /// has turned it into text.
     pub const UNKNOWN: &str = "holds what this program does not know";
 
     /// Whether the data is from a newer version rather than damaged.

@@ -75,7 +75,7 @@ pub const POOL_KEY: &str = "xs-network-uuids";
 /// `Port`). A bridge has one uplink port at most.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetPort {
-    /// What it is called if it has to be made; a port that is there is known by its tunnels.
+    /// The name for a new port. An existing port is identified by its tunnels.
     pub name: String,
     /// Toward the root or away from it.
     pub role: PortRole,
@@ -102,7 +102,7 @@ pub enum BondMode {
     /// (ovs-vswitchd.conf.db(5), "Bonding Configuration"). Frames from addresses that were learned on other
     /// ports are not accepted on the bond.
     Open,
-    /// Anything else: it may send by all members at once, or by none, or go back to one of them by itself.
+    /// Any other setting. The bond may send on all members or on none, or return to a member on its own.
     Other,
 }
 
@@ -144,7 +144,7 @@ pub struct Tunnel {
     /// `options:key`.
     pub key: Vni,
     pub protection: Protection,
-    /// None on a carrier: the tunnels that it is there for have their own.
+    /// `None` on a carrier, since the tunnels that it serves run BFD.
     pub bfd: Option<Bfd>,
 }
 
@@ -352,8 +352,8 @@ pub fn tunnel_name(network: NetworkId, peer: HostId) -> String {
     name
 }
 
-/// What the port of a host's uplinks is called where it is made: `au` and the network's id in base 36. A port
-/// that turns its direction in place keeps the name that it has.
+/// The name of a new uplink port: `au` and the network's id in base 36. A port that changes direction in
+/// place keeps its name.
 pub fn uplink_name(network: NetworkId) -> String {
     "au".chars().chain(base36(network.0)).collect()
 }
@@ -389,7 +389,7 @@ pub fn is_carrier_network(network: NetworkId) -> bool {
 
 /// Written in base 36 without allocating memory: a leader formats the names of all tunnels very often.
 fn base36(mut left: u32) -> impl Iterator<Item = char> {
-    // As many as the greatest number has.
+    // Enough digits for the largest number.
     let mut digits = ['0'; 7];
     let mut first = digits.len();
     while left > 0 || first == digits.len() {

@@ -33,7 +33,7 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
     Ok(if is_old_mac { Cow::Owned(text.replace('\r', "\n")) } else { Cow::Borrowed(text) })
 }
 
-/// A secret as a file or a variable holds it: the first line, blanks and all. `None` where that is empty.
+/// The secret in a file or variable: the first line, including spaces. `None` if that line is empty.
 pub fn first_line(text: &str) -> Option<&str> {
     text.lines().next().filter(|line| !line.is_empty())
 }

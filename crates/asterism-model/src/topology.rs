@@ -54,8 +54,8 @@ impl Topology {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Star {
     pub center: Choice<HostId>,
-    /// Takes over from the center in the data plane. Lasting with dual resilience; with single resilience for
-    /// as long as a planned move takes.
+    /// The host to which the switches fail over. With single resilience, it exists only during a planned
+    /// move.
     pub standby: Option<HostId>,
     /// The next center during a planned move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -80,7 +80,7 @@ pub struct Drain {
     pub extent: DrainExtent,
 }
 
-/// From whom.
+/// The hosts whose traffic is drained.
 ///
 /// A host that changes its uplink announces its VMs' addresses to the switches above. If a host below it does
 /// so at the same time, the announcements may cross, and the switches learn wrong ports, which cuts off
@@ -122,7 +122,7 @@ pub struct Choice<T> {
     pub cause: Cause,
     /// When the choice was committed.
     pub since: Timestamp,
-    /// What was seen of the holder before, where that is why it was replaced.
+    /// The evidence against the previous holder, if that caused its replacement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<String>,
 }

@@ -121,7 +121,7 @@ impl fmt::Debug for XapiAddress {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum XapiTrust {
-    /// They chain to one of these (PEM).
+    /// The hosts' certificates chain to one of these CAs (PEM).
     Authority(String),
     /// Exactly these certificates. Over a trusted session, the pool reports those of its other hosts.
     Fingerprints(BTreeSet<CertificateFingerprint>),

@@ -164,13 +164,13 @@ impl Builder<'_> {
         }
     }
 
-    /// Demands that the row is there under the name that the diff knows it by.
+    /// Requires that the row exists with the name that the diff expects.
     fn check_name(&mut self, table: Table, row: RowUuid, name: &str) {
         let purpose = format!("that {} {name} is there", table.name());
         self.check(purpose, wait(table, this(row), json!({ "name": name })));
     }
 
-    /// Demands that the row is there under its name, and carries this network.
+    /// Requires that the row exists with its name, and belongs to this network.
     fn check_network(&mut self, table: Table, row: RowUuid, name: &str, network: NetworkId) {
         let carries = json!([["_uuid", "==", uuid_json(row)], ["external_ids", "includes", mark(network)]]);
         let what = table.name().to_lowercase();
@@ -180,14 +180,14 @@ impl Builder<'_> {
         );
     }
 
-    /// The row, if it is there and ours.
+    /// The row, if it exists and is ours.
     fn ours(&self, table: Table, row: RowUuid, what: &str) -> Result<&Row, ChangeRefusal> {
         let row =
             self.replica.row(table, row).ok_or_else(|| ChangeRefusal::Gone { what: what.to_owned() })?;
         if is_ours(row) { Ok(row) } else { Err(ChangeRefusal::Foreign { what: what.to_owned() }) }
     }
 
-    /// Demands that the interface is there, and is ours itself or of a port that `owns` it.
+    /// Requires that the interface exists, and is ours or belongs to a port that `owns` it.
     fn belongs(
         &self,
         interface: RowUuid,

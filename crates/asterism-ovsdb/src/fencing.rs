@@ -100,7 +100,7 @@ pub fn fence_condition(root: RowUuid, stored: Fence) -> Value {
     wait(Table::OpenVswitch, conditions, json!({ "_uuid": uuid_json(root) }))
 }
 
-/// Appends what replaces the stored fence; nothing where it is the same.
+/// Appends the operations that replace the stored fence, unless it is unchanged.
 pub fn raise(transaction: &mut Transaction, root: RowUuid, stored: Fence, stamp: Stamp) {
     if stored != stamp.fence {
         transaction.push("replacing the fence", write(root, &[FENCE_KEY, STATE_KEY], stamp));

@@ -10,8 +10,8 @@
 //! turns rows into a picture; `plugin` reads the rows of Xen Orchestra's plugin, and [`secret`] hides keys.
 //! [`changes`] and [`fencing`] build a [`transaction`]. [`host_session`] and its task connect these parts.
 //!
-//! It knows no XAPI, no planner and no Raft, and decides nothing: what to write and whether to retry is the
-//! caller's.
+//! The crate knows nothing of XAPI, the planner or Raft. The caller decides what to write and whether to
+//! retry.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 

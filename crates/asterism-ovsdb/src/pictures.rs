@@ -51,7 +51,7 @@ impl Pictures {
         self.next
     }
 
-    /// Why nothing can be asked of the host, in words.
+    /// Explains why the host accepts no request.
     pub(crate) fn why_none(&self) -> String {
         match &*self.state.borrow() {
             SessionState::Connecting { attempt, last_error: None } => {

@@ -72,8 +72,8 @@ impl Row {
         Ok(row)
     }
 
-    /// Without the columns that are empty. A single text that is empty is its column's default; among several
-    /// it would be an element like others.
+    /// Removes empty columns. A single empty string is its column's default; in a set, it is a normal
+    /// element.
     pub(crate) fn without_empty(mut self, columns: &Columns) -> Self {
         self.0.retain(|column, datum| match (columns.get(column), datum) {
             (_, Datum::Map(map)) => !map.is_empty(),
@@ -121,8 +121,8 @@ fn text_of(atom: &Atom) -> Option<&str> {
     }
 }
 
-/// Applies a difference to a set or map of several: elements of a set that are in both go, others come; a
-/// pair of a map goes if it is there alike, else its value is the new one.
+/// Applies a difference to a set or map. A set's element is removed if present, and otherwise added. A map's
+/// pair is removed if equal, and otherwise set.
 fn toggle(value: &mut Datum, change: Datum) {
     match (value, change) {
         (Datum::Set(set), Datum::Set(change)) => {

@@ -33,8 +33,7 @@ impl Table {
         Self::ALL.into_iter().find(|table| table.name() == name)
     }
 
-    /// Without these nothing can be said of a host. Open vSwitch 2.5 has all of them, which is older than
-    /// what is supported.
+    /// The columns that every host must have. Even Open vSwitch 2.5, which is not supported, has them.
     fn required(self) -> &'static [&'static str] {
         match self {
             Self::OpenVswitch => &["external_ids", "bridges"],

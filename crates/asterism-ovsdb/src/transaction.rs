@@ -17,9 +17,9 @@ pub struct Transaction {
 /// What an operation is for.
 #[derive(Debug, Clone, PartialEq)]
 enum Purpose {
-    /// To refuse everything unless the fence is what we think.
+    /// The condition that refuses the transaction unless the fence is the expected one.
     Fence,
-    /// In words that "… failed" completes, or "… does not hold" for a `wait`.
+    /// A subject for "… failed", or for "… does not hold" if the operation is a `wait`.
     Other(String),
 }
 

@@ -58,7 +58,7 @@ impl Certificate {
         if found.is_empty() { Err(PkiError::NoCertificate { what: what.to_owned() }) } else { Ok(found) }
     }
 
-    /// As TLS shows it.
+    /// Parses a certificate from a TLS handshake.
     ///
     /// # Errors
     /// It can't be read.
@@ -92,12 +92,12 @@ impl Certificate {
         &self.names
     }
 
-    /// From when it is valid, in seconds since the Unix epoch.
+    /// The start of its validity, as Unix time in seconds.
     pub fn starts(&self) -> i64 {
         self.starts
     }
 
-    /// Until when it is valid, in seconds since the Unix epoch.
+    /// The end of its validity, as Unix time in seconds.
     pub fn ends(&self) -> i64 {
         self.ends
     }

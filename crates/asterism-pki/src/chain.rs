@@ -31,7 +31,7 @@ impl Chain {
         &self.0[0]
     }
 
-    /// In PEM, the holder's own first, as TLS shows them (RFC 8446 §4.4.2).
+    /// The chain in PEM, leaf first (RFC 8446 §4.4.2).
     pub fn to_pem(&self) -> String {
         self.0.iter().map(Certificate::to_pem).collect()
     }

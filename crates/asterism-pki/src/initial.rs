@@ -10,7 +10,7 @@ use crate::{Authority, Keys, PkiError, Subject, files};
 
 /// The file of the key that seals pools' passwords.
 pub const CLUSTER_KEY: &str = "cluster.key";
-/// Its bytes.
+/// The length of a cluster key.
 const CLUSTER_KEY_BYTES: usize = 32;
 
 /// What to make.
@@ -23,8 +23,7 @@ pub struct InitialPki {
 }
 
 impl InitialPki {
-    /// Makes all of it in a directory, and returns the names of the certificates. `now` in seconds since the
-    /// Unix epoch.
+    /// Creates all files in a directory, and returns the certificates' names; `now` is Unix time in seconds.
     ///
     /// # Errors
     /// Some of it is there already, or can't be made; then nothing was written, unless the disk failed.

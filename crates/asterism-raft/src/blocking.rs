@@ -15,7 +15,7 @@ pub enum Blocking {
 
 /// Syncs that a simulation carries out when it pleases.
 pub trait SyncQueue: fmt::Debug + Send + Sync {
-    /// To be called later, in the order of these calls; or never, as after a crash.
+    /// Queues a sync. Queued syncs run in order, or never after a crash.
     fn push(&self, sync: Box<dyn FnOnce() + Send>);
 }
 

@@ -128,7 +128,7 @@ impl ReplicaConfig {
 /// The time to send, save and load a whole snapshot; openraft's 200 ms are too short.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(60);
 
-/// Between attempts at a peer that can't be reached: soon at first, so that a restarted one is found quickly.
+/// Pauses between attempts to reach a peer. The first are short, so that a restarted peer is found quickly.
 const BACKOFF: &str = "50ms 100ms 200ms ...1s";
 
 fn millis(duration: Duration) -> u64 {

@@ -142,7 +142,7 @@ impl Opening<'_> {
         let identity = match (stated, bound) {
             (Some(stated), Some(bound)) if stated == bound => stated,
             (_, Some(bound)) if !self.owns(&bound) => return Err(self.foreign(&bound)),
-            // A crash in the first start came before the file was written.
+            // The first start crashed before it wrote the file.
             (None, Some(bound)) => bound,
             (Some(_), Some(_)) => {
                 return Err(self.damaged("its log is that of an earlier directory".to_owned()));

@@ -47,7 +47,7 @@ pub struct FatalError {
     pub cure: Cure,
 }
 
-/// What helps a replica that stopped by itself.
+/// The remedy for a replica that has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cure {
     /// An operator must intervene: the disk failed or is full, or this version is too old for the cluster.

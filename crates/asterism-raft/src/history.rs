@@ -45,7 +45,7 @@ pub struct History {
     pub term: u64,
     /// The greatest entry that was ever in its log before the newest start.
     pub last: Position,
-    /// How many times the node had come back when it came with this directory, as it knows itself.
+    /// The node's own count of its readmissions when it joined with this directory.
     pub readmissions: u64,
 }
 
@@ -111,7 +111,7 @@ pub enum Loss {
     OtherDirectory {
         readmissions: u64,
     },
-    /// It was started since on a newer copy.
+    /// The node has since run on a newer copy.
     MissingStart,
     MissingEntries {
         promised: Position,
@@ -152,7 +152,7 @@ impl Promise {
         Self { directory, start, term: told.term, last: told.last, sent: Position::default(), readmissions }
     }
 
-    /// Whether it is about that directory, since the node came back last.
+    /// Whether the record describes that directory since the node's last readmission.
     pub fn is_of(&self, directory: DirectoryId, readmissions: u64) -> bool {
         self.directory == directory && self.readmissions >= readmissions
     }
@@ -195,8 +195,8 @@ impl Promise {
         is_new
     }
 
-    /// It voted in that term, or followed its leader, and has the log up to `last`; says whether this was
-    /// news.
+    /// Records that the node voted or followed in that term, and has the log up to `last`. Returns whether
+    /// the record changed.
     pub fn acknowledge(&mut self, term: u64, last: Position) -> bool {
         let before = *self;
         self.term = self.term.max(term);
@@ -204,8 +204,8 @@ impl Promise {
         *self != before
     }
 
-    /// It stood for election in that term, or leads it and has the log up to `last`; says whether this was
-    /// news.
+    /// Records that the node was candidate or leader in that term, with the log up to `last`. Returns whether
+    /// the record changed.
     pub fn lead(&mut self, term: u64, last: Position) -> bool {
         let before = *self;
         self.term = self.term.max(term);

@@ -17,7 +17,7 @@ use crate::ProposeError;
 pub struct Meters {
     /// How long the disk took to sync the log, once for all that waited.
     pub sync: Histogram,
-    /// From a proposal to its being applied here; of proposals that were.
+    /// The time from proposing an entry to applying it, for applied proposals.
     pub commit: Histogram,
     /// Proposals by outcome.
     pub proposals: Family<ProposalLabels, Counter>,
@@ -57,7 +57,7 @@ impl Meters {
     }
 }
 
-/// From a disk with a cache that survives a power cut, 0.1 ms, to one that is failing.
+/// The buckets range from 0.1 ms, for a disk with a protected cache, to the times of a failing disk.
 pub(crate) fn sync_histogram() -> Histogram {
     Histogram::new(exponential_buckets(0.000_1, 2.0, 15))
 }

@@ -153,8 +153,8 @@ impl Survivor {
         &self.state
     }
 
-    /// Makes the directory that of a cluster with one voter, under a raised epoch. All other members are
-    /// refused from then on. Blocks until that is durable; can be repeated if it broke off.
+    /// Turns the directory into a single-voter cluster with a higher epoch, which refuses all other members.
+    /// Blocks until this is durable, and can be repeated after an interruption.
     ///
     /// # Errors
     /// The disk failed, or the last epoch is used up.

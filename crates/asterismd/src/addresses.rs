@@ -41,7 +41,7 @@ pub fn check_peers(own: NodeId, peers: &[String]) -> anyhow::Result<BTreeMap<Nod
     Ok(checked)
 }
 
-/// Until `stopped`.
+/// Keeps the member list's addresses current until `stopped`.
 pub async fn run(replica: Replica, advertise: String, mut stopped: watch::Receiver<bool>) {
     if let Some(listed) = replica.listed_address().filter(|listed| *listed != advertise) {
         warn!("{}", moved_here(&listed, &advertise));

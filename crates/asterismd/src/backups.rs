@@ -132,7 +132,7 @@ pub async fn run(
         });
         let kept = tokio::select! {
             kept = kept => kept.context("writing was interrupted").flatten(),
-            // A disk that hangs keeps nobody from stopping.
+            // A hanging disk must not block the shutdown.
             _ = stopped.wait_for(|stopped| *stopped) => return,
         };
         match kept {
@@ -207,7 +207,7 @@ fn name(taken: Timestamp) -> String {
     format!("{}.snapshot", stamp(taken))
 }
 
-/// For names of files, in the order of time, and readable: `20261123T005949.123Z`.
+/// A readable time for file names that sorts chronologically: `20261123T005949.123Z`.
 pub fn stamp(time: Timestamp) -> String {
     let time = std::time::UNIX_EPOCH + Duration::from_millis(time.0);
     humantime::format_rfc3339_millis(time).to_string().replace(['-', ':'], "")

@@ -26,7 +26,7 @@ pub struct Clock {
     agreed: Arc<watch::Sender<Option<Agreed>>>,
 }
 
-/// What the last comparison of the voters' clocks came to.
+/// The result of the last comparison of the voters' clocks.
 #[derive(Debug, Clone, Copy)]
 struct Agreed {
     at: Instant,
@@ -45,7 +45,7 @@ impl Clock {
         self.started_at
     }
 
-    /// What goes into commands: the machine's clock, or the majority's time where that one is far off.
+    /// The time for commands: the machine's clock, or the majority's time if the two differ too much.
     pub fn wall(&self) -> Timestamp {
         let machine = machine();
         self.agreed().map_or(machine, |agreed| {
@@ -74,7 +74,7 @@ impl Clock {
 
     /// Waits until there is such a majority, and no longer than the deadline.
     pub async fn compared(&self, deadline: Duration) {
-        // Without one the machine's clock has to do.
+        // Without a comparison, the machine's clock is used.
         let _ = timeout(deadline, self.agreed.subscribe().wait_for(Option::is_some)).await;
     }
 

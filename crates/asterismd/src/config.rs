@@ -67,7 +67,7 @@ pub struct Config {
     pub record_dir: Option<PathBuf>,
 }
 
-/// From where on something is an alarm.
+/// The thresholds of alarms.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AlarmConfig {
     /// Free bytes under `data_dir`.

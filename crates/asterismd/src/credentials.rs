@@ -154,7 +154,7 @@ impl Credentials {
         self.ending(now).into_iter().chain(self.exposed().iter().cloned()).collect()
     }
 
-    /// Keys that others can read, in words.
+    /// Warnings about keys that other users can read.
     pub fn exposed(&self) -> &[String] {
         &self.texts.exposed
     }
@@ -195,7 +195,7 @@ pub struct Reloader {
 }
 
 impl Reloader {
-    /// Until it is stopped.
+    /// Reloads the credentials until `stopped`.
     pub async fn run(self, mut stopped: watch::Receiver<bool>) {
         let mut looks = interval(self.every);
         let mut warned: Option<Instant> = None;

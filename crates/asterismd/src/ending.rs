@@ -11,7 +11,7 @@ use tracing::error;
 /// The deadline of a shutdown. It exceeds the sum of the waits in `run`, and is below `TimeoutStopSec` in
 /// cluster-config/asterismd.service, after which the exit code would be lost.
 const DEADLINE: Duration = Duration::from_secs(13);
-/// For the last line of the log, which may go to the disk that hangs.
+/// The time allowed for the last log line, which may go to a hanging disk.
 const LAST_WORDS: Duration = Duration::from_millis(200);
 
 /// The exit codes after a successful start. A failed start exits with 1.

@@ -35,7 +35,7 @@ use crate::credentials::CredentialState;
 const HANDSHAKE: Duration = Duration::from_secs(10);
 /// Connections that are through their handshake and wait to be served.
 const QUEUE: usize = 64;
-/// Between two words about certificates that are out of date.
+/// The interval between log messages about expired certificates.
 const TELL_AGAIN: Duration = Duration::from_secs(60);
 /// The pause after a failed accept. Usually file descriptors have run out, and one must be closed first.
 const PAUSE: Duration = Duration::from_millis(50);

@@ -72,7 +72,7 @@ impl LogFilter {
     }
 }
 
-/// As people write levels, in letters of any case.
+/// Parses a log level in any letter case.
 fn level(text: &str) -> anyhow::Result<LevelFilter> {
     let word = text.trim().to_lowercase();
     let level = match word.as_str() {

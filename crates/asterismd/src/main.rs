@@ -141,7 +141,7 @@ fn develop(dir: Option<&Path>, listen: &HostPort) -> anyhow::Result<ExitCode> {
             () = introduction => running.await,
         }
     });
-    // Its files go before the process does.
+    // Deletes its files before the process exits.
     drop(dev);
     exit?.leave()
 }

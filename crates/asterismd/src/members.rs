@@ -55,7 +55,7 @@ pub async fn run(task: MembershipTask, advertise: String, mut stopped: watch::Re
         tokio::select! {
             _ = ticks.tick() => {}
             _ = stopped.wait_for(|stopped| *stopped) => {
-                // From here on this replica answers nobody. If it were elected, everybody would wait for it.
+                // This replica is about to stop answering, and must not become leader.
                 return task.replica.allow_election(false);
             }
         }

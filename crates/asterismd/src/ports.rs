@@ -76,7 +76,7 @@ impl PortError {
     }
 }
 
-/// Those that listen at a port of any address, as `/proc/PID/fd` names them (proc_net(5)).
+/// The sockets that listen on a port, as `/proc/PID/fd` names them (proc_net(5)).
 fn sockets_at(port: u16) -> Vec<String> {
     const LISTEN: &str = "0A";
     let tables =

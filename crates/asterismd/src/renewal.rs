@@ -79,7 +79,7 @@ impl MembershipTask {
                 {why}"
             )
         })?;
-        // One that lost nothing after all comes back as it is.
+        // A node that has lost nothing keeps its directory.
         if found.refused.is_some() || !found.is_empty && found.loss.is_some() {
             let renewed = self.replica.renew_member(&peer, found.loss.as_deref(), STEP).await;
             return renewed

@@ -26,7 +26,7 @@ const LASTING: Duration = Duration::from_secs(30);
 /// How long the log may take.
 const DEADLINE: Duration = Duration::from_secs(5);
 
-/// Until `stopped`.
+/// Checks the state's clock until `stopped`.
 pub async fn run(replica: Replica, clock: Clock, mut stopped: watch::Receiver<bool>) {
     let mut looks = interval(PACE);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -95,7 +95,7 @@ impl Vitals {
         self.backups.as_ref().map(|backups| backups.borrow().clone())
     }
 
-    /// Those in use.
+    /// The certificates in use.
     pub fn certificates(&self) -> Vec<Certificate> {
         let Some(credentials) = &self.credentials else { return Vec::new() };
         let ends = credentials.borrow().credentials.all_ends();

@@ -6,7 +6,7 @@ use std::{error::Error, io};
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct CertificateProblem {
     pub text: String,
-    /// It is this client's: the other replicas would refuse it, too.
+    /// The client's own certificate is at fault, so the other replicas would refuse it too.
     pub is_own: bool,
 }
 
@@ -48,7 +48,7 @@ const KNOWN: [(&str, &str, bool); 13] = [
 const OTHER_AUTHORITY: &str = "the replica's certificate was signed by a CA that this client does not trust";
 const NOT_YET: &str = "the replica's certificate is not valid yet, according to this machine's clock";
 
-/// What TLS says, where it is at the root of an error. rustls reports so as `InvalidData`.
+/// The certificate problem behind an error, if any. rustls reports these as `InvalidData`.
 pub(super) fn certificate_problem(error: &(dyn Error + 'static)) -> Option<CertificateProblem> {
     let mut cause = Some(error);
     while let Some(error) = cause {

@@ -116,7 +116,7 @@ impl Unary for v1::AcceptDataLossRequest {
 pub struct RestoreSnapshot(pub Arc<[u8]>);
 
 impl RestoreSnapshot {
-    /// As messages.
+    /// Splits the snapshot into messages.
     pub fn pieces(&self) -> Vec<v1::SnapshotPiece> {
         self.0.chunks(PIECE).map(|content| v1::SnapshotPiece { content: content.to_vec() }).collect()
     }

@@ -67,7 +67,7 @@ pub struct ClientConfig {
     /// `host:port` of replicas; any of the cluster will do, and never empty.
     pub endpoints: Vec<String>,
     pub security: Security,
-    /// For one call with all its attempts.
+    /// The limit for one call with all its attempts.
     pub timeout: Duration,
     /// For one attempt in the first round; see [`ATTEMPT_TIMEOUT`].
     pub attempt_timeout: Duration,

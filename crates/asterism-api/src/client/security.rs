@@ -10,9 +10,8 @@ use crate::{Class, Failure, SERVER_NAME};
 /// How long TCP may take, and then the TLS handshake, whenever a channel connects. A replica whose machine
 /// hung in a handshake and was reset never ends it, and the channel would wait for it for ever.
 const CONNECT: Duration = Duration::from_secs(3);
-/// A peer that is silent for twice this is given up, by HTTP/2 and, where that does not speak yet, by TCP: an
-/// idle stream of events must notice that its replica is gone, and the next call must not go to a machine
-/// that was reset.
+/// HTTP/2 drops a peer that is silent for twice this time, and TCP does so before HTTP/2 has started. An idle
+/// event stream must detect a lost replica, and the next call must not go to a machine that was reset.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
 const TCP_PROBES: u32 = 1;
 

@@ -9,8 +9,8 @@ use crate::v1::{self, audit_entry::Result as Outcome};
 pub fn list_audit(state: &NetworkState, request: &v1::ListAuditRequest) -> (Vec<v1::AuditEntry>, u64) {
     let fits = |entry: &AuditEntry| request.user.is_empty() || entry.caller.name == request.user;
     let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };
-    // In their order, and not by date alone: before the clock was corrected, entries may have dates of the
-    // future.
+    // Entries are taken in log order, not by date: those from before a clock correction may have future
+    // dates.
     let newest_first = state.audit().iter().rev().take_while(|entry| entry.at.0 >= request.since_ms);
     let newest_first = newest_first.filter(|entry| fits(entry)).take(limit);
     let mut entries: Vec<v1::AuditEntry> = newest_first.map(|entry| audit_entry(entry)).collect();

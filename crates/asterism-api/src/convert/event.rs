@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::v1;
 
-/// An event: its kind, what it names field by field, and the same in words.
+/// Converts an event to its kind, its fields and its text.
 ///
 /// Kind and fields are the names of the stored form, so that a new kind of event needs no change here.
 pub fn event(event: &Event) -> v1::Event {

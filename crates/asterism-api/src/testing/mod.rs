@@ -25,11 +25,11 @@ use crate::{
 /// How a replica fails its next call.
 #[derive(Debug, Clone)]
 pub enum Fault {
-    /// It does not: a place in the script for a call that succeeds.
+    /// The call succeeds.
     None,
-    /// It follows; a leader's address, if it knows one.
+    /// The replica is a follower, and may know the leader's address.
     NotLeader(Option<String>),
-    /// It had asked a leader in whose place the one at this address leads now.
+    /// The replica forwarded the call to a leader that the one at this address has replaced.
     LeaderReplaced(String),
     NoQuorum,
     /// It waits to join a cluster.
@@ -38,7 +38,7 @@ pub enum Fault {
     Hang,
     /// It does what it was asked, and the answer is lost.
     LoseAnswer,
-    /// It doesn't permit it.
+    /// The caller lacks permission.
     NotPermitted,
     /// A stream breaks off after this many messages.
     BreakAfter(usize),
@@ -225,7 +225,7 @@ impl FakeReplica {
         let incoming = tokio_stream::wrappers::TcpListenerStream::new(listener);
         let serving = server.add_service(AdminServer::new(service)).serve_with_incoming(incoming);
         let server = tokio::spawn(async move {
-            // Its end is the test's; its errors are the connections'.
+            // The server ends with the test; clients see its errors.
             let _ = serving.await;
         });
         Self { address, script, server }

@@ -184,7 +184,7 @@ impl NetworkState {
     pub(super) fn record_uplinks(&mut self, id: HostId, epoch: u64, uplinks: Uplinks) -> Applied {
         self.require_epoch(epoch)?;
         let revision = self.revision.saturating_add(1);
-        // One that was forgotten meanwhile needs no record.
+        // A host that was deleted meanwhile needs no record.
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.uplinks != uplinks) else {
             return Ok(Effect::Done);
         };

@@ -114,7 +114,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    /// From now on its hosts are leaving, and no inventory brings new ones.
+    /// Marks the pool's hosts as leaving. Later inventories add no hosts.
     fn let_pool_leave(&mut self, id: PoolId) {
         let revision = self.bump();
         if let Some(Pool { management: Management::Xapi(xapi), .. }) = self.pools.get_mut(&id) {

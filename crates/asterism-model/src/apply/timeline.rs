@@ -116,7 +116,7 @@ impl NetworkState {
             }
         }
         for host in newcomers {
-            // What a pool's XAPI lists comes by itself, as it was seen by then.
+            // The hosts of a XAPI pool come from its next inventory.
             if host.xapi.is_some() && known_pools.contains(&host.pool) {
                 continue;
             }

@@ -38,7 +38,7 @@ impl Builder<'_> {
         Ok(())
     }
 
-    /// Makes a port of the plugin's ours, and its tunnel what the network wants of it.
+    /// Adopts a port of the plugin, and configures its tunnel for the network.
     pub(super) fn claim_port(&mut self, claim: &PortClaim) -> Result<(), ChangeRefusal> {
         let (seen, what) = (&claim.seen, format!("port {}", claim.seen.name));
         self.require_adopted(claim.bridge, &claim.bridge_name)?;
@@ -171,7 +171,7 @@ impl Builder<'_> {
         }
     }
 
-    /// Demands that an interface is there under the name of its row.
+    /// Requires that an interface exists with the name of its row.
     pub(super) fn check_interface(&mut self, interface: asterism_model::RowUuid, name: &str) {
         let row = self.replica.row(Table::Interface, interface);
         let of_row = row.filter(|row| known_name(row) == name).map_or(name, |row| row.text("name"));

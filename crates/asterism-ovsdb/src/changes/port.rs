@@ -39,7 +39,7 @@ impl Builder<'_> {
         Ok(())
     }
 
-    /// Demands that the bridge is there under that name, and holds the port.
+    /// Requires that the bridge exists with that name, and contains the port.
     pub(super) fn check_held(&mut self, bridge: RowUuid, name: &str, port: RowUuid, what: &str) {
         let holds = json!([["_uuid", "==", uuid_json(bridge)], ["ports", "includes", uuid_json(port)]]);
         let check = wait(Table::Bridge, holds, json!({ "name": name }));
@@ -56,7 +56,7 @@ impl Builder<'_> {
                 self.check_name(Table::Bridge, addition.bridge, &addition.bridge_name);
             }
             Some((_, BridgeOwner::Pool)) => return Err(ChangeRefusal::Foreign { what }),
-            // It is checked where it is claimed.
+            // The claim checks this port.
             None if self.claimed.contains(&addition.bridge) => {}
             Some((_, BridgeOwner::Ours | BridgeOwner::Adopted)) | None => {
                 self.ours(Table::Bridge, addition.bridge, &what)?;

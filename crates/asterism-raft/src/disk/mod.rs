@@ -1,8 +1,7 @@
 //! The storage interface of a replica: two small traits, which the real and the simulated disk implement.
 //!
-//! The difference that matters is between *written* and *synced*: what was written is readable at once, what
-//! was synced is there after a power cut. A disk knows nothing of Raft; [`crate::log`] and [`crate::machine`]
-//! do.
+//! *Written* data is readable at once; only *synced* data survives a power cut. A disk knows nothing of Raft;
+//! [`crate::log`] and [`crate::machine`] do.
 
 pub mod files;
 pub mod rocks;
@@ -13,8 +12,8 @@ use std::{io, ops::Range};
 
 /// A disk for the log of one replica: records under consecutive numbers, and a few named values beside them.
 pub trait LogDisk: Send + Sync + 'static {
-    /// The records with numbers in `range`, ascending. Stops after the record with which `max_bytes` is
-    /// reached, so that there is always one where there is any.
+    /// The records with numbers in `range`, ascending. Stops after the record that reaches `max_bytes`, so
+    /// the first record is always returned.
     ///
     /// # Errors
     /// `InvalidData` if the disk knows that what it holds is damaged.
@@ -44,9 +43,9 @@ pub enum Slot {
     /// Whose log this is.
     Identity,
     Vote,
-    /// Up to where the log is known to be committed; the only one that may be lost.
+    /// The last known committed entry. Only this slot may be lost.
     Committed,
-    /// Up to where the log was dropped.
+    /// The last purged entry.
     Purged,
     /// The data directories that this replica has met.
     Peers,
@@ -78,7 +77,7 @@ impl Batch {
 
 /// A place for snapshots: whole files under a name.
 pub trait SnapshotDisk: Send + Sync + 'static {
-    /// In no order.
+    /// The names of all files, in any order.
     ///
     /// # Errors
     /// The place can't be read.
@@ -88,8 +87,7 @@ pub trait SnapshotDisk: Send + Sync + 'static {
     /// There is no such file, or it can't be read.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
 
-    /// Returns when the file survives a power cut; before, and after a crash, it is there whole or not at
-    /// all.
+    /// Writes a file atomically, and returns when it is durable.
     ///
     /// # Errors
     /// The file may or may not be there, but never in part.

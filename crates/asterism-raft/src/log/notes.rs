@@ -12,7 +12,7 @@ pub const PATIENCE: Duration = Duration::from_millis(20);
 pub struct Notes(BTreeMap<Slot, Vec<u8>>);
 
 impl Notes {
-    /// Says whether it is the first that waits.
+    /// Returns whether this is the first pending value.
     pub fn add(&mut self, slot: Slot, value: Vec<u8>) -> bool {
         let is_first = self.0.is_empty();
         self.0.insert(slot, value);

@@ -41,7 +41,7 @@ struct Shared {
     bounds: Mutex<Bounds>,
     tail: Mutex<Tail>,
     notes: Mutex<Notes>,
-    /// Not in simulations, whose disks are to lose the same things each time.
+    /// False in simulations, whose disks must lose the same data in each run.
     may_wait: bool,
     snapshots: OnceLock<Snapshots>,
 }

@@ -50,8 +50,8 @@ struct Current {
     membership: StoredMembership,
     /// Changed in place while no reader holds it, else copied first.
     state: Arc<NetworkState>,
-    /// As it was after the last command that passed a multiple of [`MARK_EVERY`]: the same ones on every
-    /// replica.
+    /// The state after the last command that passed a multiple of [`MARK_EVERY`]. All replicas mark the same
+    /// commands.
     marked: Option<View>,
 }
 

@@ -1,8 +1,8 @@
 //! Which snapshots are kept, and which one counts.
 //!
-//! The newest counts. The one before it is kept as a spare, and counts if the newest turns out damaged. The
-//! log reaches back to it ([`LogStore::reach_back_to`](crate::log::LogStore::reach_back_to)), unless the
-//! newest came from another replica and what lies between them was never here.
+//! The newest snapshot is used. The previous one is a spare in case the newest is damaged. The log reaches
+//! back to the spare ([`LogStore::reach_back_to`](crate::log::LogStore::reach_back_to)), unless the newest
+//! came from another replica and this node never had the entries between them.
 
 use std::{
     io,
@@ -128,8 +128,7 @@ impl Snapshots {
         self.disk.write(&name.file(), bytes)?;
         let mut names: Vec<Name> = self.disk.list()?.iter().filter_map(|name| Name::parse(name)).collect();
         names.sort_unstable();
-        // Not always the one that was written: one that took long may come after one that was installed
-        // meanwhile.
+        // The latest may not be the one just written: another may have been installed during a slow write.
         let mut latest = names.iter().rev().copied();
         *self.lock() = Kept { newest: latest.next(), spare: latest.next() };
         let superfluous = names.len().saturating_sub(KEPT);

@@ -31,9 +31,9 @@ pub struct Addresses {
 
 #[derive(Default)]
 struct Known {
-    /// As the node itself says.
+    /// The address that the node announces.
     announced: Option<String>,
-    /// As another node says.
+    /// The address that another node reports for it.
     hint: Option<String>,
     /// The address at which a search found the peer.
     found: Option<String>,

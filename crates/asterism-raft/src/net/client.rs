@@ -29,8 +29,8 @@ type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Address, SnapshotData
 #[derive(Clone)]
 pub struct Network {
     pub links: Arc<Links>,
-    /// For messages that carry entries. The peer syncs its disk before it answers, which has nothing to do
-    /// with the interval of heartbeats that openraft allows for them.
+    /// The deadline of messages with entries. The peer syncs its disk before it answers, which may take
+    /// longer than the heartbeat interval that openraft allows.
     pub append_deadline: Duration,
 }
 

@@ -67,8 +67,7 @@ pub struct Refused {
     pub loss: Loss,
     /// Since its first message that was refused.
     pub lasting: Duration,
-    /// Messages from the directory that is accepted under the same id came since then: two processes share
-    /// it.
+    /// The accepted directory with the same id has sent messages since, so two processes share the id.
     pub has_rival: bool,
 }
 
@@ -208,7 +207,7 @@ impl KnownPeers {
         if promise.deny(term, entry) { self.log.note(Slot::Promises, &known.promises) } else { Ok(()) }
     }
 
-    /// How many times the node had come back when it came with this directory.
+    /// The node's number of readmissions when it joined with this directory.
     pub fn readmissions(&self, node: NodeId, directory: DirectoryId) -> u64 {
         self.readmission(node).filter(|it| it.directory == directory).map_or(0, |it| it.count)
     }
@@ -217,8 +216,7 @@ impl KnownPeers {
         self.machine.read(|state| state.membership().readmission(node))
     }
 
-    /// The peers that are refused. One that has a rival may have given up: it counts as long as its last
-    /// message came lately.
+    /// The refused peers. A peer with a rival may have exited, so it counts only while it sends messages.
     pub fn refused(&self, lately: Duration) -> BTreeMap<NodeId, Refused> {
         let (known, now) = (self.lock(), (self.clock)());
         let is_over = |node, refusal: &Refusal| count(self.readmission(node)) > refusal.readmissions;
@@ -227,7 +225,7 @@ impl KnownPeers {
             let accepted = known.accepted.get(node).copied();
             let has_rival = accepted.is_some_and(|at| at > *first && now - at < lately);
             let is_late_message = has_rival && *last - *first < LATE_MESSAGES;
-            // One that was accepted since may have given up.
+            // The refused process may have exited if another one was accepted since.
             let is_current = accepted < Some(*last) || now - *last < lately;
             let refused = Refused { loss: loss.clone(), lasting: now - *first, has_rival };
             (is_current && !is_late_message).then_some((*node, refused))
@@ -265,7 +263,7 @@ impl Known {
         promise.zip(told).map_or(Ok(()), |(promise, told)| promise.check(told))
     }
 
-    /// Says whether this was news.
+    /// Returns whether the record changed.
     fn meet(
         &mut self,
         node: NodeId,
@@ -275,7 +273,7 @@ impl Known {
     ) -> bool {
         let is_other = self.met.insert(node, directory) != Some(directory);
         if is_other {
-            // It was readmitted with this one.
+            // The node was readmitted with this directory.
             self.refused.remove(&node);
         }
         let Some(told) = told else { return is_other };

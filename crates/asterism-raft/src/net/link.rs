@@ -228,7 +228,7 @@ impl Links {
         self.open(peer, answer, true).await.unwrap_or(false)
     }
 
-    /// Says when a peer is lost, why, and when it is back; once each.
+    /// Logs the loss of a peer with its cause, and the peer's return, once each.
     fn note(&self, peer: &Peer, error: Option<&CallError>) {
         let problem = match error {
             // A deadline alone says little: a busy peer misses some.

@@ -1,4 +1,4 @@
-//! Says a thing once: what is wrong with each peer, until it changes.
+//! Logs each problem of a peer once, until it changes.
 
 use std::{collections::BTreeMap, sync::Mutex};
 

@@ -42,7 +42,7 @@ impl ReadRounds {
 
     fn round(&self) -> Round {
         let (raft, turn) = (self.raft.clone(), self.turn.clone());
-        // It lies there until it begins, and must not keep itself alive.
+        // The round is stored in `next` until it starts; a strong reference would form a cycle.
         let next = Arc::downgrade(&self.next);
         let round = async move {
             let _turn = turn.lock().await;

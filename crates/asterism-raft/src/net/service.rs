@@ -347,7 +347,7 @@ pub fn describe(raft: &Raft) -> Description {
 
 /// Why a snapshot is not taken.
 enum Unfit {
-    /// It is whole, and this program can't read it.
+    /// The data is intact, but this version can't read it.
     TooOld(String),
     Wrong(String),
 }

@@ -83,7 +83,7 @@ impl Replica {
         self.change(node, Change::Batch(steps), false, deadline).await
     }
 
-    /// Takes a node's vote; it stays a learner.
+    /// Demotes a voter to a learner.
     ///
     /// # Errors
     /// It is no member, or the only voter. After [`MembershipError::Unknown`] see [`Replica::status`], and
@@ -96,7 +96,7 @@ impl Replica {
         self.change(node, Change::RemoveVoters([node.0].into()), true, deadline).await
     }
 
-    /// Takes a node out, for ever. A leader that removes itself hands over afterwards.
+    /// Removes a node permanently. A leader that removes itself transfers leadership afterwards.
     ///
     /// # Errors
     /// It is no member, or the only voter. After [`MembershipError::Unknown`] see [`Replica::status`], and

@@ -131,7 +131,7 @@ impl Replica {
         let network = Network { links: links.clone(), append_deadline: APPEND_DEADLINE };
         let raft = Raft::new(config.node.0, raft_config, network, log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| start_failed(&failure, &error))?;
-        // Until the others were asked whether this directory is the newest.
+        // No elections until the peers have confirmed that this directory is the newest.
         raft.runtime_config().elect(false);
         let reads = ReadRounds::new(raft.clone());
         let succession = Succession::new(raft.clone(), links.clone(), log.clone(), config.timing.heartbeat);
@@ -209,9 +209,9 @@ impl Replica {
         }
     }
 
-    /// Resolves when the replica stopped by itself: the disk failed or is full, a record is corrupt, openraft
-    /// panicked. The process has to exit non-zero with that sentence, and so that it is started again where
-    /// that is the cure. Never resolves after [`Replica::shutdown`].
+    /// Resolves when the replica has failed: the disk failed or is full, a record is corrupt, or openraft
+    /// panicked. The process must then print the error and exit with a code that tells its supervisor whether
+    /// to restart it. Never resolves after [`Replica::shutdown`].
     pub async fn failed(&self) -> FatalError {
         self.inner.failure.failed().await
     }

@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use asterism_model::{NetworkState, NodeId, Reply};
 
-/// A replica and where it is reached.
+/// A replica and its address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
     pub node: NodeId,
@@ -59,8 +59,8 @@ pub enum Role {
     Stopped,
 }
 
-/// What this node knows of itself and, while it leads, of the others. Indexes are of log entries; absent
-/// where there is no such entry yet.
+/// The status of this node and, while it leads, of its peers. A log index is absent if there is no such entry
+/// yet.
 #[derive(Debug, Clone)]
 pub struct Status {
     pub node: NodeId,
@@ -71,7 +71,7 @@ pub struct Status {
     pub committed: Option<u64>,
     pub applied: Option<u64>,
     pub snapshot: Option<u64>,
-    /// Up to which the log was dropped, inclusive.
+    /// The index of the last purged entry.
     pub purged: Option<u64>,
     /// Empty before the first boot.
     pub members: Vec<MemberStatus>,

@@ -49,7 +49,7 @@ impl SeenCallers {
         }
     }
 
-    /// Those that end soon, and have not ended; `now` in seconds since the Unix epoch.
+    /// The certificates that expire soon but are still valid; `now` is Unix time in seconds.
     pub fn ending(&self, now: i64) -> Vec<(String, i64)> {
         let is_ending = |ends: i64| (0..SOON_SECONDS).contains(&ends.saturating_sub(now));
         self.lock()

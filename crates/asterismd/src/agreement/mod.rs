@@ -34,7 +34,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// time.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(100);
 const STARTUP_PERIOD: Tick = Tick(3000);
-/// Between two comparisons. The first one comes as soon as there is something to compare.
+/// The interval between comparisons. The first runs as soon as there is something to compare.
 const COMPARE: Duration = Duration::from_secs(10);
 
 /// The result of the last comparison, for metrics.

@@ -18,7 +18,7 @@ const HANGS_AFTER_MS: u64 = 60_000;
 pub struct BackupState {
     /// When the state was last in a file; `None` if it never was.
     pub last: Option<Timestamp>,
-    /// Since when a backup is due and not there.
+    /// The time since which a backup is overdue.
     due: Option<Timestamp>,
     /// Why the last attempt failed.
     problem: Option<String>,

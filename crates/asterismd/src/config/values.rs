@@ -91,7 +91,7 @@ pub(crate) fn directory(key: &str, path: &Path, base: &Path) -> anyhow::Result<P
     }
     let begins = path.components().next().map(|first| first.as_os_str().to_string_lossy().into_owned());
     let path = base.join(path);
-    // One that is there was made under that name, and is in use.
+    // An existing path with that name is already in use.
     if let Some(begins) = begins.filter(|begins| begins.starts_with(['~', '$']) && !path.exists()) {
         bail!(
             "{key}: `{begins}` is expanded by shells only; expected the whole path, for example /var/lib/asterism"

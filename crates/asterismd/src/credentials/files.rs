@@ -39,7 +39,7 @@ pub struct CredentialTexts {
     pub tls: TlsTexts,
     pub(super) hosts: Option<HostTexts>,
     pub keys: Option<Keyring>,
-    /// Keys that others can read, in words.
+    /// Warnings about keys that other users can read.
     pub(super) exposed: Vec<String>,
 }
 

@@ -24,7 +24,7 @@ use crate::busy::aside;
 
 /// Connections at a time; more wait to be accepted. A scraper has one.
 const CONNECTIONS: usize = 16;
-/// For a connection, from its first byte to its last.
+/// The deadline of a whole connection.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// After a failed accept: out of file descriptors, most likely.
 const PAUSE: Duration = Duration::from_millis(100);

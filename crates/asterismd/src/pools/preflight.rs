@@ -46,7 +46,7 @@ pub enum History {
     None,
     /// It was ours.
     Ours,
-    /// It was ours, and replaced so often that nobody puts it back for now.
+    /// Our CA was replaced so often that the leader has stopped restoring it for now.
     Contested,
 }
 
@@ -365,7 +365,7 @@ fn protection(survey: &PoolSurvey) -> Option<CheckItem> {
     Some(item(Severity::Warning, "protection", text, remedy))
 }
 
-/// Before a pool has a controller its hosts listen to none, and dom0's firewall turns everybody away.
+/// Until a pool has a controller, its hosts do not listen, and dom0's firewall rejects connections.
 fn ports(sight: &Sight<'_>) -> Vec<CheckItem> {
     let about = "ovsdb_port";
     let listens = sight.survey.controllers.iter().any(|controller| controller.protocol == "pssl");

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::api_error;
 
-/// For all of a survey.
+/// The deadline of a whole survey.
 const DEADLINE: Duration = Duration::from_secs(60);
 /// The deadline for one address. An operator waits, and needs to know which address is silent.
 const LOGIN: Duration = Duration::from_secs(20);

@@ -13,16 +13,15 @@ mod confirm;
 mod connection;
 mod context;
 mod exit;
-mod health;
 mod output;
 mod remarks;
 mod top;
 mod trace;
-mod view;
 mod wait;
 
 use std::process::ExitCode;
 
+use asterism_view::{health, view};
 use clap::{CommandFactory, FromArgMatches};
 
 use cli::Cli;

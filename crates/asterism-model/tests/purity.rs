@@ -17,6 +17,8 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-ovsdb", &["asterism-model", "asterism-pki"]),
     ("asterism-xapi", &["asterism-model", "asterism-pki", "asterism-xapi-sim"]),
     ("asterism-api", &["asterism-model", "asterism-pki"]),
+    ("asterism-view", &["asterism-api", "asterism-model", "asterism-pki"]),
+    ("asterism-http", &["asterism-api", "asterism-model", "asterism-view"]),
     ("asterism-xapi-sim", &[]),
     ("asterism-lab", &["asterism-model", "asterism-api", "asterism-pki", "asterism-xapi-sim"]),
     (
@@ -35,7 +37,7 @@ const OURS: &[(&str, &[&str])] = &[
         ],
     ),
     (TESTKIT, &["asterism-model", "asterism-pki", "asterism-planner"]),
-    ("asterctl", &["asterism-api", "asterism-model", "asterism-pki"]),
+    ("asterctl", &["asterism-api", "asterism-http", "asterism-model", "asterism-pki", "asterism-view"]),
 ];
 
 /// The tests of any crate may use it.

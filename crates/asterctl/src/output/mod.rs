@@ -1,31 +1,12 @@
-//! Output: pure functions that render views as text, and the two functions that print it.
+//! The output options, and the two functions that print.
 
-pub mod document;
-pub mod dot;
-#[cfg(test)]
-pub mod fixture;
 pub mod libvirt;
-pub mod svg;
-pub mod table;
-pub mod tree;
 
 use std::io::{self, Write};
 
 use anyhow::{Context, Result};
+pub use asterism_view::output::*;
 use clap::{ArgMatches, Args, ValueEnum};
-
-use crate::view::View;
-use document::Document;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Format {
-    /// Human-readable text
-    Table,
-    /// Stable format for programs, versioned by `api`
-    Json,
-    /// The JSON document as YAML
-    Yaml,
-}
 
 #[derive(Debug, Clone, Args)]
 pub struct OutputArgs {
@@ -70,24 +51,6 @@ pub fn is_json(matches: &ArgMatches) -> bool {
     }
     let output = matches.try_get_raw("output").ok().flatten();
     output.is_some_and(|mut values| values.any(|value| value == "json"))
-}
-
-/// Renders a list, read at a log index.
-pub fn list<V: View>(format: Format, index: u64, items: &[V]) -> Result<String> {
-    match format {
-        Format::Table => Ok(table::list(items)),
-        Format::Json => Document::list(index, items).to_json(),
-        Format::Yaml => Document::list(index, items).to_yaml(),
-    }
-}
-
-/// Renders one item, read at a log index.
-pub fn item<V: View>(format: Format, index: Option<u64>, item: &V) -> Result<String> {
-    match format {
-        Format::Table => Ok(item.text()),
-        Format::Json => Document::one(V::KIND, index, item).to_json(),
-        Format::Yaml => Document::one(V::KIND, index, item).to_yaml(),
-    }
 }
 
 /// Prints data to stdout.

@@ -10,7 +10,7 @@ use tokio::time::{Duration, Instant};
 
 use super::*;
 use crate::{
-    health::{Check, Severity, Symptom, tests::healthy},
+    health::{Check, Severity, Symptom, fixture::healthy},
     view::host::HostView,
 };
 

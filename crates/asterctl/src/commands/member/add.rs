@@ -35,7 +35,7 @@ impl Add {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let answer = context.client.call(self.request()).await?;
         warn(&answer);
-        output::data(&node_config(&self.node, &answer.cluster))?;
+        output::data(&node_config(self.node.node, &self.node.address, &answer.cluster))?;
         let goal = Goal::Joined { node: self.node.node, replaced: None };
         self.wait.until(context, goal).await
     }

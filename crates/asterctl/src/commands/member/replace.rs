@@ -34,7 +34,7 @@ impl Replace {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let answer = context.client.call(self.request()).await?;
         warn(&answer);
-        output::data(&node_config(&self.new, &answer.cluster))?;
+        output::data(&node_config(self.new.node, &self.new.address, &answer.cluster))?;
         let goal = Goal::Joined { node: self.new.node, replaced: Some(self.old) };
         self.wait.until(context, goal).await
     }

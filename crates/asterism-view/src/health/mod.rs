@@ -1,0 +1,141 @@
+//! Health checks: a cluster's problems and their remedies.
+//!
+//! [`Facts`] are read from the cluster, and the pure function [`examine`] evaluates them, so that `status`,
+//! `check` and `doctor` agree. Each threshold is defined beside its check. Checks change nothing.
+
+mod client_certificates;
+mod facts;
+#[cfg(any(test, feature = "testing"))]
+pub mod fixture;
+pub mod lost_changes;
+mod machines;
+mod networks;
+mod replicas;
+#[cfg(test)]
+mod tests;
+
+use clap::ValueEnum;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+pub use facts::{Facts, LeaderFacts, OwnCertificate};
+
+/// A health check.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Check {
+    /// A majority of the voters answers, even after one more failure
+    QuorumCritical,
+    /// The states of all replicas are equal
+    Digest,
+    /// The controllers have every acknowledged change that the hosts have
+    LostChanges,
+    /// No certificate expires soon
+    Certs,
+    /// The clocks of all replicas agree
+    Clock,
+    /// The data directories have free space
+    Disk,
+    /// Backups are written as configured
+    Backups,
+    /// Hosts answer and can be configured
+    Hosts,
+    /// The XAPI of each XCP-ng pool answers, and its VMs have their networks
+    Pools,
+    /// Networks have their centers, and their links are up
+    Networks,
+}
+
+impl Check {
+    pub const ALL: [Self; 10] = [
+        Self::QuorumCritical,
+        Self::Digest,
+        Self::LostChanges,
+        Self::Certs,
+        Self::Clock,
+        Self::Disk,
+        Self::Backups,
+        Self::Hosts,
+        Self::Pools,
+        Self::Networks,
+    ];
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::QuorumCritical => "quorum-critical",
+            Self::Digest => "digest",
+            Self::LostChanges => "lost-changes",
+            Self::Certs => "certs",
+            Self::Clock => "clock",
+            Self::Disk => "disk",
+            Self::Backups => "backups",
+            Self::Hosts => "hosts",
+            Self::Pools => "pools",
+            Self::Networks => "networks",
+        }
+    }
+}
+
+/// The severity of a symptom. Greater is worse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Information; not a problem.
+    Note,
+    /// It works, but with reduced redundancy or not for long.
+    Warning,
+    /// The check could not be made.
+    Unknown,
+    /// It does not work, or needs immediate action.
+    Critical,
+}
+
+impl Severity {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Note => "note",
+            Self::Warning => "warning",
+            Self::Unknown => "unknown",
+            Self::Critical => "critical",
+        }
+    }
+}
+
+/// A problem or note that a check found.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
+pub struct Symptom {
+    pub severity: Severity,
+    pub check: Check,
+    /// The affected object: `replica 3`, `host p1/a`.
+    pub about: String,
+    pub what: String,
+    /// What to do; empty if no action is needed.
+    pub remedy: String,
+}
+
+impl Symptom {
+    fn new(check: Check, severity: Severity, about: impl Into<String>, what: impl Into<String>) -> Self {
+        Self { severity, check, about: about.into(), what: what.into(), remedy: String::new() }
+    }
+
+    fn remedy(self, remedy: impl Into<String>) -> Self {
+        Self { remedy: remedy.into(), ..self }
+    }
+}
+
+/// Runs all checks, and returns the symptoms, worst first.
+pub fn examine(facts: &Facts) -> Vec<Symptom> {
+    let mut found = replicas::examine(&facts.cluster);
+    found.extend(lost_changes::examine(&facts.cluster));
+    found.extend(machines::examine(&facts.cluster));
+    found.extend(client_certificates::examine(facts));
+    found.extend(networks::examine(facts));
+    found.sort_by(|a, b| b.severity.cmp(&a.severity).then_with(|| a.cmp(b)));
+    found
+}
+
+/// `1 of 3 voters answers`, `2 of 3 voters answer`
+fn voters_text(count: usize, of: usize) -> String {
+    let verb = if count == 1 { "answers" } else { "answer" };
+    format!("{count} of {of} voters {verb}")
+}

@@ -1,0 +1,9 @@
+//! What operators see, in `asterctl` and in the HTTP API.
+//!
+//! [`view`] defines the stable output types, [`output`] renders them, and [`health`] finds a cluster's problems.
+
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+
+pub mod health;
+pub mod output;
+pub mod view;

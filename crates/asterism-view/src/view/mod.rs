@@ -1,0 +1,99 @@
+//! Views: the stable output types. They are serialised as JSON or YAML, or rendered as tables.
+//!
+//! They are separate from the gRPC messages, so that both can change independently. Enums are snake_case
+//! strings, and times are RFC 3339.
+
+pub mod adoption;
+pub mod audit;
+pub mod certificate;
+pub mod cluster;
+pub mod diagnosis;
+pub mod event;
+pub mod explanation;
+pub mod forecast;
+pub mod host;
+pub mod member;
+pub mod network;
+pub mod overview;
+pub mod plan;
+pub mod pool;
+pub mod pool_check;
+pub mod pool_vm;
+pub mod probe;
+pub mod receipt;
+pub mod secrets;
+pub mod settings;
+pub mod snapshot;
+#[cfg(test)]
+mod tests;
+pub mod topology;
+pub mod trace;
+pub mod upgrade;
+pub mod verification;
+pub mod vif_map;
+pub mod vm;
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use asterism_api::v1;
+use serde::Serialize;
+
+/// An item that can be shown alone or in a list.
+pub trait View: Serialize {
+    /// The document's `kind`. Lists append `List`.
+    const KIND: &'static str;
+    /// The column headers of a list.
+    const COLUMNS: &'static [&'static str];
+
+    /// The item's row in a list.
+    fn cells(&self) -> Vec<String>;
+
+    /// The item alone as text, with a final newline.
+    fn text(&self) -> String;
+}
+
+/// The log index at which a response was read.
+pub fn index_of(mark: Option<v1::ReadMark>) -> u64 {
+    mark.map_or(0, |mark| mark.index)
+}
+
+/// The last second that RFC 3339 can write.
+const MAX_SECONDS: u64 = 253_402_300_799;
+
+/// Milliseconds since the Unix epoch as RFC 3339; empty for 0, which stands for "never".
+pub fn time(ms: u64) -> String {
+    if ms == 0 {
+        return String::new();
+    }
+    let time = UNIX_EPOCH + Duration::from_millis(ms.min(MAX_SECONDS * 1000));
+    humantime::format_rfc3339_millis(time).to_string()
+}
+
+/// Truncates an RFC 3339 time to seconds, for tables.
+pub fn time_short(rfc3339: &str) -> String {
+    match rfc3339.split_once('.') {
+        Some((seconds, _)) => format!("{seconds}Z"),
+        None => rfc3339.to_owned(),
+    }
+}
+
+/// Converts a protobuf enum name: `LANE_PHASE_WRITING` with the prefix `LANE_PHASE_` gives `writing`. An
+/// unknown or unspecified value gives `unknown`.
+pub fn word_of(name: Option<&'static str>, prefix: &str) -> String {
+    match name.and_then(|name| name.strip_prefix(prefix)) {
+        None | Some("UNSPECIFIED") => "unknown".to_owned(),
+        Some(name) => name.to_ascii_lowercase(),
+    }
+}
+
+/// Applies [`word_of`] to the numeric value of an enum field.
+#[macro_export]
+macro_rules! word {
+    ($kind:ident, $prefix:literal, $number:expr) => {
+        $crate::view::word_of(
+            asterism_api::v1::$kind::try_from($number).ok().map(|value| value.as_str_name()),
+            $prefix,
+        )
+    };
+}
+pub use word;

@@ -1,0 +1,233 @@
+//! The view of a network.
+
+use std::collections::BTreeMap;
+
+use asterism_api::v1;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::{
+    View,
+    pool_vm::{PoolVmView, listed},
+    word,
+};
+use crate::output::table::{names, pairs};
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct NetworkView {
+    pub name: String,
+    pub id: u32,
+    pub encapsulation: String,
+    pub mtu: u32,
+    /// Null until the planner has chosen.
+    pub vni: Option<u32>,
+    pub requested_vni: Option<u32>,
+    pub resilience: String,
+    pub detection: String,
+    pub is_encrypted: bool,
+    /// How hosts authenticate each other if the network is encrypted: `keys` or `certificates`.
+    pub authentication: String,
+    pub pools: BTreeMap<String, AttachmentView>,
+    pub preferred_pool: Option<String>,
+    pub pool_center: Option<String>,
+    /// `pool/host`.
+    pub root: Option<String>,
+    pub revision: u64,
+    /// Omitted unless the network was adopted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub adoption: Option<NetworkAdoptionView>,
+    /// Hosts of its pools that are not in the network; omitted if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOutView>,
+    /// Running and halted VMs of XCP-ng pools with interfaces on the network; omitted if none are known.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub vms: Vec<PoolVmView>,
+    /// What the leader sees; null in a stale answer.
+    pub status: Option<NetworkStatusView>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct AttachmentView {
+    pub transport: String,
+    pub preferred_host: Option<String>,
+    /// The bridge to which VMs are attached in this pool; omitted if the replica does not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bridge: Option<String>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct NetworkAdoptionView {
+    /// The network's uuid in Xen Orchestra.
+    pub uuid: String,
+    pub is_releasing: bool,
+    /// Whether the hosts of all pools connect directly to the root.
+    pub is_one_star: bool,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct LeftOutView {
+    /// `pool/host`.
+    pub host: String,
+    pub why: String,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct NetworkStatusView {
+    pub hosts: u32,
+    pub hosts_programmed: u32,
+    pub links: u32,
+    pub links_up: u32,
+}
+
+impl From<v1::Network> for NetworkView {
+    fn from(network: v1::Network) -> Self {
+        let mut bridges = network.bridges;
+        let pools = network.pools.into_iter().map(|(pool, attachment)| {
+            let v1::PoolAttachment { transport, preferred_host } = attachment;
+            let bridge = bridges.remove(&pool);
+            (pool, AttachmentView { transport, preferred_host, bridge })
+        });
+        Self {
+            name: network.name,
+            id: network.id,
+            encapsulation: word!(Encapsulation, "ENCAPSULATION_", network.encapsulation),
+            mtu: network.mtu,
+            vni: network.vni,
+            requested_vni: network.requested_vni,
+            resilience: word!(Resilience, "RESILIENCE_", network.resilience),
+            detection: word!(Detection, "DETECTION_", network.detection),
+            is_encrypted: network.is_encrypted,
+            authentication: word!(Authentication, "AUTHENTICATION_", network.authentication),
+            pools: pools.collect(),
+            preferred_pool: network.preferred_pool,
+            pool_center: network.pool_center,
+            root: network.root,
+            revision: network.revision,
+            adoption: network.adoption.map(|adoption| {
+                let v1::NetworkAdoption { uuid, is_releasing, is_one_star } = adoption;
+                NetworkAdoptionView { uuid, is_releasing, is_one_star }
+            }),
+            left_out: network
+                .left_out
+                .into_iter()
+                .map(|v1::LeftOutHost { host, why }| LeftOutView { host, why })
+                .collect(),
+            vms: network.vms.into_iter().map(PoolVmView::from).collect(),
+            status: network.status.map(|status| NetworkStatusView {
+                hosts: status.hosts,
+                hosts_programmed: status.hosts_programmed,
+                links: status.links,
+                links_up: status.links_up,
+            }),
+        }
+    }
+}
+
+impl NetworkView {
+    fn encryption_text(&self) -> String {
+        if self.is_encrypted {
+            format!("yes, by IPsec with {}", self.authentication)
+        } else {
+            "no".to_owned()
+        }
+    }
+
+    fn vni_text(&self) -> String {
+        match (self.vni, self.requested_vni) {
+            (Some(vni), Some(requested)) if vni == requested => format!("{vni} (requested)"),
+            (Some(vni), _) => vni.to_string(),
+            (None, Some(requested)) => format!("{requested} (requested, not in use yet)"),
+            (None, None) => String::new(),
+        }
+    }
+
+    /// The distinct bridge names. There are several only if pools have named their own bridges.
+    pub fn bridges(&self) -> Vec<&str> {
+        let mut bridges: Vec<&str> =
+            self.pools.values().filter_map(|attachment| attachment.bridge.as_deref()).collect();
+        bridges.sort_unstable();
+        bridges.dedup();
+        bridges
+    }
+
+    fn bridge_text(&self) -> String {
+        let bridges = self.bridges();
+        if bridges.len() < 2 {
+            return names(&bridges);
+        }
+        let bridges = self.pools.iter().filter_map(|(pool, attachment)| {
+            let bridge = attachment.bridge.as_ref()?;
+            Some(format!("{bridge} in {pool}"))
+        });
+        bridges.collect::<Vec<_>>().join("; ")
+    }
+
+    fn hosts_text(&self) -> String {
+        let status = self.status.as_ref();
+        status.map_or_else(String::new, |status| format!("{}/{}", status.hosts_programmed, status.hosts))
+    }
+
+    fn links_text(&self) -> String {
+        let status = self.status.as_ref();
+        status.map_or_else(String::new, |status| format!("{}/{}", status.links_up, status.links))
+    }
+}
+
+impl NetworkAdoptionView {
+    fn text(&self) -> String {
+        let shape = if self.is_one_star { ", one star over all pools" } else { "" };
+        let end = if self.is_releasing { ", being released" } else { "" };
+        format!("{} in Xen Orchestra{shape}{end}", self.uuid)
+    }
+}
+
+impl View for NetworkView {
+    const KIND: &'static str = "Network";
+    const COLUMNS: &'static [&'static str] =
+        &["NETWORK", "ENCAPSULATION", "VNI", "MTU", "POOLS", "ROOT", "PROGRAMMED", "LINKS UP"];
+
+    fn cells(&self) -> Vec<String> {
+        let pools: Vec<&String> = self.pools.keys().collect();
+        vec![
+            self.name.clone(),
+            self.encapsulation.clone(),
+            self.vni.map(|vni| vni.to_string()).unwrap_or_default(),
+            self.mtu.to_string(),
+            names(&pools),
+            self.root.clone().unwrap_or_default(),
+            self.hosts_text(),
+            self.links_text(),
+        ]
+    }
+
+    fn text(&self) -> String {
+        let pools = self.pools.iter().map(|(pool, attachment)| match &attachment.preferred_host {
+            Some(host) => format!("{pool} over {}, prefers {host}", attachment.transport),
+            None => format!("{pool} over {}", attachment.transport),
+        });
+        let mut rows = vec![
+            ("network", self.name.clone()),
+            ("id", self.id.to_string()),
+            ("bridge", self.bridge_text()),
+            ("encapsulation", self.encapsulation.clone()),
+            ("vni", self.vni_text()),
+            ("mtu", format!("{} bytes", self.mtu)),
+            ("resilience", self.resilience.clone()),
+            ("detection", self.detection.clone()),
+            ("encrypted", self.encryption_text()),
+            ("pools", pools.collect::<Vec<_>>().join("; ")),
+            ("preferred pool", self.preferred_pool.clone().unwrap_or_default()),
+            ("pool-center", self.pool_center.clone().unwrap_or_default()),
+            ("root", self.root.clone().unwrap_or_default()),
+            ("hosts programmed", self.hosts_text()),
+            ("links up", self.links_text()),
+            ("revision", self.revision.to_string()),
+        ];
+        let left_out: Vec<String> =
+            self.left_out.iter().map(|LeftOutView { host, why }| format!("{host}: {why}")).collect();
+        rows.extend((!left_out.is_empty()).then(|| ("left out", left_out.join("; "))));
+        rows.extend((!self.vms.is_empty()).then(|| ("VMs", listed(&self.vms))));
+        rows.extend(self.adoption.as_ref().map(|adoption| ("adopted", adoption.text())));
+        pairs(&rows)
+    }
+}

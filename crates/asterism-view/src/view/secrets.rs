@@ -1,0 +1,120 @@
+//! The views of the cluster keys. They contain only key ids.
+
+use std::collections::BTreeMap;
+
+use asterism_api::v1;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::View;
+use crate::output::table::{NONE, table};
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct SecretsView {
+    pub keys: Vec<KeyView>,
+}
+
+#[derive(Debug, Default, Serialize, JsonSchema)]
+pub struct KeyView {
+    pub id: String,
+    /// Whether new secrets are encrypted with this key. Before the first rotation, that is the leader's
+    /// oldest key.
+    pub is_current: bool,
+    /// The number of secrets encrypted with this key.
+    pub secrets: u32,
+    /// The replicas that have the key.
+    pub nodes: Vec<u64>,
+    /// The replicas that lack the key or are unreachable.
+    pub missing_on: Vec<u64>,
+}
+
+impl From<v1::ClusterStatus> for SecretsView {
+    fn from(status: v1::ClusterStatus) -> Self {
+        let v1::Secrets { key_id, sealed } = status.secrets.unwrap_or_default();
+        let known = status.replicas.iter().map(|replica| match &replica.status {
+            Some(v1::replica::Status::Reachable(known)) => (replica.node, known.secrets_keys.as_slice()),
+            Some(v1::replica::Status::Unreachable(_)) | None => (replica.node, [].as_slice()),
+        });
+        let known: BTreeMap<u64, &[String]> = known.collect();
+        let of_leader = status.leader.and_then(|leader| known.get(&leader)?.first());
+        let current = key_id.as_ref().or(of_leader);
+        let mut ids: Vec<&String> = Vec::new();
+        for id in known.values().copied().flatten().chain(sealed.keys()).chain(current) {
+            if !ids.contains(&id) {
+                ids.push(id);
+            }
+        }
+        let keys = ids.into_iter().map(|id| {
+            let has = |node: &u64| known.get(node).is_some_and(|keys| keys.contains(id));
+            let (nodes, missing_on) = known.keys().copied().partition(has);
+            KeyView {
+                id: id.clone(),
+                is_current: current == Some(id),
+                secrets: sealed.get(id).copied().unwrap_or_default(),
+                nodes,
+                missing_on,
+            }
+        });
+        Self { keys: keys.collect() }
+    }
+}
+
+fn list(nodes: &[u64]) -> String {
+    let nodes: Vec<String> = nodes.iter().map(u64::to_string).collect();
+    if nodes.is_empty() { NONE.to_owned() } else { nodes.join(", ") }
+}
+
+impl View for SecretsView {
+    const KIND: &'static str = "Secrets";
+    const COLUMNS: &'static [&'static str] = &["KEYS"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![self.keys.iter().map(|key| key.id.as_str()).collect::<Vec<_>>().join(", ")]
+    }
+
+    fn text(&self) -> String {
+        if self.keys.is_empty() {
+            return "No replica has a cluster key, and no secret is stored.\n".to_owned();
+        }
+        let rows = self.keys.iter().map(|key| {
+            let current = if key.is_current { "yes" } else { "no" };
+            vec![
+                key.id.clone(),
+                current.to_owned(),
+                key.secrets.to_string(),
+                list(&key.nodes),
+                list(&key.missing_on),
+            ]
+        });
+        table(&["KEY", "CURRENT", "SECRETS", "ON REPLICAS", "MISSING ON"], &rows.collect::<Vec<_>>())
+    }
+}
+
+/// The result of a key rotation.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct RotatedView {
+    pub key_id: String,
+    pub resealed: u32,
+    /// One message for each secret that must be entered again.
+    pub lost: Vec<String>,
+}
+
+impl View for RotatedView {
+    const KIND: &'static str = "SecretsRotated";
+    const COLUMNS: &'static [&'static str] = &["KEY", "RESEALED"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![self.key_id.clone(), self.resealed.to_string()]
+    }
+
+    fn text(&self) -> String {
+        let mut text = format!(
+            "secrets are encrypted with key {}; {} were encrypted again\n",
+            self.key_id, self.resealed
+        );
+        for lost in &self.lost {
+            text.push_str(&format!("{lost}\n"));
+        }
+        text
+    }
+}

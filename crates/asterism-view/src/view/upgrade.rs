@@ -1,0 +1,138 @@
+//! The output of `upgrade status` and `upgrade finalize`.
+
+use asterism_api::v1;
+use asterism_model::{FeatureLevel, level::FEATURES};
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::View;
+use crate::output::table::{NONE, pairs, table};
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct UpgradeView {
+    /// The cluster's level. Features of higher levels are disabled.
+    pub feature_level: u32,
+    pub replicas: Vec<VersionView>,
+    /// The features that `asterctl upgrade finalize` would enable, as far as this asterctl knows.
+    pub opens: Vec<&'static str>,
+    /// The replicas that must first be upgraded or become reachable.
+    pub waits_for: Vec<String>,
+}
+
+/// The version of a replica.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct VersionView {
+    pub node: u64,
+    pub address: String,
+    /// Null if the replica is unreachable.
+    pub version: Option<String>,
+    /// The highest level that the replica supports; null if it is unreachable.
+    pub feature_level: Option<u32>,
+}
+
+impl From<v1::ClusterStatus> for UpgradeView {
+    fn from(status: v1::ClusterStatus) -> Self {
+        let replicas: Vec<VersionView> = status.replicas.iter().map(VersionView::of).collect();
+        let feature_level = level(status.feature_level);
+        let known = replicas.iter().filter_map(|replica| replica.feature_level);
+        let newest = known.max().unwrap_or_default().max(FeatureLevel::HIGHEST.number());
+        let opened = FEATURES.iter().filter(|feature| feature.level.number() > feature_level);
+        let waits_for = if newest > feature_level {
+            replicas.iter().filter_map(|replica| replica.lacks(newest)).collect()
+        } else {
+            Vec::new()
+        };
+        Self { feature_level, opens: opened.map(|feature| feature.name).collect(), waits_for, replicas }
+    }
+}
+
+/// Versions without feature levels report 0, which means the first level.
+pub fn level(reported: u32) -> u32 {
+    reported.max(FeatureLevel::FIRST.number())
+}
+
+impl VersionView {
+    fn of(replica: &v1::Replica) -> Self {
+        let status = match &replica.status {
+            Some(v1::replica::Status::Reachable(status)) => Some(status),
+            Some(v1::replica::Status::Unreachable(_)) | None => None,
+        };
+        Self {
+            node: replica.node,
+            address: replica.address.clone(),
+            version: status.map(|status| status.version.clone()),
+            feature_level: status.map(|status| level(status.feature_level)),
+        }
+    }
+
+    fn lacks(&self, newest: u32) -> Option<String> {
+        match self.feature_level {
+            Some(known) if known >= newest => None,
+            Some(known) => {
+                Some(format!("replica {} to run a newer version: it supports level {known}", self.node))
+            }
+            None => Some(format!("replica {} to answer", self.node)),
+        }
+    }
+}
+
+impl View for UpgradeView {
+    const KIND: &'static str = "Upgrade";
+    const COLUMNS: &'static [&'static str] = &["LEVEL", "OPENS"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![self.feature_level.to_string(), self.opens.join(", ")]
+    }
+
+    fn text(&self) -> String {
+        let rows = self.replicas.iter().map(|replica| {
+            let known = replica.feature_level.map_or_else(|| NONE.to_owned(), |level| level.to_string());
+            let version = replica.version.clone().unwrap_or_else(|| "unreachable".to_owned());
+            vec![replica.node.to_string(), replica.address.clone(), version, known]
+        });
+        let rows: Vec<Vec<String>> = rows.collect();
+        let mut text = pairs(&[("feature level", self.feature_level.to_string())]);
+        text.push_str(&format!("\n{}\n", table(&["NODE", "ADDRESS", "VERSION", "MAX LEVEL"], &rows)));
+        if self.opens.is_empty() {
+            text.push_str("All features are enabled.\n");
+            return text;
+        }
+        text.push_str(&format!("`asterctl upgrade finalize` enables: {}\n", self.opens.join(", ")));
+        for waited_for in &self.waits_for {
+            text.push_str(&format!("it waits for {waited_for}\n"));
+        }
+        text
+    }
+}
+
+/// The features that `upgrade finalize` enabled.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct FinalizedView {
+    pub feature_level: u32,
+    pub opened: Vec<String>,
+}
+
+impl From<v1::FinalizeUpgradeResponse> for FinalizedView {
+    fn from(answer: v1::FinalizeUpgradeResponse) -> Self {
+        let v1::FinalizeUpgradeResponse { feature_level, opened } = answer;
+        Self { feature_level, opened }
+    }
+}
+
+impl View for FinalizedView {
+    const KIND: &'static str = "UpgradeFinalized";
+    const COLUMNS: &'static [&'static str] = &["LEVEL", "OPENED"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![self.feature_level.to_string(), self.opened.join(", ")]
+    }
+
+    fn text(&self) -> String {
+        let opened = if self.opened.is_empty() {
+            "all features were already enabled".to_owned()
+        } else {
+            format!("enabled: {}", self.opened.join(", "))
+        };
+        format!("feature level {}; {opened}\n", self.feature_level)
+    }
+}

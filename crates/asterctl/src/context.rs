@@ -70,7 +70,7 @@ impl Context {
             let waiting = async {
                 let deadline = Instant::now() + args.wait_timeout;
                 if let Some(goal) = goal {
-                    outcome = wait::moves::until(&mut self.client, &goal, args.wait_timeout).await?;
+                    outcome = wait::until_goal(&mut self.client, &goal, args.wait_timeout).await?;
                 }
                 wait::until(&mut self.client, receipt.revision, deadline, args).await
             };

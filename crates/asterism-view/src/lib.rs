@@ -1,9 +1,12 @@
 //! What operators see, in `asterctl` and in the HTTP API.
 //!
-//! [`view`] defines the stable output types, [`output`] renders them, and [`health`] finds a cluster's problems.
+//! [`view`] defines the stable output types, [`output`] renders them, and [`health`] finds a cluster's
+//! problems. [`input`] parses values, and [`wait`] follows a change.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod health;
+pub mod input;
 pub mod output;
 pub mod view;
+pub mod wait;

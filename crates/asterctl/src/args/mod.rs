@@ -2,26 +2,21 @@
 
 mod access;
 mod attachment;
-mod duration;
 mod force;
-mod kill;
 mod member;
 mod password;
-mod request_id;
 mod transport;
 
 use std::time::Duration;
 
 use asterism_api::v1;
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 pub use access::AccessArgs;
+pub use asterism_view::input::{KillArg, RequestIdArg, Stage, duration};
 pub use attachment::{AttachmentArg, attachments};
-pub use duration::duration;
 pub use force::ForceArgs;
-pub use kill::KillArg;
 pub use member::MemberArg;
-pub use request_id::RequestIdArg;
 pub use transport::{TransportArg, TransportChangeArg, transport_changes, transports};
 
 use crate::output::OutputArgs;
@@ -46,35 +41,6 @@ impl ConsistencyArgs {
     /// The value of a request's `consistency` field.
     pub fn to_proto(self) -> i32 {
         if self.stale { v1::Consistency::Stale.into() } else { v1::Consistency::Linearizable.into() }
-    }
-}
-
-/// The stage that a change must reach before the command returns.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Stage {
-    /// A majority of the replicas has stored the change
-    Committed,
-    /// Every reachable host is configured
-    Programmed,
-    /// All tunnels are up at both ends, and nothing else blocks traffic
-    Verified,
-}
-
-impl Stage {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Committed => "committed",
-            Self::Programmed => "programmed",
-            Self::Verified => "verified",
-        }
-    }
-
-    pub fn to_proto(self) -> v1::Stage {
-        match self {
-            Self::Committed => v1::Stage::Committed,
-            Self::Programmed => v1::Stage::Programmed,
-            Self::Verified => v1::Stage::Verified,
-        }
     }
 }
 

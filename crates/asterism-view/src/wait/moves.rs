@@ -3,13 +3,12 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use anyhow::Result;
 use asterism_api::{Class, Client, Failure, v1};
 use asterism_model::{HostRef, Name};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{pool_cleanup, progress_line::ProgressLine};
-use crate::{exit::Problem, view::topology::root_of, view::word};
+use super::pool_cleanup;
+use crate::view::{topology::root_of, word};
 
 /// A step of a move takes a few BFD intervals.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -59,19 +58,22 @@ pub(super) enum GoalStatus {
     Cancelled(String),
 }
 
-/// Returns when the goal is reached.
+/// Returns when the goal is reached. Calls `show` with the current step.
 ///
 /// # Errors
-/// Always [`Problem::NotReached`], since the change is already committed and continues if it can.
-pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Result<Outcome> {
+/// Why it was not reached. The change is already committed and continues if it can.
+pub async fn until(
+    client: &mut Client,
+    goal: &Goal,
+    timeout: Duration,
+    mut show: impl FnMut(String),
+) -> Result<Outcome, String> {
     let deadline = Instant::now() + timeout;
-    let mut line = ProgressLine::default();
     let mut last = "no replica reported the progress".to_owned();
     let mut blocked_since: Option<Instant> = None;
     let why = loop {
         match timeout_at(deadline, goal.poll(client)).await {
             Ok(Ok(GoalStatus::Reached)) => {
-                line.end();
                 return Ok(Outcome::Whole);
             }
             Ok(Ok(GoalStatus::ReachedBut(outcome))) => {
@@ -83,13 +85,12 @@ pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Resul
                     }
                 };
                 if is_sure {
-                    line.end();
                     return Ok(outcome);
                 }
             }
             Ok(Ok(GoalStatus::InProgress(what))) => {
                 blocked_since = None;
-                line.show(what.clone());
+                show(what.clone());
                 last = what;
             }
             Ok(Ok(GoalStatus::Cancelled(why))) => break format!("committed, but then cancelled: {why}"),
@@ -103,8 +104,7 @@ pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Resul
         // If the deadline has passed, the next poll ends the wait.
         let _ = timeout_at(deadline, sleep(POLL_INTERVAL)).await;
     };
-    line.end();
-    Err(Problem::NotReached(why).into())
+    Err(why)
 }
 
 impl Goal {

@@ -6,8 +6,9 @@ use crate::{
     commands::{
         adopt::Adopt, audit::Audit, check::CheckCluster, cluster, completions::Completions, doctor::Doctor,
         events::Events, explain::Explain, health::Health, host, leader, manual::Manual, member, network, pki,
-        plan::Plan, pool, release::Release, secrets, snapshot, status::Status, support_bundle::SupportBundle,
-        top::Top, topology::ShowTopology, trace::Trace, upgrade, verify::Verify, vm, whatif::WhatIf,
+        plan::Plan, pool, proxy::ServeProxy, release::Release, secrets, snapshot, status::Status,
+        support_bundle::SupportBundle, top::Top, topology::ShowTopology, trace::Trace, upgrade,
+        verify::Verify, vm, whatif::WhatIf,
     },
     connection::ConnectionArgs,
     exit,
@@ -109,6 +110,7 @@ pub enum Noun {
     Whatif(WhatIf),
     Events(Events),
     Audit(Audit),
+    Proxy(ServeProxy),
     Completions(Completions),
     Manual(Manual),
 }

@@ -7,8 +7,9 @@ use std::{
 
 use anyhow::Result;
 use asterism_api::{Class, Client, ClientConfig, Security, client::ATTEMPT_TIMEOUT};
+use asterism_http::Identity;
 use asterism_model::chain;
-use asterism_pki::{Certificate, PkiError, files};
+use asterism_pki::{Certificate, Holder, PkiError, files};
 use clap::Args;
 
 use crate::{
@@ -47,9 +48,25 @@ impl ConnectionArgs {
     /// The name and expiry of the client certificate; `None` if it can't be read, which [`Self::client`]
     /// reports.
     pub fn own_certificate(&self) -> Option<OwnCertificate> {
-        let certificate = Certificate::from_pem("--cert", &std::fs::read(self.cert.as_ref()?).ok()?).ok()?;
+        let certificate = self.certificate()?;
         let ends_ms = u64::try_from(certificate.ends()).unwrap_or(0).saturating_mul(1000);
         Some(OwnCertificate { name: certificate.common_name().to_owned(), ends_ms })
+    }
+
+    /// The holder of the client certificate.
+    pub fn identity(&self) -> Result<Identity> {
+        if let Some(certificate) = self.certificate()
+            && let Holder::Caller { name, role } = certificate.holder()
+        {
+            return Ok(Identity { name, role, expires: certificate.ends() });
+        }
+        Err(Problem::Certificate("--cert: expected the certificate of a viewer, operator or admin".into())
+            .into())
+    }
+
+    fn certificate(&self) -> Option<Certificate> {
+        let key = files::read_key(self.key.as_ref()?).ok()?;
+        Some(files::read_chain(self.cert.as_ref()?, Some(&key)).ok()?.own().clone())
     }
 
     /// Creates a client without connecting.

@@ -14,6 +14,7 @@ mod connection;
 mod context;
 mod exit;
 mod output;
+mod proxy;
 mod remarks;
 mod top;
 mod trace;

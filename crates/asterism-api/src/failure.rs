@@ -35,6 +35,8 @@ pub struct Failure {
     pub message: String,
     /// The leader's address, when the asked replica does not lead.
     pub leader: Option<String>,
+    /// The replica refused a value of the request as invalid, not as a conflict with the state.
+    pub is_invalid: bool,
 }
 
 impl Failure {
@@ -46,6 +48,7 @@ impl Failure {
             field: String::new(),
             message: message.to_string(),
             leader: None,
+            is_invalid: false,
         }
     }
 
@@ -66,7 +69,8 @@ impl Failure {
         let class = class_of(status, detail.as_ref());
         let ErrorDetail { reason, field, leader } = detail.unwrap_or_default();
         let leader = leader.map(|leader| leader.address);
-        Self { class, reason, field, message: status.message().to_owned(), leader }
+        let is_invalid = status.code() == Code::InvalidArgument;
+        Self { class, reason, field, message: status.message().to_owned(), leader, is_invalid }
     }
 }
 

@@ -25,6 +25,7 @@ const OURS: &[(&str, &[&str])] = &[
         "asterismd",
         &[
             "asterism-api",
+            "asterism-http",
             "asterism-model",
             "asterism-ovsdb",
             "asterism-pki",

@@ -288,6 +288,6 @@ fn server_config(tls: &TlsTexts) -> anyhow::Result<ServerConfig> {
         .context(
             "tls.key: expected an ECDSA key on P-256 or P-384, an Ed25519 key, or RSA of 2048 bits or more",
         )?;
-    config.alpn_protocols = vec![b"h2".to_vec()];
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(config)
 }

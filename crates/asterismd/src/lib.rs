@@ -18,6 +18,7 @@ pub mod counters;
 pub mod credentials;
 pub mod dev;
 pub mod ending;
+mod gateway;
 pub mod leader;
 pub mod listener;
 mod live;

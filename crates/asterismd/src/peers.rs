@@ -5,9 +5,12 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use asterism_api::{ApiError, Security, client, v1};
+use asterism_api::{
+    ApiError, Security,
+    client::{self, Channel},
+    v1,
+};
 use asterism_raft::Peer;
-use tonic::transport::Channel;
 
 /// Connections to the admin services of the other replicas, created on demand.
 #[derive(Clone)]
@@ -47,7 +50,7 @@ impl PeerClients {
                     .security
                     .endpoint(&peer.address)
                     .map_err(|failure| ApiError::Internal(format!("address of {peer}: {failure}")))?;
-                let channel = endpoint.connect_lazy();
+                let channel = client::channel(endpoint.connect_lazy());
                 connections.channels.insert(peer.address.clone(), channel.clone());
                 channel
             }

@@ -1,4 +1,5 @@
-//! The one port of a replica: consensus, the admin service, health and reflection, under mutual TLS.
+//! The one port of a replica: consensus, the admin service, the HTTP API, health and reflection, under
+//! mutual TLS.
 
 use std::{future::Future, time::Duration};
 
@@ -19,6 +20,7 @@ use crate::{
     consensus::Consensus,
     counters::Counters,
     credentials::CredentialState,
+    gateway::Gateway,
     leader::LeaderWatch,
     listener,
     metrics::{self, Metrics},
@@ -125,6 +127,8 @@ pub async fn serve(
         .load_shed(true)
         // Streams that stay open count here; a client waits with more on its own side.
         .max_concurrent_streams(u32::try_from(requests).unwrap_or(u32::MAX))
+        .accept_http1(true)
+        .layer(Gateway::new(gate.clone(), request_bytes, stopped.clone()))
         .layer(gate)
         .add_service(replica.service())
         .add_service(admin)

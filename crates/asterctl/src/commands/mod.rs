@@ -17,6 +17,7 @@ pub mod network;
 pub mod pki;
 pub mod plan;
 pub mod pool;
+pub mod proxy;
 pub mod release;
 pub mod secrets;
 pub mod snapshot;
@@ -61,6 +62,7 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Check(check) => check.run(&mut Context::connect(&connection)?).await,
         Noun::Doctor(doctor) => doctor.run(&mut Context::connect(&connection)?).await,
         Noun::SupportBundle(bundle) => bundle.run(&connection).await,
+        Noun::Proxy(proxy) => proxy.run(&connection).await,
         Noun::Member(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Leader(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Upgrade(verb) => verb.run(&mut Context::connect(&connection)?).await,

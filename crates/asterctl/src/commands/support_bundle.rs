@@ -88,7 +88,7 @@ impl SupportBundle {
             bundle.add_tail(&format!("logs/{}-{}", number + 1, file_name(log)), log)?;
         }
         let files = bundle.finish().with_context(|| format!("writing {}", self.file.display()))?;
-        Ok(Written { files, unanswered })
+        Ok(Written { files, unanswered: unanswered.map(Into::into) })
     }
 }
 

@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, error::Error, time::Duration};
 
 use asterism_model::chain;
 use tokio::time::timeout;
-use tonic::{Code, Request, Response, Status, transport::Channel};
+use tonic::{Code, Response, Status};
 
 use super::{
-    Client, Retry, admin,
+    Channel, Client, Retry, admin,
     handshake::{CertificateProblem, certificate_problem},
 };
 use crate::{Class, Failure, Reason, v1::AdminClient};
@@ -110,23 +110,24 @@ impl Attempted {
 }
 
 impl Client {
-    pub(super) async fn attempt<R, T, F>(
+    pub(super) async fn attempt<T, F>(
         &mut self,
         address: &str,
         time_left: Duration,
-        request: R,
-        send: impl FnOnce(AdminClient<Channel>, Request<R>) -> F,
+        send: impl FnOnce(AdminClient<Channel>, Duration) -> F,
     ) -> Result<T, Attempted>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let admin = self.connect(address, time_left).await?;
-        match timeout(time_left, send(admin, Request::new(request))).await {
+        match timeout(time_left, send(admin, time_left)).await {
             Ok(Ok(answer)) => {
-                self.answered.insert(address.to_owned());
+                self.connections().answered.insert(address.to_owned());
                 Ok(answer.into_inner())
             }
-            Ok(Err(status)) => Err(Attempted::from_status(&status, self.answered.contains(address))),
+            Ok(Err(status)) => {
+                Err(Attempted::from_status(&status, self.connections().answered.contains(address)))
+            }
             Err(_) => {
                 let what = format_args!("no answer within {}", rounded(time_left));
                 let failure = Failure::local(Class::OutcomeUnknown, what);
@@ -141,13 +142,15 @@ impl Client {
         address: &str,
         time_left: Duration,
     ) -> Result<AdminClient<Channel>, Attempted> {
-        if let Some(channel) = self.channels.get(address) {
-            return Ok(admin(channel.clone()));
+        if let Some(channel) =
+            self.local.clone().or_else(|| self.connections().channels.get(address).cloned())
+        {
+            return Ok(admin(channel));
         }
         let endpoint = self.config.security.endpoint(address).map_err(Attempted::not_sent)?;
         let time_left = time_left.min(self.connect_timeout);
         let channel = match timeout(time_left, endpoint.connect()).await {
-            Ok(Ok(channel)) => channel,
+            Ok(Ok(channel)) => super::channel(channel),
             Ok(Err(error)) => {
                 return Err(match certificate_problem(&error) {
                     Some(problem) => Attempted::of_certificates(problem),
@@ -163,7 +166,7 @@ impl Client {
                 return Err(Attempted::not_sent(Failure::local(Class::Unavailable, what)));
             }
         };
-        self.channels.insert(address.to_owned(), channel.clone());
+        self.connections().channels.insert(address.to_owned(), channel.clone());
         Ok(admin(channel))
     }
 }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use tonic::{Request, Response, Status, Streaming, transport::Channel};
+use tonic::{Request, Response, Status, Streaming};
 
+use super::Channel;
 use crate::v1::{self, AdminClient};
 
 /// Extra time for calls that contact a pool's XAPI. The leader gives up earlier, and reports what it waited

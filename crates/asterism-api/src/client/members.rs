@@ -3,9 +3,12 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tonic::{Request, Response, Status, transport::Channel};
+use tonic::{Request, Response, Status};
 
-use super::call::{Retry, Unary};
+use super::{
+    Channel,
+    call::{Retry, Unary},
+};
 use crate::v1::{self, AdminClient};
 
 /// Extra time for calls that wait for other replicas.

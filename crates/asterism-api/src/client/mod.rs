@@ -6,6 +6,7 @@
 
 mod attempt;
 mod call;
+mod channel;
 mod handshake;
 #[cfg(test)]
 mod label_tests;
@@ -19,20 +20,23 @@ mod tests;
 mod tls_tests;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
 use tokio::time::Instant;
-use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
 
 pub use call::{Retry, ServerStreaming, Unary};
+pub use channel::{Channel, channel};
 pub use members::RestoreSnapshot;
 pub use security::Security;
 pub use stream::Follow;
 
 use crate::{Class, Failure, v1::AdminClient};
-use attempt::{Attempted, History, Verdict};
+use attempt::{History, Verdict};
+use channel::Connections;
 use session::OpenedSession;
 
 /// How long one replica may take in the first round before the next is asked: some elections' time, so that a
@@ -77,15 +81,26 @@ pub struct ClientConfig {
 #[derive(Debug)]
 pub struct Client {
     config: ClientConfig,
-    channels: BTreeMap<String, Channel>,
-    /// Whose channels have carried an answer.
-    answered: BTreeSet<String>,
-    /// The replica to ask first: it answered last, or was named as the leader.
-    preferred: Option<String>,
+    connections: Arc<Mutex<Connections>>,
+    /// Carries the calls to all addresses, if it is set.
+    local: Option<Channel>,
     session: Option<OpenedSession>,
     /// In this round; see [`CONNECT_TIMEOUT`].
     connect_timeout: Duration,
     on_delay: Option<fn(&str)>,
+}
+
+impl Clone for Client {
+    /// The clone shares the connections. It opens its own session, so both can write at the same time.
+    fn clone(&self) -> Self {
+        Self {
+            config: self.config.clone(),
+            connections: self.connections.clone(),
+            local: self.local.clone(),
+            session: None,
+            ..*self
+        }
+    }
 }
 
 impl Client {
@@ -100,15 +115,24 @@ impl Client {
         for endpoint in &config.endpoints {
             config.security.endpoint(endpoint)?;
         }
-        Ok(Self {
-            config,
-            channels: BTreeMap::new(),
-            answered: BTreeSet::new(),
-            preferred: None,
-            session: None,
-            connect_timeout: CONNECT_TIMEOUT,
-            on_delay: None,
-        })
+        Ok(Self::unconnected(config, None))
+    }
+
+    /// A client of the replica in this process, which forwards calls to the leader itself.
+    pub fn local(service: Channel, timeout: Duration) -> Self {
+        let endpoints = vec!["this replica".to_owned()];
+        let config =
+            ClientConfig { endpoints, security: Security::Plaintext, timeout, attempt_timeout: timeout };
+        Self::unconnected(config, Some(service))
+    }
+
+    fn unconnected(config: ClientConfig, local: Option<Channel>) -> Self {
+        let connections = Arc::default();
+        Self { config, connections, local, session: None, connect_timeout: CONNECT_TIMEOUT, on_delay: None }
+    }
+
+    fn connections(&self) -> MutexGuard<'_, Connections> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Has `notify` called once for each call that takes longer than a second because no replica could do it
@@ -124,13 +148,11 @@ impl Client {
     /// The refusal; or, when the deadline passed, what became of the last attempt at each endpoint:
     /// `OutcomeUnknown` if one of them may have made a change, else `Unavailable` or `NotPermitted`.
     pub async fn call<R: Unary>(&mut self, request: R) -> Result<R::Answer, Failure> {
-        self.try_all(request.retry(), request.work(), async |client, address, time_left| {
-            let send = |admin, mut request: tonic::Request<R>| {
-                // The replica gives up when the client does.
-                request.set_timeout(time_left);
-                R::send(admin, request)
-            };
-            client.attempt(address, time_left, request.clone(), send).await
+        self.try_all(request.retry(), request.work(), move |admin, time_left| {
+            let mut request = Request::new(request.clone());
+            // The replica gives up when the client does.
+            request.set_timeout(time_left);
+            R::send(admin, request)
         })
         .await
     }
@@ -147,19 +169,16 @@ impl Client {
         &mut self,
         request: &R,
     ) -> Result<tonic::Streaming<R::Item>, Failure> {
-        self.try_all(Retry::ReadOnly, Duration::ZERO, async |client, address, time_left| {
-            // The attempt's deadline is for the stream's beginning, so it must not travel as the stream's
-            // own.
-            client.attempt(address, time_left, request.clone(), R::send).await
-        })
-        .await
+        // The attempt's deadline is for the stream's beginning, so it must not travel as the stream's own.
+        let send = |admin, _| R::send(admin, Request::new(request.clone()));
+        self.try_all(Retry::ReadOnly, Duration::ZERO, send).await
     }
 
-    async fn try_all<T>(
+    async fn try_all<T, F: Future<Output = Result<Response<T>, Status>>>(
         &mut self,
         retry: Retry,
         work: Duration,
-        attempt: impl AsyncFn(&mut Self, &str, Duration) -> Result<T, Attempted>,
+        send: impl Fn(AdminClient<Channel>, Duration) -> F,
     ) -> Result<T, Failure> {
         let timeout = self.config.timeout + work;
         let start = Instant::now();
@@ -178,22 +197,22 @@ impl Client {
                     return Err(history.conclude(retry, timeout));
                 }
                 asked.push(address.clone());
-                let failed = match attempt(self, &address, time_left.min(attempt_timeout)).await {
+                let failed = match self.attempt(&address, time_left.min(attempt_timeout), &send).await {
                     Ok(answer) => {
-                        self.preferred = Some(address);
+                        self.connections().preferred = Some(address);
                         return Ok(answer);
                     }
                     Err(failed) => failed,
                 };
-                if self.preferred.as_deref() == Some(&address) {
-                    self.preferred = None;
-                }
+                self.connections().preferred.take_if(|preferred| *preferred == address);
                 match failed.verdict(retry) {
                     Verdict::Final(failure) => return Err(failure),
-                    Verdict::Ask(leader) if asked.contains(&leader) => self.preferred = Some(leader),
+                    Verdict::Ask(leader) if asked.contains(&leader) => {
+                        self.connections().preferred = Some(leader)
+                    }
                     Verdict::Ask(leader) | Verdict::AskAgain(leader) => {
                         // Asked next, and before the others in the rounds to come.
-                        self.preferred = Some(leader.clone());
+                        self.connections().preferred = Some(leader.clone());
                         round.retain(|other| *other != leader);
                         round.push(leader);
                     }
@@ -222,8 +241,8 @@ impl Client {
 
     /// All endpoints, the last to be asked first in the list.
     fn round(&self) -> Vec<String> {
-        let preferred = self.preferred.iter();
-        let mut round: Vec<String> = preferred.chain(&self.config.endpoints).cloned().collect();
+        let preferred = self.connections().preferred.clone();
+        let mut round: Vec<String> = preferred.iter().chain(&self.config.endpoints).cloned().collect();
         let mut seen = BTreeSet::new();
         round.retain(|address| seen.insert(address.clone()));
         round.reverse();

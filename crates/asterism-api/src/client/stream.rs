@@ -40,7 +40,7 @@ impl<'a, R: ServerStreaming> Follow<'a, R> {
                         return Err(failure);
                     }
                     if let Some(leader) = failure.leader {
-                        self.client.preferred = Some(leader);
+                        self.client.connections().preferred = Some(leader);
                     }
                 }
             }

@@ -1,6 +1,5 @@
 //! Collects the data for the health checks from the cluster.
 
-use anyhow::Result;
 use asterism_api::{Client, Failure, v1};
 
 use crate::view::cluster::ClusterView;
@@ -38,7 +37,7 @@ impl Facts {
     ///
     /// # Errors
     /// No replica answers.
-    pub async fn gather(client: &mut Client) -> Result<Self> {
+    pub async fn gather(client: &mut Client) -> Result<Self, Failure> {
         let cluster = client.call(v1::GetClusterStatusRequest { local: false }).await?;
         let mut facts = Self {
             pools: Vec::new(),

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::view::View;
 
 /// The version of the document format.
-const API: &str = "asterism/v1";
+pub const API: &str = "asterism/v1";
 
 /// One document, to be written as JSON or YAML.
 #[derive(Serialize)]

@@ -75,6 +75,7 @@ pub struct StarView {
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
+#[schemars(rename = "StarMemberView")]
 pub struct MemberView {
     pub host: String,
     pub rank: String,

@@ -17,7 +17,6 @@ use asterism_model::NodeId;
 use asterism_pki::{InitialPki, Subject};
 use asterism_testkit::ports;
 use asterismd::clock::Clock;
-use tonic::transport::Channel;
 
 use crate::{
     contender::{self, Contender},
@@ -37,7 +36,7 @@ pub struct Cluster {
 
 #[derive(Clone)]
 pub struct Client {
-    admins: Vec<AdminClient<Channel>>,
+    admins: Vec<AdminClient<client::Channel>>,
     session: u64,
     /// So that no two at a time ask for the same.
     number: u64,
@@ -73,9 +72,9 @@ impl Cluster {
         Ok(())
     }
 
-    fn admins(&self) -> anyhow::Result<Vec<AdminClient<Channel>>> {
+    fn admins(&self) -> anyhow::Result<Vec<AdminClient<client::Channel>>> {
         let admin = |address: &SocketAddr| {
-            Ok(client::admin(self.security.endpoint(&address.to_string())?.connect_lazy()))
+            Ok(client::admin(client::channel(self.security.endpoint(&address.to_string())?.connect_lazy())))
         };
         self.addresses.iter().map(admin).collect()
     }

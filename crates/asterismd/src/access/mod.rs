@@ -19,6 +19,7 @@ use std::{
 };
 
 use asterism_api::ApiError;
+use asterism_http::Identity;
 use asterism_model::{AccessRole, Caller, NodeId};
 use asterism_pki::Holder;
 use asterism_raft::Replica;
@@ -71,23 +72,23 @@ impl Gate {
         let seen = SeenCertificates::new(callers);
         Self { inner: Arc::new(Inner { replica, clock, seen, rate, denied }) }
     }
+
+    /// The sender of an HTTP request. Permissions are checked for each gRPC call that the request causes.
+    pub(crate) fn identify(&self, request: &http::Request<Body>) -> Result<Identity, ApiError> {
+        match self.inner.authenticate(request)? {
+            (Party::Caller(Caller { name, role, .. }), expires) => Ok(Identity { name, role, expires }),
+            (Party::Node(node), _) => Err(ApiError::NotPermitted(format!(
+                "the certificate is that of node {node}; expected a person's"
+            ))),
+        }
+    }
 }
 
 impl Inner {
     /// Lets a request in, and says on whose behalf it comes; `None` for a node's own.
     fn admit(&self, request: &http::Request<Body>) -> Result<Option<Caller>, ApiError> {
-        let connection = request.extensions().get::<TlsConnectInfo<TcpConnectInfo>>();
-        let certificates = connection.and_then(TlsConnectInfo::peer_certs);
-        let Some(certificates) = certificates else {
-            return Err(not_permitted(
-                "no client certificate; expected one that the cluster's CA has signed",
-            ));
-        };
-        let seen = self.seen.get_or_parse(&certificates)?;
-        self.check_validity(&seen)?;
-        let from = connection.and_then(|connection| connection.get_ref().remote_addr()).map(|from| from.ip());
         let path = request.uri().path();
-        let party = self.party(&seen, from, request)?;
+        let (party, _) = self.authenticate(request)?;
         let need = table::need(path);
         self.check_need(&party, need, path)?;
         match party {
@@ -99,6 +100,21 @@ impl Inner {
                 Ok(Some(caller))
             }
         }
+    }
+
+    /// The sender, and the expiry of its certificate in seconds since the Unix epoch.
+    fn authenticate(&self, request: &http::Request<Body>) -> Result<(Party, i64), ApiError> {
+        let connection = request.extensions().get::<TlsConnectInfo<TcpConnectInfo>>();
+        let certificates = connection.and_then(TlsConnectInfo::peer_certs);
+        let Some(certificates) = certificates else {
+            return Err(not_permitted(
+                "no client certificate; expected one that the cluster's CA has signed",
+            ));
+        };
+        let seen = self.seen.get_or_parse(&certificates)?;
+        self.check_validity(&seen)?;
+        let from = connection.and_then(|connection| connection.get_ref().remote_addr()).map(|from| from.ip());
+        Ok((self.party(&seen, from, request)?, seen.ends))
     }
 
     /// The handshake checked it, and a connection may outlive it.

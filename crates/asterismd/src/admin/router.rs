@@ -6,12 +6,12 @@ use std::{error::Error as _, time::Duration};
 
 use asterism_api::{
     ApiError, FORWARDED, FieldError,
-    client::{ServerStreaming, Unary},
+    client::{Channel, ServerStreaming, Unary},
     v1,
 };
 use asterism_model::{Caller, NodeId, Refusal};
 use asterism_raft::{Leadership, Peer, Replica};
-use tonic::{Code, ConnectError, Request, Response, Status, metadata::MetadataValue, transport::Channel};
+use tonic::{Code, ConnectError, Request, Response, Status, metadata::MetadataValue};
 
 use super::{Answer, Streamed};
 use crate::{

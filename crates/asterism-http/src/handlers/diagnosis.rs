@@ -1,0 +1,100 @@
+//! Health, explanations and predictions. A problem in the cluster is a finding, not an HTTP error.
+
+use asterism_api::{
+    Client,
+    v1::{self, explain_request::Subject},
+};
+use asterism_view::{
+    health::{Check, Facts, OwnCertificate, Severity, examine},
+    view::{
+        diagnosis::DiagnosisView, explanation::ExplanationView, forecast::ForecastView,
+        overview::OverviewView, plan::PlanView, pool_check::PoolCheckView, probe::ProbeView,
+        verification::VerificationView,
+    },
+};
+use tokio::time::Instant;
+
+use crate::{
+    Backend,
+    parameters::{Consistency, HostPath, Kills, NetworkFilter, NetworkPath, PoolPath},
+    problem::Result,
+    response::One,
+};
+
+pub async fn status(backend: Backend) -> Result<One<OverviewView>> {
+    let facts = facts(backend).await?;
+    let mut alarms = examine(&facts);
+    alarms.retain(|symptom| symptom.severity > Severity::Note);
+    Ok(One::new(OverviewView::of(facts, alarms)))
+}
+
+pub async fn doctor(backend: Backend) -> Result<One<DiagnosisView>> {
+    Ok(One::new(DiagnosisView::of(&Check::ALL, examine(&facts(backend).await?))))
+}
+
+pub async fn health(mut client: Client) -> Result<One<ProbeView>> {
+    let start = Instant::now();
+    let answer = client.call(v1::ProbeRequest {}).await?;
+    Ok(One::new(ProbeView::of(answer, start.elapsed())))
+}
+
+pub async fn verify(
+    mut client: Client,
+    NetworkFilter(network): NetworkFilter,
+) -> Result<One<VerificationView>> {
+    let answer = client.call(v1::VerifyRequest { network }).await?;
+    Ok(One::at(answer.mark, answer))
+}
+
+pub async fn what_if(
+    mut client: Client,
+    Kills(kills): Kills,
+    Consistency(consistency): Consistency,
+) -> Result<One<ForecastView>> {
+    let kill = kills.into_iter().map(|kill| kill.0).collect();
+    let answer = client.call(v1::WhatIfRequest { consistency, kill }).await?;
+    Ok(One::at(answer.mark, answer))
+}
+
+pub async fn plan(mut client: Client, Consistency(consistency): Consistency) -> Result<One<PlanView>> {
+    let answer = client.call(v1::GetPlanRequest { consistency }).await?;
+    Ok(One::at(answer.mark, answer))
+}
+
+pub async fn check_pool(mut client: Client, PoolPath(pool): PoolPath) -> Result<One<PoolCheckView>> {
+    let subject = Some(v1::check_pool_request::Subject::Pool(pool.to_string()));
+    Ok(One::new(client.call(v1::CheckPoolRequest { subject }).await?))
+}
+
+pub async fn explain_network(
+    client: Client,
+    NetworkPath(name): NetworkPath,
+    consistency: Consistency,
+) -> Result<One<ExplanationView>> {
+    explain(client, Subject::Network, name.to_string(), consistency).await
+}
+
+pub async fn explain_host(
+    client: Client,
+    HostPath(host): HostPath,
+    consistency: Consistency,
+) -> Result<One<ExplanationView>> {
+    explain(client, Subject::Host, host.to_string(), consistency).await
+}
+
+async fn explain(
+    mut client: Client,
+    kind: fn(String) -> Subject,
+    subject: String,
+    Consistency(consistency): Consistency,
+) -> Result<One<ExplanationView>> {
+    let answer =
+        client.call(v1::ExplainRequest { consistency, subject: Some(kind(subject.clone())) }).await?;
+    let findings = answer.findings.into_iter().map(Into::into).collect();
+    Ok(One::at(answer.mark, ExplanationView { subject, findings }))
+}
+
+async fn facts(Backend { mut client, identity, .. }: Backend) -> Result<Facts> {
+    let own = Some(OwnCertificate { ends_ms: identity.expires_ms(), name: identity.name });
+    Ok(Facts { own, ..Facts::gather(&mut client).await? })
+}

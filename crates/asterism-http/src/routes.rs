@@ -1,0 +1,114 @@
+//! The table of routes.
+
+use asterism_view::view::{cluster::ClusterView, secrets::SecretsView, upgrade::UpgradeView};
+use axum::http::Method;
+
+use crate::{
+    handlers::{caller, cluster, diagnosis, events, inventory, members},
+    route::Route,
+};
+
+/// The doc comment is the operation's summary, and the name before the colon is its id.
+macro_rules! routes {
+    ($(#[doc = $summary:literal] $id:ident: $method:ident $path:literal => $handler:expr;)*) => {
+        pub fn all() -> Vec<Route> {
+            vec![$(Route::new(Method::$method, $path, stringify!($id), $summary.trim(), $handler)),*]
+        }
+    };
+}
+
+routes! {
+    /// List networks
+    list_networks: GET "/v1/networks" => inventory::networks;
+    /// Show a network with its status
+    get_network: GET "/v1/networks/{network}" => inventory::network;
+    /// Show a network's centers and links
+    get_topology: GET "/v1/networks/{network}/topology" => inventory::topology;
+    /// Draw a network
+    draw_topology: GET "/v1/networks/{network}/topology.svg" => inventory::drawing;
+    /// Explain a network's state
+    explain_network: GET "/v1/networks/{network}/explain" => diagnosis::explain_network;
+    /// List the topologies of all networks
+    list_topologies: GET "/v1/topologies" => inventory::topologies;
+
+    /// List pools
+    list_pools: GET "/v1/pools" => inventory::pools;
+    /// Show a pool with its status
+    get_pool: GET "/v1/pools/{pool}" => inventory::pool;
+    /// Check whether an XCP-ng pool can carry private networks
+    check_pool: GET "/v1/pools/{pool}/check" => diagnosis::check_pool;
+    /// Map a VM's interfaces to this XCP-ng pool's networks, for a migration
+    map_vifs: GET "/v1/pools/{pool}/vif-map" => inventory::vif_map;
+
+    /// List hosts
+    list_hosts: GET "/v1/hosts" => inventory::hosts;
+    /// Show a host with its status
+    get_host: GET "/v1/hosts/{pool}/{host}" => inventory::host;
+    /// Explain a host's state
+    explain_host: GET "/v1/hosts/{pool}/{host}/explain" => diagnosis::explain_host;
+    /// List or find the interfaces of VMs
+    list_vms: GET "/v1/vms" => inventory::vms;
+
+    /// Show the cluster-wide settings
+    get_settings: GET "/v1/settings" => inventory::settings;
+
+    /// Show replicas, hosts, networks and alarms
+    get_status: GET "/v1/status" => diagnosis::status;
+    /// List problems with their remedies
+    get_diagnosis: GET "/v1/doctor" => diagnosis::doctor;
+    /// Check that the cluster can commit
+    get_health: GET "/v1/health" => diagnosis::health;
+    /// Check all tunnels and hosts
+    verify: GET "/v1/verify" => diagnosis::verify;
+    /// Predict the effect of failures
+    what_if: GET "/v1/whatif" => diagnosis::what_if;
+    /// Show what the planner would change now
+    get_plan: GET "/v1/plan" => diagnosis::plan;
+    /// Show the progress of a change on the hosts
+    get_progress: GET "/v1/revisions/{revision}" => events::progress;
+    /// List events, or follow them with `Accept: text/event-stream`
+    list_events: GET "/v1/events" => events::events;
+    /// List the audit trail
+    list_audit: GET "/v1/audit" => events::audit;
+
+    /// List members and invited nodes
+    list_members: GET "/v1/members" => members::list;
+    /// Show a member
+    get_member: GET "/v1/members/{node}" => members::get;
+    /// Invite a node, or replace a member with it
+    put_member: PUT "/v1/members/{node}" => members::put;
+    /// Remove a member or an invitation
+    delete_member: DELETE "/v1/members/{node}" => members::delete;
+    /// Make a learner a voter
+    promote_member: POST "/v1/members/{node}/promote" => members::promote;
+    /// Make a voter a learner
+    demote_member: POST "/v1/members/{node}/demote" => members::demote;
+    /// Keep a member from leading
+    drain_member: POST "/v1/members/{node}/drain" => members::drain;
+    /// Allow a member to lead again
+    undrain_member: POST "/v1/members/{node}/undrain" => members::undrain;
+
+    /// Show the replicas
+    get_cluster: GET "/v1/cluster" => cluster::status::<ClusterView>;
+    /// Show the leader
+    get_leader: GET "/v1/leader" => cluster::leader;
+    /// Transfer leadership
+    transfer_leader: POST "/v1/leader/transfer" => cluster::transfer;
+    /// Show the versions and feature levels of the replicas
+    get_upgrade: GET "/v1/upgrade" => cluster::status::<UpgradeView>;
+    /// Enable the features of a new version
+    finalize_upgrade: POST "/v1/upgrade/finalize" => cluster::finalize;
+    /// Show which keys encrypt the stored secrets
+    get_secrets: GET "/v1/secrets" => cluster::status::<SecretsView>;
+    /// Encrypt the stored secrets with the newest cluster key
+    rotate_secrets: POST "/v1/secrets/rotate" => cluster::rotate_secrets;
+    /// Download a backup
+    get_snapshot: GET "/v1/snapshot" => cluster::snapshot;
+
+    /// Open a session, for request ids
+    open_session: POST "/v1/sessions" => caller::open_session;
+    /// Show the caller's name and role
+    who_am_i: GET "/v1/whoami" => caller::who_am_i;
+    /// Download this document
+    get_openapi: GET "/v1/openapi.json" => caller::openapi;
+}

@@ -1,6 +1,9 @@
 //! The errors of the admin service.
 
-use asterism_model::{NodeId, Refusal};
+use asterism_model::{
+    NodeId, Refusal,
+    config::{ConfigError, Resource},
+};
 use tonic::{Code, Status};
 
 use crate::{
@@ -17,6 +20,9 @@ pub enum ApiError {
     /// A field is malformed; nothing was proposed.
     #[error(transparent)]
     Invalid(#[from] FieldError),
+    /// An error about one resource of a configuration.
+    #[error("{resource}: {error}")]
+    OfResource { resource: Resource, error: Box<ApiError> },
     /// The requested object does not exist.
     #[error("{0}")]
     NotFound(String),
@@ -86,10 +92,34 @@ pub enum ApiError {
     Internal(String),
 }
 
+impl From<ConfigError> for ApiError {
+    fn from(error: ConfigError) -> Self {
+        match error {
+            ConfigError::Invalid { resource, field, problem } => {
+                Self::from(FieldError { field, problem }).of(&resource)
+            }
+            ConfigError::MassRemoval { .. } => {
+                Self::Members { reason: Reason::MassRemoval, problem: error.to_string() }
+            }
+            ConfigError::Refused(refusal) => refusal.into(),
+        }
+    }
+}
+
 impl ApiError {
+    /// Names the resource of a configuration that the error is about.
+    #[must_use]
+    pub fn of(mut self, resource: &Resource) -> Self {
+        if let Self::Invalid(error) = &mut self {
+            error.field = config_field(resource, &error.field);
+        }
+        Self::OfResource { resource: resource.clone(), error: Box::new(self) }
+    }
+
     fn code(&self) -> Code {
         match self {
             Self::Refused(refusal) => classify(refusal).0,
+            Self::OfResource { error, .. } => error.code(),
             Self::Invalid(_) => Code::InvalidArgument,
             Self::NotFound(_) => Code::NotFound,
             Self::NotLeader { .. }
@@ -111,6 +141,7 @@ impl ApiError {
     fn detail(&self) -> ErrorDetail {
         let (reason, field) = match self {
             Self::Refused(refusal) => return refusal_detail(refusal),
+            Self::OfResource { resource, error } => return resource_detail(resource, error.detail()),
             Self::Invalid(error) => (Reason::Invalid, error.field.as_str()),
             Self::NotFound(_) => (Reason::NotFound, ""),
             Self::NotLeader { .. } | Self::ForwardingDenied(_) => (Reason::NotLeader, ""),
@@ -131,6 +162,7 @@ impl ApiError {
             Self::NotLeader { leader } | Self::LeaderReplaced { leader } => leader.as_ref(),
             Self::Refused(_)
             | Self::Invalid(_)
+            | Self::OfResource { .. }
             | Self::NotFound(_)
             | Self::ForwardingDenied(_)
             | Self::NoQuorum(_)
@@ -159,6 +191,9 @@ impl From<ApiError> for Status {
 
 /// The refusal's own name is its reason: the tag of its stored form.
 fn refusal_detail(refusal: &Refusal) -> ErrorDetail {
+    if let Refusal::OfResource { resource, refusal } = refusal {
+        return resource_detail(resource, refusal_detail(refusal));
+    }
     let reason = match serde_json::to_value(refusal) {
         Ok(serde_json::Value::String(name)) => name,
         Ok(serde_json::Value::Object(variant)) => {
@@ -167,6 +202,22 @@ fn refusal_detail(refusal: &Refusal) -> ErrorDetail {
         Ok(_) | Err(_) => String::new(),
     };
     ErrorDetail { reason, field: classify(refusal).1.to_owned(), leader: None }
+}
+
+fn resource_detail(resource: &Resource, detail: ErrorDetail) -> ErrorDetail {
+    ErrorDetail { field: format!("{resource}:{}", config_field(resource, &detail.field)), ..detail }
+}
+
+/// The field of a resource's configuration that corresponds to a field of a single operation.
+fn config_field(resource: &Resource, field: &str) -> String {
+    match (resource, field) {
+        (Resource::Network(_), "vni") => "requested_vni".into(),
+        (Resource::Network(_), "pool" | "host" | "transport" | "xapi_networks") => "pools".into(),
+        (Resource::Host(_), "transport" | "mtu") => "transports".into(),
+        (Resource::Pool(_), "addresses") => "xapi.addresses".into(),
+        (_, "pool" | "host" | "network") => "name".into(),
+        _ => field.strip_prefix("access").map_or_else(|| field.into(), |rest| format!("xapi{rest}")),
+    }
 }
 
 /// A refusal's gRPC code, and the field that it is about.
@@ -239,6 +290,10 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         Refusal::OtherPoolPreferred { .. } => (Code::FailedPrecondition, "pool"),
         // The one setting with a range.
         Refusal::SettingOutOfRange { .. } => (Code::InvalidArgument, "bfd_budget"),
+
+        Refusal::OfResource { refusal, .. } => classify(refusal),
+        Refusal::ConfigurationChanged { .. } => (Code::FailedPrecondition, "preconditions"),
+        Refusal::IdentityConflict { .. } => (Code::FailedPrecondition, "cluster:identity"),
 
         Refusal::StaleEpoch { .. } | Refusal::StalePlan { .. } => (Code::Aborted, ""),
         Refusal::InvalidPlan { .. } => (Code::Internal, ""),

@@ -75,7 +75,14 @@ impl Unresolved<'_> {
 }
 
 /// Bridges and uuids are unique, so they take precedence over labels.
-fn choose<'a>(pool: &str, transports: &'a [v1::PoolTransport], network: &str) -> Result<&'a str, ApiError> {
+///
+/// # Errors
+/// The labels are unknown, or not exactly one network matches.
+pub fn choose<'a>(
+    pool: &str,
+    transports: &'a [v1::PoolTransport],
+    network: &str,
+) -> Result<&'a str, ApiError> {
     let by_name = transports.iter().find(|transport| transport.name == network || transport.uuid == network);
     if let Some(transport) = by_name {
         return Ok(&transport.name);

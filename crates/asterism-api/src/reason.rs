@@ -43,6 +43,10 @@ reasons! {
     AlreadyInitialised = "already_initialised",
     UnknownSession = "unknown_session",
     PoolIsStatic = "pool_is_static",
+    ConfigurationChanged = "configuration_changed",
+    // Declarative configuration.
+    MassRemoval = "mass_removal",
+    PasswordMissing = "password_missing",
     // Members of the cluster.
     AllDrained = "all_drained",
     MemberChange = "member_change",

@@ -3,14 +3,19 @@
 //! Commands of the controllers themselves have no caller; [`crate::Event`]s record them. The trail is
 //! limited: the oldest entries are dropped, and the sequence numbers show how many.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{Caller, Operation, Reply, Timestamp};
+use crate::{Caller, Operation, Reply, Timestamp, config::Batch};
 
 /// How many entries the state keeps; older ones are dropped. At some 400 bytes each that is less than a
 /// megabyte of each snapshot.
 pub const MAX_AUDIT: usize = 2000;
+
+/// How many steps of a batch get their own entry, so that one batch can't displace the whole trail.
+const MAX_STEPS: usize = MAX_AUDIT / 4;
 
 /// The maximum length of an entry's details or refusal, in bytes. A longer text is cut and ends in an
 /// ellipsis.
@@ -76,6 +81,24 @@ impl Described {
         leave_out(&mut fields);
         let details = if fields.is_null() { String::new() } else { cut(fields.to_string()) };
         Self { operation: name, subject: subject(&fields), details }
+    }
+
+    /// A summary that counts the operations, and then each step if the batch was applied. A single step
+    /// needs no summary.
+    pub fn of_batch(batch: &Batch, reply: &Reply) -> Vec<Self> {
+        let mut entries: Vec<Self> = batch.steps.iter().map(|step| Self::of(&step.operation)).collect();
+        if entries.len() == 1 && !batch.takes_over {
+            return entries;
+        }
+        let names = entries.iter().map(|entry| entry.operation.as_str());
+        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+        for name in names.chain(batch.takes_over.then_some("take_over")) {
+            *counts.entry(name).or_default() += 1;
+        }
+        let details = cut(Value::from_iter(counts).to_string());
+        entries.truncate(if matches!(reply, Reply::Applied { .. }) { MAX_STEPS } else { 0 });
+        entries.insert(0, Self { operation: "apply_configuration".into(), subject: String::new(), details });
+        entries
     }
 }
 

@@ -12,7 +12,8 @@ use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
     HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
     PoolReport, Refusal, ResealedSecret, Resilience, SealedSecret, SessionId, SettingsChange, Timestamp,
-    TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid, network::is_default,
+    TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid, config::Batch,
+    network::is_default,
 };
 
 /// One entry of the log.
@@ -165,6 +166,8 @@ pub enum Operation {
     DeleteNetwork {
         network: Name,
     },
+    /// Several changes of the configuration: all of them, or none.
+    Batch(Box<Batch>),
     /// Takes over networks that Xen Orchestra's plugin made: all of them, or none.
     AdoptNetworks {
         networks: Vec<AdoptionSpec>,

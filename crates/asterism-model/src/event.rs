@@ -210,12 +210,15 @@ pub enum TimelineCause {
     },
     /// All other controllers, or changes that hosts still had, were given up for good.
     Recovered { survivor: NodeId },
+    /// A new cluster replaced a lost one, from its exported configuration.
+    TakenOver,
 }
 
 impl fmt::Display for TimelineCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Restored { .. } => f.write_str("a snapshot was restored"),
+            Self::TakenOver => f.write_str("a lost cluster was restored from its configuration"),
             Self::Recovered { survivor } => {
                 write!(f, "the cluster was recovered from the state of {survivor}")
             }

@@ -116,6 +116,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel::HOST_UPDATES, name: "changing a host in place", is_used_by: |operation| matches!(operation, Operation::UpdateHost { .. }) },
     Feature { level: FeatureLevel::POOL_REPORTS, name: "repair of a replaced CA in XCP-ng pools", is_used_by: |operation| matches!(operation, Operation::RecordPoolReport { .. }) },
     Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
+    Feature { level: FeatureLevel(3), name: "applying a configuration", is_used_by: |operation| matches!(operation, Operation::Batch(_)) },
     // No operation needs these: the leader writes them to the hosts' tunnels, and one of an older version
     // would take them away.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
@@ -153,6 +154,9 @@ impl NetworkState {
             && state.level > self.level
         {
             return closed("a snapshot of a newer version", state.level);
+        }
+        if let Operation::Batch(batch) = operation {
+            batch.steps().iter().try_for_each(|step| self.check_open(&step.operation))?;
         }
         let used = FEATURES.iter().filter(|feature| feature.level > self.level);
         match used.into_iter().find(|feature| (feature.is_used_by)(operation)) {

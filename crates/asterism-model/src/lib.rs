@@ -19,6 +19,7 @@ pub mod backup;
 pub mod caller;
 pub mod clocks;
 pub mod command;
+pub mod config;
 pub mod diff;
 pub mod encryption;
 pub mod endpoint;

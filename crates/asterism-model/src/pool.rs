@@ -20,9 +20,17 @@ pub struct Pool {
     pub name: Name,
     #[serde(default, skip_serializing_if = "is_default")]
     pub management: Management,
+    /// Whether this static pool was removed together with its hosts, and waits for them to be cleaned up.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_removed: bool,
 }
 
 impl Pool {
+    /// Whether the pool is forgotten with its last host.
+    pub fn is_leaving(&self) -> bool {
+        self.is_removed || self.xapi().is_some_and(|xapi| xapi.is_leaving)
+    }
+
     /// `None` for a static pool.
     pub fn xapi(&self) -> Option<&XapiPool> {
         match &self.management {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Encapsulation, EncryptionObstacle, FeatureLevel, HostRef, Name, NodeId, OvsdbEndpoint, SessionId,
-    TransportName, Vni, network::is_default,
+    TransportName, Vni, config::Resource, network::is_default,
 };
 
 /// A named refusal; nothing was changed.
@@ -237,12 +237,28 @@ pub enum Refusal {
     #[error("{setting}: {value} is out of range; expected {min} to {max}")]
     SettingOutOfRange { setting: String, value: u32, min: u32, max: u32 },
 
+    #[error("{resource}: {refusal}")]
+    OfResource { resource: Resource, refusal: Box<Refusal> },
+    #[error("{resource}: its configuration is not the expected one; read it again and repeat the change")]
+    ConfigurationChanged { resource: Resource },
+    #[error(
+        "identity: the id of {resource} conflicts with the ids of the lost cluster; restore into a newly initialised cluster"
+    )]
+    IdentityConflict { resource: Resource },
+
     #[error("epoch {epoch} is not the current one, {current}: another controller leads")]
     StaleEpoch { epoch: u64, current: u64 },
     #[error("planned upon revision {based_on}, and the state is at {revision}: plan again")]
     StalePlan { based_on: u64, revision: u64 },
     #[error("the plan for network `{network}` breaks an invariant: {what}")]
     InvalidPlan { network: String, what: String },
+}
+
+impl Refusal {
+    /// Names the resource of a configuration that was refused.
+    pub(crate) fn of(self, resource: &Resource) -> Self {
+        Self::OfResource { resource: resource.clone(), refusal: Box::new(self) }
+    }
 }
 
 /// The first names of a list, for a message. The other names are only counted, because a refusal is stored in

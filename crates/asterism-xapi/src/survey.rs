@@ -5,7 +5,7 @@ use std::{
     net::IpAddr,
 };
 
-use asterism_model::{CertificateFingerprint, Name, PoolProtection, XapiAddress, XapiUuid};
+use asterism_model::{CertificateFingerprint, Name, PoolInventory, PoolProtection, XapiAddress, XapiUuid};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -33,6 +33,8 @@ pub struct PoolSurvey {
     /// The fingerprint of the master's certificate, for the operator to verify; `None` over plain HTTP.
     pub certificate: Option<CertificateFingerprint>,
     pub hosts: BTreeMap<Name, SurveyedHost>,
+    /// The hosts in their replicated form; `None` if the records are incomplete.
+    pub inventory: Option<PoolInventory>,
     /// The networks that could be a transport on at least one host.
     pub networks: Vec<SurveyedNetwork>,
     /// The registered SDN controllers; at most one.
@@ -204,6 +206,7 @@ fn describe(session: &Session, records: &Records, certificates: &Value) -> PoolS
         address: session.address().clone(),
         certificate: session.certificate(),
         hosts: hosts.collect(),
+        inventory: crate::inventory::inventory(records).ok(),
         networks: networks(records, &names),
         controllers: controllers.collect(),
         protection: pool.and_then(|pool| pool.protection),

@@ -27,6 +27,11 @@ pub trait Unary: Clone {
 
     fn retry(&self) -> Retry;
 
+    /// Whether a successful answer means that the request id was used.
+    fn uses_request_id(_answer: &Self::Answer) -> bool {
+        true
+    }
+
     /// Extra time that the server needs to wait for pools or other replicas.
     fn work(&self) -> Duration {
         Duration::ZERO
@@ -84,6 +89,7 @@ unary! {
     ListVmsRequest => list_vms -> ListVmsResponse, ReadOnly;
     GetTopologyRequest => get_topology -> GetTopologyResponse, ReadOnly;
     GetSettingsRequest => get_settings -> GetSettingsResponse, ReadOnly;
+    ExportConfigurationRequest => export_configuration -> ExportedConfiguration, ReadOnly;
     GetPlanRequest => get_plan -> Plan, ReadOnly;
     ExplainRequest => explain -> Explanation, ReadOnly;
     ListAuditRequest => list_audit -> ListAuditResponse, ReadOnly;
@@ -140,6 +146,29 @@ impl Unary for v1::AdoptRequest {
         request: Request<Self>,
     ) -> Result<Response<v1::Adoption>, Status> {
         admin.adopt(request).await
+    }
+}
+
+impl Unary for v1::ApplyConfigurationRequest {
+    type Answer = v1::AppliedConfiguration;
+
+    fn retry(&self) -> Retry {
+        if self.dry_run { Retry::ReadOnly } else { of_write(self.request_id) }
+    }
+
+    fn uses_request_id(answer: &Self::Answer) -> bool {
+        answer.is_committed
+    }
+
+    fn work(&self) -> Duration {
+        POOL
+    }
+
+    async fn send(
+        mut admin: AdminClient<Channel>,
+        request: Request<Self>,
+    ) -> Result<Response<Self::Answer>, Status> {
+        admin.apply_configuration(request).await
     }
 }
 

@@ -97,7 +97,7 @@ impl Client {
                 // Refused by the state, which counts a refusal too, or before: the session's place is not
                 // known.
                 Err(_) => self.session = None,
-                Ok(_) => next.sequence += 1,
+                Ok(answer) => next.sequence += u64::from(R::uses_request_id(answer)),
             }
         }
         answer

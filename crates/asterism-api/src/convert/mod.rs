@@ -5,6 +5,7 @@
 //! add.
 
 mod audit;
+mod config;
 mod enums;
 mod event;
 mod host;
@@ -23,6 +24,7 @@ use std::{collections::BTreeMap, fmt::Display, str::FromStr};
 use asterism_model::{HostRef, Name};
 
 pub use audit::{denied_from_proto, list_audit};
+pub use config::{access_from_config, configuration_request, exported_configuration, resource_change};
 pub use enums::Mirror;
 pub use event::event;
 pub use host::{find_host, host, list_hosts, list_pools, pool};

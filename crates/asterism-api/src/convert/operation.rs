@@ -113,6 +113,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::ChangeXapiAccess { .. }
         | Operation::RecordInventory { .. }
         | Operation::RecordPoolReport { .. }
+        | Operation::Batch(_)
         | Operation::RecordDenied { .. }
         | Operation::ForgetHost { .. }
         | Operation::RecordUplinks { .. }

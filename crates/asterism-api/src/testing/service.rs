@@ -257,6 +257,20 @@ impl v1::Admin for Replica {
         .await
     }
 
+    async fn export_configuration(
+        &self,
+        _request: Request<v1::ExportConfigurationRequest>,
+    ) -> Result<Response<v1::ExportedConfiguration>, Status> {
+        Err(Status::unimplemented("tested with real replicas"))
+    }
+
+    async fn apply_configuration(
+        &self,
+        _request: Request<v1::ApplyConfigurationRequest>,
+    ) -> Result<Response<v1::AppliedConfiguration>, Status> {
+        Err(Status::unimplemented("tested with real replicas"))
+    }
+
     async fn map_vifs(&self, _request: Request<v1::MapVifsRequest>) -> Result<Response<v1::VifMap>, Status> {
         self.answer("map_vifs", |shared| Ok(shared.lock().vif_map.clone())).await
     }

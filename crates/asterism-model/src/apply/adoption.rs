@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 
 use super::Applied;
 use crate::{
-    AdoptedPoolSpec, Adoption, AdoptionSpec, Authentication, Cause, Choice, Detection, Effect, EventKind,
-    HostRef, Name, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachmentSpec, PoolId, Refusal,
-    Resilience, Star, Topology,
+    AdoptedNetwork, AdoptedPoolSpec, Adoption, AdoptionSpec, Authentication, Cause, Choice, Detection,
+    Effect, EventKind, HostRef, Name, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachmentSpec, PoolId,
+    Refusal, Resilience, Star, Topology,
 };
 
 /// Longest name of a bridge: a Linux device's, without its end.
@@ -28,7 +28,7 @@ impl NetworkState {
 
     fn adopt_network(&mut self, spec: &AdoptionSpec) -> Result<(), Refusal> {
         for (pool, found) in &spec.pools {
-            self.check_adopted(pool, found)?;
+            self.check_adopted(pool, &found.network)?;
         }
         if !spec.pools.contains_key(&spec.pool_center) && !spec.pools.is_empty() {
             return Err(Refusal::PoolCenterUnknown {
@@ -85,24 +85,24 @@ impl NetworkState {
     }
 
     /// Whether the pool can have such a network, and it is not adopted yet.
-    fn check_adopted(&self, pool: &Name, found: &AdoptedPoolSpec) -> Result<(), Refusal> {
+    pub(super) fn check_adopted(&self, pool: &Name, found: &AdoptedNetwork) -> Result<(), Refusal> {
         let id = self.find_pool(pool)?;
         if self.pools.get(&id).and_then(Pool::xapi).is_none() {
             return Err(Refusal::PoolIsStatic { pool: pool.clone() });
         }
-        let bridge = &found.network.bridge;
+        let bridge = &found.bridge;
         if !(1..=MAX_BRIDGE).contains(&bridge.len()) || !bridge.bytes().all(|it| it.is_ascii_alphanumeric()) {
             return Err(Refusal::BridgeInvalid { pool: pool.clone(), bridge: bridge.clone() });
         }
         let mut networks = self.networks.values();
         let other = networks.find(|network| {
             let adopted = network.pools.get(&id).and_then(|attachment| attachment.adopted.as_ref());
-            adopted.is_some_and(|it| it.uuid == found.network.uuid || it.bridge == *bridge)
+            adopted.is_some_and(|it| it.uuid == found.uuid || it.bridge == *bridge)
         });
         match other {
             Some(other) => Err(Refusal::PoolNetworkAdopted {
                 pool: pool.clone(),
-                uuid: found.network.uuid.to_string(),
+                uuid: found.uuid.to_string(),
                 network: other.name.clone(),
             }),
             None => Ok(()),

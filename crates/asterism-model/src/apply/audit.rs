@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::{
-    AuditEntry, AuditResult, Command, NetworkState, Operation, Reply,
+    AuditEntry, AuditResult, Caller, Command, NetworkState, Operation, Reply,
     audit::{Described, MAX_AUDIT},
 };
 
@@ -15,13 +15,20 @@ impl NetworkState {
         if self.cluster.is_none() || matches!(command.operation, Operation::OpenSession) {
             return;
         }
-        let (described, result) = if let Operation::RecordDenied { method } = &command.operation {
+        if let Operation::RecordDenied { method } = &command.operation {
             let described =
                 Described { operation: method.clone(), subject: String::new(), details: String::new() };
-            (described, AuditResult::NotPermitted)
+            self.add_audit_entry(caller, described, AuditResult::NotPermitted);
+        } else if let Operation::Batch(batch) = &command.operation {
+            for described in Described::of_batch(batch, reply) {
+                self.add_audit_entry(caller, described, AuditResult::of(reply));
+            }
         } else {
-            (Described::of(&command.operation), AuditResult::of(reply))
-        };
+            self.add_audit_entry(caller, Described::of(&command.operation), AuditResult::of(reply));
+        }
+    }
+
+    fn add_audit_entry(&mut self, caller: &Caller, described: Described, result: AuditResult) {
         let Described { operation, subject, details } = described;
         self.last_audit = self.last_audit.saturating_add(1);
         let (sequence, at, caller) = (self.last_audit, self.clock, caller.clone());

@@ -24,6 +24,7 @@ impl NetworkState {
         if self.pools.get(&pool_id).is_some_and(|pool| pool.xapi().is_some()) {
             return Err(Refusal::PoolListsHosts { pool: pool.clone() });
         }
+        self.check_not_leaving(pool_id)?;
         self.check_new_host(pool_id, &HostRef { pool: pool.clone(), host: spec.name.clone() }, spec)?;
         if self.hosts.len() >= MAX_HOSTS {
             return Err(Refusal::TooMany { what: "hosts".into(), limit: MAX_HOSTS });

@@ -6,9 +6,11 @@
 
 mod adoption;
 mod audit;
+mod batch;
 mod clock;
 mod host;
 mod host_update;
+mod identity;
 mod inventory;
 mod moves;
 mod network;
@@ -25,6 +27,8 @@ use crate::{
     event::MAX_EVENTS,
     session::{MAX_IDLE_MS, MAX_SESSIONS, Session},
 };
+
+pub use pool::MAX_POOLS;
 
 type Applied = Result<Effect, Refusal>;
 
@@ -117,6 +121,7 @@ impl NetworkState {
             Operation::CreateNetwork(spec) => self.create_network(spec),
             Operation::UpdateNetwork { network, change } => self.update_network(network, change),
             Operation::DeleteNetwork { network } => self.delete_network(network),
+            Operation::Batch(batch) => self.apply_batch(batch),
             Operation::AdoptNetworks { networks } => self.adopt_networks(networks),
             Operation::ReleaseNetwork { network } => self.release_network(network),
             Operation::ForgetNetwork { network, epoch } => self.forget_network(*network, *epoch),

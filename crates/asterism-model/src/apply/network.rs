@@ -241,6 +241,7 @@ impl NetworkState {
             return Err(Refusal::NoPools);
         }
         for (pool, attachment) in &network.pools {
+            self.check_not_leaving(*pool)?;
             self.check_xapi_pool(*pool, attachment, network.encapsulation)?;
         }
         match network.preferred_pool {
@@ -251,7 +252,7 @@ impl NetworkState {
         }
     }
 
-    fn check_encryption(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
+    pub(super) fn check_encryption(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
         if !network.is_encrypted {
             return Ok(());
         }
@@ -284,9 +285,6 @@ impl NetworkState {
     ) -> Result<(), Refusal> {
         let Some(xapi) = self.pools.get(&pool).and_then(Pool::xapi) else { return Ok(()) };
         let name = self.pool_name(pool);
-        if xapi.is_leaving {
-            return Err(Refusal::PoolIsLeaving { pool: name });
-        }
         if !encapsulation.is_known_to_xapi() {
             return Err(Refusal::EncapsulationUnknownToXapi { pool: name, encapsulation });
         }
@@ -335,7 +333,7 @@ impl NetworkState {
         self.hosts.values().filter(|host| host.is_member() && network.pools.contains_key(&host.pool))
     }
 
-    fn check_vni(&self, requested: Option<Vni>) -> Result<(), Refusal> {
+    pub(super) fn check_vni(&self, requested: Option<Vni>) -> Result<(), Refusal> {
         let Some(vni) = requested else { return Ok(()) };
         match self.networks.values().find(|network| self.vni_of(network) == Some(vni)) {
             Some(network) => Err(Refusal::VniTaken { vni, network: network.name.clone() }),

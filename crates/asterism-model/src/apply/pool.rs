@@ -2,12 +2,12 @@
 
 use super::{Applied, exhausted};
 use crate::{
-    Effect, EventKind, HostId, Listing, Management, Name, NetworkState, Pool, PoolId, PoolReport, Refusal,
-    XapiAccess, XapiPool, XapiUuid, pool::Standing,
+    Effect, EventKind, Host, HostId, Listing, Management, Name, NetworkState, Pool, PoolId, PoolReport,
+    Refusal, XapiAccess, XapiPool, XapiUuid, pool::Standing,
 };
 
 /// Sixteen times the largest installation that is measured.
-const MAX_POOLS: usize = 256;
+pub const MAX_POOLS: usize = 256;
 
 impl NetworkState {
     pub(super) fn add_pool(&mut self, name: &Name) -> Applied {
@@ -43,7 +43,7 @@ impl NetworkState {
         self.last_pool = self.last_pool.checked_add(1).ok_or_else(|| exhausted("pool"))?;
         let id = PoolId(self.last_pool);
         self.bump();
-        self.pools.insert(id, Pool { id, name: name.clone(), management });
+        self.pools.insert(id, Pool { id, name: name.clone(), management, is_removed: false });
         self.record(EventKind::PoolAdded { pool: name.clone() });
         Ok(Effect::Pool(id))
     }
@@ -85,6 +85,25 @@ impl NetworkState {
 
     pub(super) fn remove_pool(&mut self, name: &Name, force: bool) -> Applied {
         let id = self.find_pool(name)?;
+        let is_static = self.pools.get(&id).is_some_and(|pool| pool.xapi().is_none());
+        if is_static && self.hosts_of(id).next().is_some() {
+            let hosts = self.hosts_of(id).map(|host| host.name.clone()).collect();
+            return Err(Refusal::PoolHasHosts { pool: name.clone(), hosts });
+        }
+        self.remove_pool_with_hosts(id, name, force)
+    }
+
+    /// Like [`Self::remove_pool`], but a static pool may still have hosts if all of them are leaving.
+    pub(super) fn remove_pool_after_hosts(&mut self, name: &Name, force: bool) -> Applied {
+        let id = self.find_pool(name)?;
+        if self.hosts_of(id).any(Host::is_member) {
+            self.remove_pool(name, force)
+        } else {
+            self.remove_pool_with_hosts(id, name, force)
+        }
+    }
+
+    fn remove_pool_with_hosts(&mut self, id: PoolId, name: &Name, force: bool) -> Applied {
         let networks: Listing<Name> = self
             .networks
             .values()
@@ -92,11 +111,6 @@ impl NetworkState {
             .map(|network| network.name.clone())
             .collect();
         let hosts: Vec<HostId> = self.hosts_of(id).map(|host| host.id).collect();
-        let is_static = self.pools.get(&id).is_some_and(|pool| pool.xapi().is_none());
-        if is_static && !hosts.is_empty() {
-            let hosts = self.hosts_of(id).map(|host| host.name.clone()).collect();
-            return Err(Refusal::PoolHasHosts { pool: name.clone(), hosts });
-        }
         if !networks.is_empty() {
             return Err(Refusal::PoolInUse { pool: name.clone(), networks });
         }
@@ -117,8 +131,10 @@ impl NetworkState {
     /// From now on its hosts are leaving, and no inventory brings new ones.
     fn let_pool_leave(&mut self, id: PoolId) {
         let revision = self.bump();
-        if let Some(Pool { management: Management::Xapi(xapi), .. }) = self.pools.get_mut(&id) {
-            xapi.is_leaving = true;
+        match self.pools.get_mut(&id) {
+            Some(Pool { management: Management::Xapi(xapi), .. }) => xapi.is_leaving = true,
+            Some(pool) => pool.is_removed = true,
+            None => {}
         }
         for host in self.hosts.values_mut().filter(|host| host.pool == id) {
             host.standing = Standing::Leaving;
@@ -128,8 +144,7 @@ impl NetworkState {
 
     /// A pool that is leaving goes with its last host.
     pub(super) fn drop_pool_if_left(&mut self, id: PoolId) {
-        let is_leaving = |pool: &Pool| pool.xapi().is_some_and(|xapi| xapi.is_leaving);
-        if self.pools.get(&id).is_some_and(is_leaving) && self.hosts_of(id).next().is_none() {
+        if self.pools.get(&id).is_some_and(Pool::is_leaving) && self.hosts_of(id).next().is_none() {
             self.drop_pool(id);
         }
     }
@@ -138,6 +153,13 @@ impl NetworkState {
         if let Some(pool) = self.pools.remove(&id) {
             self.bump();
             self.record(EventKind::PoolRemoved { pool: pool.name });
+        }
+    }
+
+    pub(super) fn check_not_leaving(&self, id: PoolId) -> Result<(), Refusal> {
+        match self.pools.get(&id).filter(|pool| pool.is_leaving()) {
+            Some(pool) => Err(Refusal::PoolIsLeaving { pool: pool.name.clone() }),
+            None => Ok(()),
         }
     }
 

@@ -21,7 +21,7 @@ pub const EPOCHS_PER_TIMELINE: u64 = 1 << 40;
 /// By how many the counters of pools, hosts and networks are raised: more than anybody adds after the backup
 /// was taken, and little enough that four thousand timelines fit into the 24 bits of a VNI, which follows its
 /// network's id.
-const SKIPPED_IDS: u32 = 1 << 12;
+pub(super) const SKIPPED_IDS: u32 = 1 << 12;
 
 /// The same of sessions, of which each command of an operator opens one.
 const SKIPPED_SESSIONS: u64 = 1 << 32;
@@ -89,7 +89,7 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
-    fn begin_timeline(&mut self, epoch: u64, cause: TimelineCause) {
+    pub(super) fn begin_timeline(&mut self, epoch: u64, cause: TimelineCause) {
         self.epoch = epoch;
         self.last_pool = self.last_pool.saturating_add(SKIPPED_IDS);
         self.last_host = self.last_host.saturating_add(SKIPPED_IDS);
@@ -147,7 +147,7 @@ fn leaving(mut pool: Pool) -> Pool {
     pool
 }
 
-fn next_timeline(epoch: u64) -> Result<u64, Refusal> {
+pub(super) fn next_timeline(epoch: u64) -> Result<u64, Refusal> {
     let next = (epoch / EPOCHS_PER_TIMELINE).checked_add(1);
     let first = next.and_then(|next| next.checked_mul(EPOCHS_PER_TIMELINE));
     first.ok_or_else(|| super::exhausted("epoch"))

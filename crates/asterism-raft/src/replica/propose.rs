@@ -15,7 +15,7 @@ use crate::{
 /// Far above what an operator's command takes; below what a message between replicas may carry.
 const MAX_COMMAND_BYTES: usize = 1 << 20;
 
-/// A whole state. Half of what a message between replicas may carry.
+/// A whole state or configuration. Half of what a message between replicas may carry.
 const MAX_RESTORE_BYTES: usize = 8 << 20;
 
 impl Replica {
@@ -116,7 +116,11 @@ impl Replica {
 }
 
 fn max_bytes(operation: &Operation) -> usize {
-    if matches!(operation, Operation::RestoreState { .. }) { MAX_RESTORE_BYTES } else { MAX_COMMAND_BYTES }
+    if matches!(operation, Operation::RestoreState { .. } | Operation::Batch(_)) {
+        MAX_RESTORE_BYTES
+    } else {
+        MAX_COMMAND_BYTES
+    }
 }
 
 pub fn forwarded(forward: &ForwardToLeader<TokioTypes>) -> Option<Peer> {

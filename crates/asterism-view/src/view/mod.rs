@@ -7,6 +7,7 @@ pub mod adoption;
 pub mod audit;
 pub mod certificate;
 pub mod cluster;
+pub mod config_changes;
 pub mod diagnosis;
 pub mod event;
 pub mod explanation;

@@ -58,6 +58,7 @@ const CALLS: &[Row] = &[
     ("GetTopology", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("GetPlan", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("GetSettings", Reads, Need::Role(Viewer), LeaderUnlessStale),
+    ("ExportConfiguration", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("Explain", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("Verify", Reads, Need::Role(Viewer), Leader),
     ("WhatIf", Reads, Need::Role(Viewer), LeaderUnlessStale),
@@ -66,6 +67,8 @@ const CALLS: &[Row] = &[
     // The trail reveals who works on the cluster, and from where.
     ("ListAudit", Reads, Need::Role(Operator), LeaderUnlessStale),
     ("Write", Changes, Need::Role(Operator), Leader),
+    // Its handler requires an admin for a take-over.
+    ("ApplyConfiguration", Changes, Need::Role(Operator), Leader),
     ("AddXapiPool", Changes, Need::Role(Operator), Leader),
     ("ChangeXapiAccess", Changes, Need::Role(Operator), Leader),
     ("RotateKeys", Changes, Need::Role(Operator), Leader),

@@ -5,6 +5,7 @@
 //! reads go to the leader, since it also knows what is on the hosts.
 
 mod bootstrap;
+mod configure;
 mod events;
 mod health;
 mod losses;
@@ -33,9 +34,10 @@ use tokio_stream::Stream;
 use tonic::{Response, Status};
 
 use self::{
-    bootstrap::Bootstrap, events::Events, health::Health, losses::Losses, members::Members, pools::XapiPools,
-    progress::ProgressTracker, propose::Proposer, read::Reader, receipts::receipts, rotation::KeyRotation,
-    router::Router, snapshot::Snapshots, upgrade::Upgrades, whatif::Forecaster, write::Writer,
+    bootstrap::Bootstrap, configure::Configurator, events::Events, health::Health, losses::Losses,
+    members::Members, pools::XapiPools, progress::ProgressTracker, propose::Proposer, read::Reader,
+    receipts::receipts, rotation::KeyRotation, router::Router, snapshot::Snapshots, upgrade::Upgrades,
+    whatif::Forecaster, write::Writer,
 };
 use crate::{
     Config, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, metrics::Metrics,
@@ -73,6 +75,7 @@ pub struct AdminService {
     progress: ProgressTracker,
     writer: Writer,
     pools: XapiPools,
+    configurator: Configurator,
     bootstrap: Bootstrap,
     health: Health,
     members: Members,
@@ -117,6 +120,13 @@ impl AdminService {
                 pools.clone(),
                 credentials.clone(),
             ),
+            configurator: Configurator {
+                consensus: consensus.clone(),
+                reader: reader.clone(),
+                writer: writer.clone(),
+                pools: pools.clone(),
+                credentials: credentials.clone(),
+            },
             bootstrap: Bootstrap::new(cluster.clone(), replica, peers, proposer.clone(), upgrades.clone()),
             health: Health::new(consensus.clone(), statuses.clone()),
             members: Members::new(cluster.clone(), consensus.clone(), proposer.clone(), statuses.clone()),

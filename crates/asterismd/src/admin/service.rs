@@ -20,6 +20,22 @@ impl v1::Admin for AdminService {
         self.change(request, |caller, request| self.writer.write(caller, request)).await
     }
 
+    async fn export_configuration(
+        &self,
+        request: Request<v1::ExportConfigurationRequest>,
+    ) -> Answer<v1::ExportedConfiguration> {
+        let consistency = request.get_ref().consistency;
+        self.read(request, consistency, |view, _| convert::exported_configuration(&view.state, view.index))
+            .await
+    }
+
+    async fn apply_configuration(
+        &self,
+        request: Request<v1::ApplyConfigurationRequest>,
+    ) -> Answer<v1::AppliedConfiguration> {
+        self.change(request, |caller, request| self.configurator.apply(caller, request)).await
+    }
+
     async fn rotate_keys(&self, request: Request<v1::RotateKeysRequest>) -> Answer<v1::Receipt> {
         self.change(request, |caller, request| self.writer.rotate_tunnel_keys(caller, request)).await
     }

@@ -63,7 +63,7 @@ impl Writer {
 
     /// If two tunnels have the same key and the same ends, the switch gives the frames of both to one of
     /// them. Other software may have used the key first.
-    fn require_free_key(&self, operation: &Operation) -> Result<(), ApiError> {
+    pub fn require_free_key(&self, operation: &Operation) -> Result<(), ApiError> {
         let Operation::CreateNetwork(NetworkSpec { vni: Some(vni), .. }) = operation else { return Ok(()) };
         let shown = self.view.borrow().clone();
         for lane in shown.leading.iter().flat_map(|leading| &leading.lanes) {

@@ -22,7 +22,7 @@ use crate::{
         preflight::{self, History, Sight},
         survey, survey_to_proto, trust_at_first, trust_to_keep,
     },
-    secrets::{Secret, SecretError},
+    secrets::{Keyring, Secret, SecretError},
 };
 
 /// Answers the calls that contact a pool's XAPI.
@@ -94,11 +94,7 @@ impl XapiPools {
         let (known, owner) = (&xapi.access, SecretOwner::XapiPassword(xapi.uuid));
         let password = match asked.password {
             Some(given) => Secret::new(given.text),
-            None => keys.open(owner, &known.password).map_err(|error| ApiError::Pool {
-                reason: Reason::NoClusterKey,
-                field: "access.password",
-                problem: format!("the password that is stored can't be used: {error}"),
-            })?,
+            None => stored_password(&keys, xapi)?,
         };
         let addresses = if asked.addresses.is_empty() { known.addresses.clone() } else { asked.addresses };
         let user = asked.user.unwrap_or_else(|| known.user.clone());
@@ -209,7 +205,15 @@ fn find_xapi<'a>(view: &'a View, name: &asterism_model::Name) -> Result<(&'a Poo
     Ok((pool, xapi))
 }
 
-fn sealing(error: SecretError) -> ApiError {
+pub(super) fn stored_password(keys: &Keyring, pool: &XapiPool) -> Result<Secret, ApiError> {
+    keys.open(SecretOwner::XapiPassword(pool.uuid), &pool.access.password).map_err(|error| ApiError::Pool {
+        reason: Reason::NoClusterKey,
+        field: "access.password",
+        problem: format!("the password that is stored can't be used: {error}"),
+    })
+}
+
+pub(super) fn sealing(error: SecretError) -> ApiError {
     match error {
         error @ (SecretError::OtherKey { .. } | SecretError::Damaged) => ApiError::Pool {
             reason: Reason::NoClusterKey,

@@ -38,7 +38,7 @@ impl Writer {
         self.commit(caller, operation, request_id).await
     }
 
-    fn new_tunnel_secret(&self) -> Result<SealedSecret, ApiError> {
+    pub fn new_tunnel_secret(&self) -> Result<SealedSecret, ApiError> {
         let problem = |problem| ApiError::Pool { reason: Reason::NoClusterKey, field: "encrypted", problem };
         let keys = self.pools.keys().ok_or_else(|| {
             problem(

@@ -35,6 +35,7 @@ fn pool() -> PoolSurvey {
         ipv6_only: BTreeSet::new(),
     };
     PoolSurvey {
+        inventory: None,
         uuid: XapiUuid(9),
         label: "lab".into(),
         address: "https://10.0.0.1".parse().unwrap(),

@@ -1,0 +1,67 @@
+//! The difference between two configurations of a resource, field by field.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::{Configuration, Impact, Resource, impact::impacts};
+
+/// The change of one resource.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Change {
+    pub resource: Resource,
+    pub action: Action,
+    /// Empty for a removal.
+    pub fields: Vec<FieldChange>,
+    pub impacts: Vec<Impact>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    Create,
+    Update,
+    Remove,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FieldChange {
+    /// As a path: `transports.storage.mtu`.
+    pub field: String,
+    pub before: Option<String>,
+    pub after: Option<String>,
+}
+
+impl Change {
+    pub(super) fn between(before: &Configuration, after: &Configuration, resource: &Resource) -> Self {
+        let (action, fields) = match (before.get(resource), after.get(resource)) {
+            (_, None) => (Action::Remove, Vec::new()),
+            (None, Some(new)) => (Action::Create, changed_fields(&Value::Null, &new)),
+            (Some(old), Some(new)) => (Action::Update, changed_fields(&old, &new)),
+        };
+        Self { resource: resource.clone(), action, fields, impacts: impacts(before, after, resource) }
+    }
+}
+
+pub(super) fn changed_fields(before: &Value, after: &Value) -> Vec<FieldChange> {
+    let (before, after) = (flatten("", before), flatten("", after));
+    let fields: BTreeSet<&String> = before.keys().chain(after.keys()).filter(|it| *it != "name").collect();
+    let changes = fields.into_iter().map(|field| FieldChange {
+        field: field.clone(),
+        before: before.get(field).cloned(),
+        after: after.get(field).cloned(),
+    });
+    changes.filter(|change| change.before != change.after).collect()
+}
+
+fn flatten(path: &str, value: &Value) -> BTreeMap<String, String> {
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let dot = if path.is_empty() { "" } else { "." };
+    match value {
+        Value::Null => BTreeMap::new(),
+        Value::Object(fields) => {
+            fields.iter().flat_map(|(name, value)| flatten(&format!("{path}{dot}{name}"), value)).collect()
+        }
+        Value::Array(items) => [(path.into(), items.iter().map(text).collect::<Vec<_>>().join(", "))].into(),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => [(path.into(), text(value))].into(),
+    }
+}

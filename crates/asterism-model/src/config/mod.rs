@@ -1,0 +1,25 @@
+//! Declarative configuration: what operators have set, without elected roles, status and secrets.
+//!
+//! [`Configuration::of`] reads it from the state. [`plan()`] compares a wanted configuration with the state,
+//! and returns a [`Batch`], which the state applies completely or not at all.
+
+mod batch;
+mod change;
+mod export;
+mod identity;
+mod impact;
+mod plan;
+mod resource;
+mod steps;
+mod types;
+
+pub use batch::{Batch, Precondition, Step};
+pub use change::{Action, Change, FieldChange};
+pub use identity::{AdoptionIdentity, Identity, NetworkIdentity};
+pub use impact::{Impact, Scope};
+pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};
+pub use resource::Resource;
+pub use types::{
+    AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, SettingsConfig, TransportConfig,
+    TrustConfig, XapiConfig,
+};

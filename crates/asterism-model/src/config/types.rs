@@ -1,0 +1,185 @@
+//! The configuration of pools, hosts, networks and settings, with the field names of `asterctl -o json`.
+//!
+//! Replicas compare digests of these types ([`Configuration::version`]). A field that a later release adds
+//! must therefore be omitted until its feature level is reached.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+
+use super::Identity;
+use crate::{
+    Authentication, CertificateFingerprint, Datapath, Detection, ETHERNET_MTU, Encapsulation, HostRef, Mode,
+    Name, OvsdbEndpoint, Resilience, TransportName, Vni, XapiAccess, XapiAddress, XapiTrust, pool::Standing,
+};
+
+/// The configuration of a cluster, or a part of it.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Configuration {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SettingsConfig>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub pools: Vec<PoolConfig>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<HostConfig>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<NetworkConfig>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<Identity>,
+}
+
+/// The cluster-wide settings. An omitted setting keeps its value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SettingsConfig {
+    /// In packets per second and host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bfd_budget: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<Mode>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auto_extend: Option<bool>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PoolConfig {
+    pub name: Name,
+    /// Omitted for a static pool.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub xapi: Option<XapiConfig>,
+}
+
+/// How to connect to the XAPI of a pool.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct XapiConfig {
+    #[serde(deserialize_with = "parse_addresses")]
+    pub addresses: BTreeSet<XapiAddress>,
+    #[serde(default = "root")]
+    pub user: String,
+    pub trust: TrustConfig,
+    /// The file from which `asterctl apply` reads the password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password_file: Option<String>,
+    /// The environment variable from which `asterctl apply` reads the password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password_env: Option<String>,
+}
+
+impl XapiConfig {
+    /// Whether the stored access satisfies this configuration, apart from the password. It may have more
+    /// fingerprints, since the cluster learns those of the pool's other hosts.
+    pub fn is_satisfied_by(&self, access: &XapiAccess) -> bool {
+        let is_trusted = match (&self.trust, &access.trust) {
+            (TrustConfig::FirstUse, _) => true,
+            (TrustConfig::Authority(wanted), XapiTrust::Authority(stored)) => wanted.trim() == stored.trim(),
+            (TrustConfig::Fingerprints(wanted), XapiTrust::Fingerprints(stored)) => wanted.is_subset(stored),
+            (TrustConfig::Authority(_) | TrustConfig::Fingerprints(_), _) => false,
+        };
+        is_trusted && self.addresses == access.addresses && self.user == access.user
+    }
+}
+
+/// How the certificates of a pool's hosts are verified.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TrustConfig {
+    /// The CA certificate, as PEM.
+    Authority(String),
+    Fingerprints(BTreeSet<CertificateFingerprint>),
+    /// Trust the certificates that a new pool presents. An existing pool keeps its trust.
+    FirstUse,
+}
+
+/// A host. In an XCP-ng pool it has only `name` and `standing`; the pool reports the rest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HostConfig {
+    /// `pool/host`.
+    #[serde(serialize_with = "write_host", deserialize_with = "parse_host")]
+    pub name: HostRef,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ovsdb: Option<OvsdbEndpoint>,
+    /// Can't be changed. Default: `system`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub datapath: Option<Datapath>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub transports: BTreeMap<TransportName, TransportConfig>,
+    /// `enabled`, or `disabled` for a drained host. If omitted, the host keeps its standing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standing: Option<Standing>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TransportConfig {
+    pub address: IpAddr,
+    #[serde(default = "ethernet_mtu")]
+    pub mtu: u16,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NetworkConfig {
+    pub name: Name,
+    /// Can't be changed.
+    #[serde(default)]
+    pub encapsulation: Encapsulation,
+    /// If omitted, a network keeps its MTU, and a new one gets the largest that fits, up to 1500.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mtu: Option<u16>,
+    /// Can't be changed. If omitted, the cluster allocates a VNI.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub requested_vni: Option<Vni>,
+    #[serde(default)]
+    pub resilience: Resilience,
+    #[serde(default)]
+    pub detection: Detection,
+    #[serde(default)]
+    pub is_encrypted: bool,
+    #[serde(default)]
+    pub authentication: Authentication,
+    pub pools: BTreeMap<Name, AttachmentConfig>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preferred_pool: Option<Name>,
+}
+
+/// How a pool takes part in a network.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AttachmentConfig {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transport: Option<TransportName>,
+    /// In an XCP-ng pool, instead of `transport`: the label of the network that carries the tunnels.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub xapi_network: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preferred_host: Option<Name>,
+}
+
+fn root() -> String {
+    "root".into()
+}
+
+fn ethernet_mtu() -> u16 {
+    ETHERNET_MTU
+}
+
+/// The stored form of an address is read unchecked, but this is an operator's input.
+fn parse_addresses<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<XapiAddress>, D::Error> {
+    let texts = Vec::<String>::deserialize(deserializer)?;
+    texts.iter().map(|text| text.parse().map_err(D::Error::custom)).collect()
+}
+
+fn parse_host<'de, D: Deserializer<'de>>(deserializer: D) -> Result<HostRef, D::Error> {
+    String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+}
+
+fn write_host<S: Serializer>(host: &HostRef, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_str(host)
+}

@@ -1,0 +1,147 @@
+//! The changes that applying a configuration makes, or would make.
+
+use asterism_api::v1::{self, resource_change::Action};
+use asterism_model::Listing;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::View;
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct ConfigChangesView {
+    /// Whether the changes were committed; false for a dry run, and if there are none.
+    pub is_committed: bool,
+    pub revision: u64,
+    /// The stage reached: `committed`, `programmed` or `verified`; null for a dry run.
+    pub stage: Option<&'static str>,
+    /// The version of the whole configuration before the changes.
+    pub based_on: String,
+    pub changes: Vec<ResourceChangeView>,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct ResourceChangeView {
+    /// `cluster`, `settings`, `pool/NAME`, `host/POOL/NAME` or `network/NAME`.
+    pub resource: String,
+    /// `create`, `update` or `remove`.
+    pub action: &'static str,
+    /// Empty for a removal.
+    pub fields: Vec<FieldChangeView>,
+    pub impacts: Vec<VmImpactView>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct FieldChangeView {
+    /// As a path: `transports.storage.mtu`.
+    pub field: String,
+    pub before: Option<String>,
+    pub after: Option<String>,
+}
+
+/// One effect of a change on VMs.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct VmImpactView {
+    pub text: String,
+    /// Whether the VMs lose their connection permanently.
+    pub disconnects: bool,
+    /// The affected VMs that the leader knows: their names, or else their ports.
+    pub vms: Vec<String>,
+}
+
+impl ConfigChangesView {
+    /// `stage` is `None` for a dry run.
+    pub fn new(answer: v1::AppliedConfiguration, stage: Option<&'static str>) -> Self {
+        let v1::AppliedConfiguration { receipt, changes, based_on, warnings, is_committed } = answer;
+        let changes = changes.into_iter().map(ResourceChangeView::from).collect();
+        Self {
+            is_committed,
+            revision: receipt.unwrap_or_default().revision,
+            stage,
+            based_on,
+            changes,
+            warnings,
+        }
+    }
+
+    /// All changes as text, without the summary.
+    pub fn difference(&self) -> String {
+        self.changes.iter().map(ResourceChangeView::text).collect()
+    }
+
+    /// `2 created, 1 changed, 0 removed`
+    pub fn summary(&self) -> String {
+        let [created, changed, removed] = ["create", "update", "remove"]
+            .map(|action| self.changes.iter().filter(|change| change.action == action).count());
+        match (self.changes.is_empty(), self.is_committed) {
+            (true, false) => "no changes".into(),
+            (true, true) => "already applied".into(),
+            (false, false) => format!("{created} to create, {changed} to change, {removed} to remove"),
+            (false, true) => format!("{created} created, {changed} changed, {removed} removed"),
+        }
+    }
+}
+
+impl From<v1::ResourceChange> for ResourceChangeView {
+    fn from(change: v1::ResourceChange) -> Self {
+        let action = match change.action() {
+            Action::Create => "create",
+            Action::Update | Action::Unspecified => "update",
+            Action::Remove => "remove",
+        };
+        let field = |v1::FieldChange { field, before, after }| FieldChangeView { field, before, after };
+        let impact = |v1::VmImpact { text, disconnects, vms }| VmImpactView { text, disconnects, vms };
+        Self {
+            resource: change.resource,
+            action,
+            fields: change.fields.into_iter().map(field).collect(),
+            impacts: change.impacts.into_iter().map(impact).collect(),
+        }
+    }
+}
+
+impl ResourceChangeView {
+    fn text(&self) -> String {
+        let sign = match self.action {
+            "create" => '+',
+            "remove" => '-',
+            _ => '~',
+        };
+        let mut lines = vec![format!("{sign} {}", self.resource)];
+        lines.extend(self.fields.iter().map(|FieldChangeView { field, before, after }| {
+            let [before, after] = [before, after].map(|value| value.as_deref().unwrap_or("(none)"));
+            if sign == '+' {
+                format!("    {field}: {after}")
+            } else {
+                format!("    {field}: {before} -> {after}")
+            }
+        }));
+        lines.extend(self.impacts.iter().map(|VmImpactView { text, vms, .. }| {
+            let vms: Listing<&String> = vms.iter().collect();
+            if vms.is_empty() {
+                format!("    ! {text} (no VMs found)")
+            } else {
+                format!("    ! {text}: {vms}")
+            }
+        }));
+        // Names of VMs may contain control characters.
+        lines.iter().map(|line| line.replace(char::is_control, " ") + "\n").collect()
+    }
+}
+
+impl View for ConfigChangesView {
+    const KIND: &'static str = "ConfigurationChanges";
+    const COLUMNS: &'static [&'static str] = &["REVISION", "CHANGES"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![self.revision.to_string(), self.summary()]
+    }
+
+    fn text(&self) -> String {
+        let state = match self.stage {
+            Some(stage) => format!("{stage}, revision {}", self.revision),
+            None => format!("dry run, based on version {}", self.based_on),
+        };
+        format!("{}{} ({state})\n", self.difference(), self.summary())
+    }
+}

@@ -1,0 +1,83 @@
+//! Applies a declarative configuration: prepares what needs I/O, plans, and commits one batch.
+
+mod affected_vms;
+mod xapi;
+
+use asterism_api::{ApiError, convert, v1};
+use asterism_model::{
+    AccessRole, Caller, Operation,
+    config::{self, Configuration, Plan, Request},
+};
+use asterism_raft::View;
+use tokio::sync::watch;
+
+use self::affected_vms::AffectedVms;
+use super::{read::Reader, write::Writer};
+use crate::{busy::aside, consensus::Consensus, credentials::CredentialState, pools::PoolAccess};
+
+/// Answers `ApplyConfiguration` on the leader.
+pub struct Configurator {
+    pub consensus: Consensus,
+    pub reader: Reader,
+    pub writer: Writer,
+    pub pools: PoolAccess,
+    pub credentials: watch::Receiver<CredentialState>,
+}
+
+impl Configurator {
+    pub async fn apply(
+        &self,
+        caller: Caller,
+        message: v1::ApplyConfigurationRequest,
+    ) -> Result<v1::AppliedConfiguration, ApiError> {
+        let mut request = aside(|| convert::configuration_request(&message))?;
+        if request.take_over && caller.role < AccessRole::Admin {
+            let problem = format!("a take-over needs the role admin; this certificate has {}", caller.role);
+            crate::access::report_denied(&self.consensus, caller, "ApplyConfiguration".into()).await?;
+            return Err(ApiError::NotPermitted(problem));
+        }
+        let view = self.consensus.read().await?;
+        let request_id = message.request_id.filter(|_| !message.dry_run).map(convert::request_id_from_proto);
+        if let Some(reply) = request_id.and_then(|id| view.state.answered(id)) {
+            let receipt = Some(convert::receipt(view.index, reply.clone())?);
+            return Ok(v1::AppliedConfiguration { receipt, is_committed: true, ..Default::default() });
+        }
+        // A failed precondition takes precedence over errors from pools.
+        aside(|| Configuration::of(&view.state).require(&request.preconditions))?;
+        self.prepare_pools(&view, &mut request, &message.passwords).await?;
+        let Plan { batch, outcome, based_on, mut warnings } = aside(|| self.plan(&view, request))?;
+
+        let mut vms = AffectedVms::new(&self.reader, &view);
+        let describe = |change| convert::resource_change(change, |scope| vms.list(scope));
+        let changes = aside(|| outcome.map(|changes| changes.into_iter().map(describe).collect()));
+        warnings.extend(vms.warning());
+
+        let mut receipt = v1::Receipt { index: view.index, revision: view.state.revision(), effect: None };
+        let is_empty = batch.is_empty();
+        let is_committed = !is_empty && !message.dry_run;
+        let operation = Operation::Batch(Box::new(batch));
+        let changes = if is_empty {
+            changes?
+        } else if message.dry_run {
+            view.state.check_open(&operation)?;
+            changes?
+        } else {
+            // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
+            receipt = self.writer.commit(caller, operation, request_id).await?;
+            changes.unwrap_or_default()
+        };
+        Ok(v1::AppliedConfiguration { receipt: Some(receipt), changes, based_on, warnings, is_committed })
+    }
+
+    fn plan(&self, view: &View, mut request: Request) -> Result<Plan, ApiError> {
+        let needs_secret = request.wanted.networks.iter().any(|network| network.is_encrypted);
+        if needs_secret && view.state.tunnel_secret().is_none() {
+            request.tunnel_secret = Some(self.writer.new_tunnel_secret()?);
+        }
+        let plan = config::plan(&view.state, &request)?;
+        for step in plan.batch.steps() {
+            self.writer.require_free_key(&step.operation).map_err(|error| error.of(&step.resource))?;
+        }
+        Ok(plan)
+    }
+}

@@ -12,7 +12,8 @@ use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
     HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
     PoolReport, Refusal, ResealedSecret, Resilience, SealedSecret, SessionId, SettingsChange, Timestamp,
-    TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid, network::is_default,
+    TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid, config::Batch,
+    network::is_default,
 };
 
 /// One entry of the log.
@@ -165,6 +166,8 @@ pub enum Operation {
     DeleteNetwork {
         network: Name,
     },
+    /// Several changes of the configuration: all of them, or none.
+    Batch(Box<Batch>),
     /// Takes over networks that Xen Orchestra's plugin made: all of them, or none.
     AdoptNetworks {
         networks: Vec<AdoptionSpec>,
@@ -176,6 +179,13 @@ pub enum Operation {
     /// The leader has seen that a released network has none of our keys any more.
     ForgetNetwork {
         network: NetworkId,
+        epoch: u64,
+    },
+    /// The leader has seen a VM of the network arrive in a pool that the network does not span.
+    ExtendNetwork {
+        network: NetworkId,
+        pool: PoolId,
+        transport: TransportName,
         epoch: u64,
     },
     /// Makes a host the star-center of its pool, make before break. It stays so until something befalls it.

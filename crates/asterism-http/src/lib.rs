@@ -6,11 +6,14 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod change;
+mod conditions;
 mod handlers;
 mod openapi;
 mod parameters;
 mod problem;
 mod request;
+mod resource;
 mod response;
 mod route;
 mod routes;

@@ -1,8 +1,9 @@
 //! Generates the OpenAPI 3.1 document from the routes.
 
+use asterism_model::config::XapiConfig;
 use asterism_view::{output::document::API, view::View};
 use axum::http::StatusCode;
-use schemars::{JsonSchema, SchemaGenerator, generate::SchemaSettings};
+use schemars::{JsonSchema, SchemaGenerator, generate::SchemaSettings, transform::RecursiveTransform};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
@@ -51,11 +52,27 @@ impl Schemas {
     fn new() -> Self {
         let settings =
             SchemaSettings::draft2020_12().with(|settings| settings.definitions_path = SCHEMAS.into());
+        let settings = settings.with_transform(RecursiveTransform(merge_variants));
         Self { inputs: settings.clone().for_deserialize().into(), outputs: settings.for_serialize().into() }
     }
 
     pub fn input<T: JsonSchema>(&mut self) -> Value {
         self.inputs.subschema_for::<T>().into()
+    }
+
+    /// Like [`Self::input`], with the fields that a body has in addition to a file's entry, or may omit.
+    pub fn config<T: JsonSchema>(&mut self) -> Value {
+        let reference = self.input::<T>();
+        let schemas = self.inputs.definitions_mut();
+        if let Some(Value::Array(required)) = schemas[&*T::schema_name()].get_mut("required") {
+            required.retain(|field| field != "name");
+        }
+        if let Some(xapi) = schemas.get_mut(&*XapiConfig::schema_name()) {
+            let description = "If omitted, an existing pool keeps its password.";
+            xapi["properties"]["password"] =
+                json!({"type": "string", "writeOnly": true, "description": description});
+        }
+        reference
     }
 
     pub fn output<T: JsonSchema>(&mut self) -> Value {
@@ -139,6 +156,19 @@ fn operation(route: &Route, schemas: &mut Schemas) -> Value {
         }
     }
     operation
+}
+
+/// schemars gives each documented variant its own schema. Client generators work better with one `enum`.
+fn merge_variants(schema: &mut schemars::Schema) {
+    let Some(Value::Array(variants)) = schema.get("oneOf") else { return };
+    if variants.iter().all(|variant| variant["type"] == "string") {
+        let names = |variant: &Value| {
+            variant["enum"].as_array().cloned().unwrap_or_else(|| vec![variant["const"].clone()])
+        };
+        schema.insert("enum".into(), variants.iter().flat_map(names).collect());
+        schema.insert("type".into(), "string".into());
+        schema.remove("oneOf");
+    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use asterism_view::input::{KillArg, RequestIdArg, Stage, duration};
 use serde_json::json;
 
 use crate::{
+    conditions::Tags,
     openapi::{Operation, Parameter},
     problem::Result,
     request::{Input, Location, Request},
@@ -53,7 +54,8 @@ parameters! {
     RevisionPath(u64) = required(Path, "revision", number), {"type": "integer"};
 
     /// `stale` reads the contacted replica's own state, and works without a quorum.
-    Consistency(i32) = or_default(Query, "consistency", consistency), {"enum": ["linearizable", "stale"]};
+    Consistency(i32) = or_default(Query, "consistency", consistency),
+        {"type": "string", "enum": ["linearizable", "stale"]};
     /// Only this network.
     NetworkFilter(Option<String>) = optional(Query, "network", str::parse), {"type": "string"};
     /// Only this pool.
@@ -79,10 +81,12 @@ parameters! {
     /// Resumes a stream after this event. Overrides `after`.
     LastEventId(Option<u64>) = optional(Header, "Last-Event-ID", number), {"type": "integer"};
     /// The stage to compare with. Default: `verified`.
-    TargetStage(Option<Stage>) = optional(Query, "stage", stage), {"enum": STAGES.map(Stage::as_str)};
+    TargetStage(Option<Stage>) = optional(Query, "stage", stage),
+        {"type": "string", "enum": STAGES.map(Stage::as_str)};
 
     /// The stage that the change must reach before the response. Default: `programmed`.
-    Wait(Option<Stage>) = optional(Query, "wait", stage), {"enum": STAGES.map(Stage::as_str)};
+    Wait(Option<Stage>) = optional(Query, "wait", stage),
+        {"type": "string", "enum": STAGES.map(Stage::as_str)};
     /// The time limit for `wait`, at most `10m`. Default: `30s`.
     WaitTimeout(Option<Duration>) = optional(Query, "wait_timeout", wait_timeout), {"type": "string"};
     /// Wait for unreachable hosts too.
@@ -91,6 +95,10 @@ parameters! {
     DryRun(bool) = or_default(Query, "dry_run", boolean), {"type": "boolean"};
     /// Forget the hosts at once, without cleaning their switches.
     Force(bool) = or_default(Query, "force", boolean), {"type": "boolean"};
+    /// The ETag that the object must have, or `*` if it must exist.
+    IfMatch(Option<Tags>) = optional(Header, "If-Match", str::parse), {"type": "string"};
+    /// `*` if the object must not exist.
+    IfNoneMatch(Option<Tags>) = optional(Header, "If-None-Match", str::parse), {"type": "string"};
     /// `SESSION:SEQUENCE`. A request that is repeated with the same id takes effect once.
     GivenRequestId(Option<RequestIdArg>) = optional(Header, "Request-Id", str::parse), {"type": "string"};
 }

@@ -58,6 +58,14 @@ impl Problem {
         Failure::local(Class::NotFound, detail).into()
     }
 
+    pub(crate) fn with_status(self, status: StatusCode) -> Self {
+        Self { status: status.as_u16(), title: status.canonical_reason().unwrap_or_default(), ..self }
+    }
+
+    pub(crate) fn is(&self, reason: Reason) -> bool {
+        *self.reason == *reason.as_str()
+    }
+
     pub(crate) fn status(&self) -> StatusCode {
         StatusCode::from_u16(self.status).expect("it was made from a status code")
     }
@@ -84,7 +92,9 @@ impl From<Failure> for Problem {
             Class::Internal => (StatusCode::INTERNAL_SERVER_ERROR, "internal"),
         };
         let reason = if failure.reason.is_empty() { class } else { &failure.reason };
-        let field = (!failure.field.is_empty()).then(|| truncate(&failure.field));
+        // Replicas write `network/blue:mtu`, but a request concerns only one object.
+        let field = failure.field.split_once(':').map_or(failure.field.as_str(), |(_, field)| field);
+        let field = (!field.is_empty()).then(|| truncate(field));
         Self { field, ..Self::new(status, reason, &failure.message) }
     }
 }

@@ -4,7 +4,9 @@ use asterism_view::view::{cluster::ClusterView, secrets::SecretsView, upgrade::U
 use axum::http::Method;
 
 use crate::{
-    handlers::{caller, cluster, diagnosis, events, inventory, members},
+    handlers::{actions, caller, cluster, configuration, diagnosis, events, inventory, members},
+    parameters::{HostPath, NetworkPath, PoolPath},
+    resource::SettingsPath,
     route::Route,
 };
 
@@ -22,6 +24,22 @@ routes! {
     list_networks: GET "/v1/networks" => inventory::networks;
     /// Show a network with its status
     get_network: GET "/v1/networks/{network}" => inventory::network;
+    /// Show a network's configuration
+    get_network_config: GET "/v1/networks/{network}/config" => configuration::get::<NetworkPath>;
+    /// Create a network
+    create_network: POST "/v1/networks" => configuration::create::<NetworkPath>;
+    /// Create or replace a network
+    put_network: PUT "/v1/networks/{network}" => configuration::put::<NetworkPath>;
+    /// Change a network
+    patch_network: PATCH "/v1/networks/{network}" => configuration::patch::<NetworkPath>;
+    /// Delete a network
+    delete_network: DELETE "/v1/networks/{network}" => configuration::delete_network;
+    /// Move a pool's star-center
+    move_center: POST "/v1/networks/{network}/move-center" => actions::move_center;
+    /// Move the pool-center
+    move_pool_center: POST "/v1/networks/{network}/move-pool-center" => actions::move_pool_center;
+    /// Return an adopted network to Xen Orchestra
+    release_network: POST "/v1/networks/{network}/release" => actions::release;
     /// Show a network's centers and links
     get_topology: GET "/v1/networks/{network}/topology" => inventory::topology;
     /// Draw a network
@@ -30,11 +48,27 @@ routes! {
     explain_network: GET "/v1/networks/{network}/explain" => diagnosis::explain_network;
     /// List the topologies of all networks
     list_topologies: GET "/v1/topologies" => inventory::topologies;
+    /// Check which of Xen Orchestra's networks can be adopted
+    check_adoption: POST "/v1/adoption/check" => actions::check_adoption;
+    /// Adopt networks of Xen Orchestra
+    adopt: POST "/v1/adoption" => actions::adopt;
+    /// Give all encrypted networks new keys
+    rotate_keys: POST "/v1/keys/rotate" => actions::rotate_keys;
 
     /// List pools
     list_pools: GET "/v1/pools" => inventory::pools;
     /// Show a pool with its status
     get_pool: GET "/v1/pools/{pool}" => inventory::pool;
+    /// Show a pool's configuration
+    get_pool_config: GET "/v1/pools/{pool}/config" => configuration::get::<PoolPath>;
+    /// Create a pool
+    create_pool: POST "/v1/pools" => configuration::create::<PoolPath>;
+    /// Create or replace a pool
+    put_pool: PUT "/v1/pools/{pool}" => configuration::put::<PoolPath>;
+    /// Change a pool
+    patch_pool: PATCH "/v1/pools/{pool}" => configuration::patch::<PoolPath>;
+    /// Delete a pool
+    delete_pool: DELETE "/v1/pools/{pool}" => configuration::delete::<PoolPath>;
     /// Check whether an XCP-ng pool can carry private networks
     check_pool: GET "/v1/pools/{pool}/check" => diagnosis::check_pool;
     /// Map a VM's interfaces to this XCP-ng pool's networks, for a migration
@@ -44,6 +78,20 @@ routes! {
     list_hosts: GET "/v1/hosts" => inventory::hosts;
     /// Show a host with its status
     get_host: GET "/v1/hosts/{pool}/{host}" => inventory::host;
+    /// Show a host's configuration
+    get_host_config: GET "/v1/hosts/{pool}/{host}/config" => configuration::get::<HostPath>;
+    /// Create a host
+    create_host: POST "/v1/hosts" => configuration::create::<HostPath>;
+    /// Create or replace a host
+    put_host: PUT "/v1/hosts/{pool}/{host}" => configuration::put::<HostPath>;
+    /// Change a host
+    patch_host: PATCH "/v1/hosts/{pool}/{host}" => configuration::patch::<HostPath>;
+    /// Delete a host
+    delete_host: DELETE "/v1/hosts/{pool}/{host}" => configuration::delete::<HostPath>;
+    /// Move a host's roles to other hosts
+    drain_host: POST "/v1/hosts/{pool}/{host}/drain" => configuration::drain;
+    /// Allow a host to have roles again
+    undrain_host: POST "/v1/hosts/{pool}/{host}/undrain" => configuration::undrain;
     /// Explain a host's state
     explain_host: GET "/v1/hosts/{pool}/{host}/explain" => diagnosis::explain_host;
     /// List or find the interfaces of VMs
@@ -51,6 +99,12 @@ routes! {
 
     /// Show the cluster-wide settings
     get_settings: GET "/v1/settings" => inventory::settings;
+    /// Show the settings as a configuration
+    get_settings_config: GET "/v1/settings/config" => configuration::get::<SettingsPath>;
+    /// Set the settings; omitted ones keep their values
+    put_settings: PUT "/v1/settings" => configuration::put::<SettingsPath>;
+    /// Change the settings
+    patch_settings: PATCH "/v1/settings" => configuration::patch::<SettingsPath>;
 
     /// Show replicas, hosts, networks and alarms
     get_status: GET "/v1/status" => diagnosis::status;

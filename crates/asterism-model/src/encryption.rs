@@ -7,6 +7,7 @@
 
 use std::{fmt, str::FromStr};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Datapath, Host, Name, PrivateNetwork, SealedSecret};
@@ -81,7 +82,7 @@ impl fmt::Display for IpsecDaemon {
 }
 
 /// How the hosts of an encrypted network know one another (RFC 7296 §2.15).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Authentication {
     /// By a key for each pair of hosts, which the controllers make and write into the hosts' databases.

@@ -44,8 +44,8 @@ const OURS: &[(&str, &[&str])] = &[
 /// The tests of any crate may use it.
 const TESTKIT: &str = "asterism-testkit";
 
-/// What the pure crates may use of others' crates: values, their stored form, and errors.
-const PURE: &[&str] = &["serde", "serde_json", "sha2", "thiserror"];
+/// What the pure crates may use of others' crates: values, their stored form and schema, and errors.
+const PURE: &[&str] = &["schemars", "serde", "serde_json", "sha2", "thiserror"];
 /// What their tests may use besides: expectations, generators, scripts, and the manifests that they read.
 const PURE_TESTS: &[&str] = &["datatest-stable", "expect-test", "proptest", "toml"];
 

@@ -44,7 +44,7 @@ pub use explain::{Explanation, explain};
 pub use finding::Finding;
 pub use judge::{Verdict, Verdicts, judge};
 pub use picture::Picture;
-pub use plan::{Plan, plan};
+pub use plan::{Plan, plan, to_plan};
 pub use reconciler::{Action, Event, LaneStatus, Phase, Reconciler, Settings};
 pub use target::{Targets, target};
 pub use tick::Tick;

@@ -189,7 +189,8 @@ fn empty(vni: Vni) -> Topology {
     Topology { vni, stars: BTreeMap::new(), pool_center: None, next_pool: None, revision: 0 }
 }
 
-fn to_plan(topology: Topology) -> TopologyPlan {
+/// The plan that keeps a topology as it is.
+pub fn to_plan(topology: Topology) -> TopologyPlan {
     let stars = topology.stars.into_iter().map(|(pool, star)| {
         let asterism_model::Star { center, standby, next, drained } = star;
         let plan = StarPlan {

@@ -92,6 +92,7 @@ unary! {
     GetSettingsRequest => get_settings -> GetSettingsResponse, ReadOnly;
     ExportConfigurationRequest => export_configuration -> ExportedConfiguration, ReadOnly;
     GetPlanRequest => get_plan -> Plan, ReadOnly;
+    PreviewWriteRequest => preview_write -> WritePreview, ReadOnly;
     ExplainRequest => explain -> Explanation, ReadOnly;
     ListAuditRequest => list_audit -> ListAuditResponse, ReadOnly;
     VerifyRequest => verify -> Verification, ReadOnly;

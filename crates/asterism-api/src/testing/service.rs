@@ -394,6 +394,13 @@ impl v1::Admin for Replica {
         .await
     }
 
+    async fn preview_write(
+        &self,
+        _request: Request<v1::PreviewWriteRequest>,
+    ) -> Result<Response<v1::WritePreview>, Status> {
+        Err(Status::unimplemented("tested with real replicas"))
+    }
+
     async fn get_plan(&self, _request: Request<v1::GetPlanRequest>) -> Result<Response<v1::Plan>, Status> {
         self.answer("get_plan", |shared| {
             let revision = shared.lock().state.revision();

@@ -9,13 +9,15 @@ use asterism_view::{
     },
 };
 
-use super::only;
+use super::{configuration::version, only};
 use crate::{
+    conditions::Tagged,
     parameters::{
         Consistency, Find, HostFilter, HostPath, NetworkFilter, NetworkPath, PoolFilter, PoolPath,
         SourcePool, Vm,
     },
     problem::Result,
+    resource::SettingsPath,
     response::{List, One, Svg},
 };
 
@@ -26,11 +28,12 @@ pub async fn pools(mut client: Client, Consistency(consistency): Consistency) ->
 
 pub async fn pool(
     mut client: Client,
-    PoolPath(pool): PoolPath,
+    path: PoolPath,
     Consistency(consistency): Consistency,
-) -> Result<One<PoolView>> {
-    let answer = client.call(v1::ListPoolsRequest { consistency, pool: Some(pool.to_string()) }).await?;
-    Ok(One::at(answer.mark, only(answer.pools)?))
+) -> Result<Tagged<One<PoolView>>> {
+    let version = version(&mut client, &path, consistency).await?;
+    let answer = client.call(v1::ListPoolsRequest { consistency, pool: Some(path.0.to_string()) }).await?;
+    Ok(Tagged(version, One::at(answer.mark, only(answer.pools)?)))
 }
 
 pub async fn hosts(
@@ -44,12 +47,13 @@ pub async fn hosts(
 
 pub async fn host(
     mut client: Client,
-    HostPath(host): HostPath,
+    path: HostPath,
     Consistency(consistency): Consistency,
-) -> Result<One<HostView>> {
+) -> Result<Tagged<One<HostView>>> {
+    let version = version(&mut client, &path, consistency).await?;
     let answer =
-        client.call(v1::ListHostsRequest { consistency, pool: None, host: Some(host.to_string()) }).await?;
-    Ok(One::at(answer.mark, only(answer.hosts)?))
+        client.call(v1::ListHostsRequest { consistency, pool: None, host: Some(path.0.to_string()) }).await?;
+    Ok(Tagged(version, One::at(answer.mark, only(answer.hosts)?)))
 }
 
 pub async fn networks(
@@ -62,20 +66,22 @@ pub async fn networks(
 
 pub async fn network(
     mut client: Client,
-    NetworkPath(name): NetworkPath,
+    path: NetworkPath,
     Consistency(consistency): Consistency,
-) -> Result<One<NetworkView>> {
+) -> Result<Tagged<One<NetworkView>>> {
+    let version = version(&mut client, &path, consistency).await?;
     let answer =
-        client.call(v1::ListNetworksRequest { consistency, network: Some(name.to_string()) }).await?;
-    Ok(One::at(answer.mark, only(answer.networks)?))
+        client.call(v1::ListNetworksRequest { consistency, network: Some(path.0.to_string()) }).await?;
+    Ok(Tagged(version, One::at(answer.mark, only(answer.networks)?)))
 }
 
 pub async fn settings(
     mut client: Client,
     Consistency(consistency): Consistency,
-) -> Result<One<SettingsView>> {
+) -> Result<Tagged<One<SettingsView>>> {
+    let version = version(&mut client, &SettingsPath, consistency).await?;
     let answer = client.call(v1::GetSettingsRequest { consistency }).await?;
-    Ok(One::at(answer.mark, only(answer.settings)?))
+    Ok(Tagged(version, One::at(answer.mark, only(answer.settings)?)))
 }
 
 pub async fn topologies(

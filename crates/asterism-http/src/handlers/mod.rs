@@ -1,7 +1,9 @@
 //! The handlers of the routes.
 
+pub mod actions;
 pub mod caller;
 pub mod cluster;
+pub mod configuration;
 pub mod diagnosis;
 pub mod events;
 pub mod inventory;

@@ -10,6 +10,7 @@ mod identity;
 mod impact;
 mod plan;
 mod resource;
+mod schema;
 mod steps;
 mod types;
 

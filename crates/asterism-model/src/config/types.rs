@@ -8,6 +8,7 @@ use std::{
     net::IpAddr,
 };
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use super::Identity;
@@ -33,7 +34,7 @@ pub struct Configuration {
 }
 
 /// The cluster-wide settings. An omitted setting keeps its value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SettingsConfig {
     /// In packets per second and host.
@@ -45,7 +46,7 @@ pub struct SettingsConfig {
     pub auto_extend: Option<bool>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PoolConfig {
     pub name: Name,
@@ -55,7 +56,7 @@ pub struct PoolConfig {
 }
 
 /// How to connect to the XAPI of a pool.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct XapiConfig {
     #[serde(deserialize_with = "parse_addresses")]
@@ -65,9 +66,11 @@ pub struct XapiConfig {
     pub trust: TrustConfig,
     /// The file from which `asterctl apply` reads the password.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub password_file: Option<String>,
     /// The environment variable from which `asterctl apply` reads the password.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
     pub password_env: Option<String>,
 }
 
@@ -86,7 +89,7 @@ impl XapiConfig {
 }
 
 /// How the certificates of a pool's hosts are verified.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TrustConfig {
     /// The CA certificate, as PEM.
@@ -97,11 +100,12 @@ pub enum TrustConfig {
 }
 
 /// A host. In an XCP-ng pool it has only `name` and `standing`; the pool reports the rest.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HostConfig {
     /// `pool/host`.
     #[serde(serialize_with = "write_host", deserialize_with = "parse_host")]
+    #[schemars(with = "String")]
     pub name: HostRef,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ovsdb: Option<OvsdbEndpoint>,
@@ -115,7 +119,7 @@ pub struct HostConfig {
     pub standing: Option<Standing>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TransportConfig {
     pub address: IpAddr,
@@ -123,7 +127,7 @@ pub struct TransportConfig {
     pub mtu: u16,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NetworkConfig {
     pub name: Name,
@@ -150,7 +154,7 @@ pub struct NetworkConfig {
 }
 
 /// How a pool takes part in a network.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AttachmentConfig {
     #[serde(skip_serializing_if = "Option::is_none")]

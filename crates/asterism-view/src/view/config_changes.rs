@@ -52,7 +52,7 @@ pub struct VmImpactView {
 impl ConfigChangesView {
     /// `stage` is `None` for a dry run.
     pub fn new(answer: v1::AppliedConfiguration, stage: Option<&'static str>) -> Self {
-        let v1::AppliedConfiguration { receipt, changes, based_on, warnings, is_committed } = answer;
+        let v1::AppliedConfiguration { receipt, changes, based_on, warnings, is_committed, .. } = answer;
         let changes = changes.into_iter().map(ResourceChangeView::from).collect();
         Self {
             is_committed,

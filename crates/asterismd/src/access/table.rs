@@ -74,6 +74,7 @@ const CALLS: &[Row] = &[
     ("RotateKeys", Changes, Need::Role(Operator), Leader),
     // It dials where it is told to. A stored account that works there is tried again from then on.
     ("CheckPool", Reads, Need::Role(Operator), Leader),
+    ("PreviewWrite", Reads, Need::Role(Operator), Leader),
     ("MapVifs", Reads, Need::Role(Operator), Leader),
     ("Adopt", Changes, Need::Role(Operator), Leader),
     ("InitCluster", Changes, Need::Role(Admin), Receiver),

@@ -151,6 +151,14 @@ impl v1::Admin for AdminService {
         self.read(request, consistency, |view, _| Ok(self.reader.settings(view))).await
     }
 
+    async fn preview_write(&self, request: Request<v1::PreviewWriteRequest>) -> Answer<v1::WritePreview> {
+        self.read(request, LINEARIZABLE, |view, request| {
+            let operation = convert::operation_from_request(&request.write.clone().unwrap_or_default())?;
+            Ok(v1::WritePreview { choices: self.reader.preview(view, operation)? })
+        })
+        .await
+    }
+
     async fn get_plan(&self, request: Request<v1::GetPlanRequest>) -> Answer<v1::Plan> {
         let consistency = request.get_ref().consistency;
         self.read(request, consistency, |view, _| Ok(self.reader.plan(view))).await

@@ -56,17 +56,26 @@ impl Configurator {
         let is_empty = batch.is_empty();
         let is_committed = !is_empty && !message.dry_run;
         let operation = Operation::Batch(Box::new(batch));
+        let mut choices = Vec::new();
         let changes = if is_empty {
             changes?
         } else if message.dry_run {
             view.state.check_open(&operation)?;
+            choices = aside(|| self.reader.preview(&view, operation))?;
             changes?
         } else {
             // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
             receipt = self.writer.commit(caller, operation, request_id).await?;
             changes.unwrap_or_default()
         };
-        Ok(v1::AppliedConfiguration { receipt: Some(receipt), changes, based_on, warnings, is_committed })
+        Ok(v1::AppliedConfiguration {
+            receipt: Some(receipt),
+            changes,
+            based_on,
+            warnings,
+            is_committed,
+            choices,
+        })
     }
 
     fn plan(&self, view: &View, mut request: Request) -> Result<Plan, ApiError> {

@@ -2,9 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_api::v1::{self, planned_choice::Subject};
-use asterism_model::{HostId, NetworkState, NextPool, PoolId, PrivateNetwork, Star, StarPlan, TopologyPlan};
-use asterism_planner::{Targets, plan};
+use asterism_api::{
+    ApiError, convert,
+    v1::{self, planned_choice::Subject},
+};
+use asterism_model::{
+    Command, HostId, NetworkState, NextPool, Operation, PoolId, PrivateNetwork, Star, StarPlan, TopologyPlan,
+};
+use asterism_planner::{Targets, plan, to_plan};
 use asterism_raft::View;
 
 use super::{Reader, explain::finding};
@@ -28,7 +33,7 @@ impl Reader {
                 .changes
                 .iter()
                 .filter_map(|(id, change)| Some((state.networks().get(id)?, change)))
-                .flat_map(|(network, change)| choices(state, network, change))
+                .flat_map(|(network, change)| choices(state, state, network, change))
                 .collect(),
             hosts: hosts.collect(),
             report: planned
@@ -43,11 +48,32 @@ impl Reader {
                 .collect(),
         }
     }
+
+    /// Applies an operation to a copy of the state, and plans once.
+    pub fn preview(&self, view: &View, operation: Operation) -> Result<Vec<v1::PlannedChoice>, ApiError> {
+        let mut state = NetworkState::clone(&view.state);
+        let command = Command { caller: None, request: None, at: state.clock(), operation };
+        convert::receipt(view.index, state.apply(&command))?;
+        let evidence = self.view.borrow().leading.as_ref().map(|leading| leading.evidence.clone());
+        let mut planned =
+            plan(&state, &evidence.unwrap_or_default(), &self.timeouts, self.clock.tick()).changes;
+        let networks = state.networks().values().filter_map(|network| {
+            // An operation that starts a move changes the topology itself.
+            let unplanned = || state.topologies().get(&network.id).cloned().map(to_plan);
+            Some(choices(&view.state, &state, network, &planned.remove(&network.id).or_else(unplanned)?))
+        });
+        Ok(networks.flatten().collect())
+    }
 }
 
-/// The changes in one network, in the usual order for operators.
-fn choices(state: &NetworkState, network: &PrivateNetwork, change: &TopologyPlan) -> Vec<v1::PlannedChoice> {
-    let before = state.topologies().get(&network.id);
+/// The changes in one network since `old`, in the usual order for operators.
+fn choices(
+    old: &NetworkState,
+    state: &NetworkState,
+    network: &PrivateNetwork,
+    change: &TopologyPlan,
+) -> Vec<v1::PlannedChoice> {
+    let before = old.topologies().get(&network.id);
     let label = |pool: Option<PoolId>| pool.map(|pool| state.pool_label(pool));
     let choice = |subject: Subject, from: Option<String>, to: Option<String>, cause: v1::Cause| {
         let network = network.name.to_string();

@@ -1,0 +1,89 @@
+//! Entity tags and conditional requests (RFC 9110, section 13).
+
+use std::str::FromStr;
+
+use axum::{
+    http::header,
+    response::{IntoResponse as _, Response},
+};
+
+use crate::{
+    openapi::Operation,
+    parameters::{IfMatch, IfNoneMatch},
+    problem::Result,
+    request::{Input, Request},
+    response::Output,
+};
+
+/// A response with the version of its object's configuration. An object that is being removed has none.
+pub struct Tagged<T>(pub Option<String>, pub T);
+
+impl<T: Output> Output for Tagged<T> {
+    fn describe(operation: &mut Operation) {
+        T::describe(operation);
+        operation.headers.push(("ETag", "The version of the configuration, for `If-Match`."));
+    }
+
+    fn respond(self) -> Response {
+        (self.0.map(|version| [(header::ETAG, format!("\"{version}\""))]), self.1.respond()).into_response()
+    }
+}
+
+/// The value of `If-Match` or `If-None-Match`.
+pub enum Tags {
+    Any,
+    OneOf(Vec<String>),
+}
+
+impl Tags {
+    fn contain(&self, version: Option<&str>) -> bool {
+        version.is_some_and(|version| match self {
+            Self::Any => true,
+            Self::OneOf(tags) => tags.iter().any(|tag| tag == version),
+        })
+    }
+}
+
+impl FromStr for Tags {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text == "*" {
+            return Ok(Self::Any);
+        }
+        let unquote = |tag: &str| Some(tag.trim().strip_prefix('"')?.strip_suffix('"')?.to_owned());
+        let tags = text.split(',').map(unquote).collect::<Option<_>>();
+        tags.map(Self::OneOf)
+            .ok_or_else(|| format!("`{text}` is not valid; expected `*`, or a strong ETag in double quotes"))
+    }
+}
+
+/// The preconditions of a change.
+#[derive(Default)]
+pub struct Conditions {
+    if_match: Option<Tags>,
+    if_none_match: Option<Tags>,
+}
+
+impl Conditions {
+    pub const ABSENT: Self = Self { if_match: None, if_none_match: Some(Tags::Any) };
+
+    /// Why an object with this version does not meet the conditions.
+    pub fn violation(&self, version: Option<&str>) -> Option<&'static str> {
+        if self.if_match.as_ref().is_some_and(|tags| !tags.contain(version)) {
+            return Some(if version.is_some() { "has changed; read it again" } else { "does not exist" });
+        }
+        self.if_none_match.as_ref().is_some_and(|tags| tags.contain(version)).then_some("already exists")
+    }
+}
+
+impl Input for Conditions {
+    fn describe(operation: &mut Operation) {
+        IfMatch::describe(operation);
+        IfNoneMatch::describe(operation);
+    }
+
+    fn extract(request: &Request) -> Result<Self> {
+        Ok(Self { if_match: IfMatch::extract(request)?.0, if_none_match: IfNoneMatch::extract(request)?.0 })
+    }
+}

@@ -1,0 +1,113 @@
+//! Changes that are not part of the configuration: moves, adoption and key rotation.
+
+use std::collections::BTreeMap;
+
+use asterism_api::{Client, convert::operation_to_proto, v1};
+use asterism_model::{HostRef, Name, Operation};
+use asterism_view::{view::adoption::AdoptionView, wait::moves::Goal};
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::{
+    change::{Change, Writer},
+    parameters::NetworkPath,
+    problem::{Problem, Result},
+    request::Json,
+    response::One,
+};
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Move {
+    /// `POOL/HOST` for a star-center, `POOL` for the pool-center.
+    to: String,
+}
+
+/// Selects networks of Xen Orchestra, as the options of `asterctl adopt` do.
+#[derive(Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct AdoptionRequest {
+    pools: Vec<String>,
+    networks: Vec<String>,
+    /// New names, by the networks' uuids.
+    names: BTreeMap<String, String>,
+    /// Pools for which the caller confirms that Xen Orchestra's plugin is off.
+    plugin_is_off: Vec<String>,
+}
+
+impl AdoptionRequest {
+    /// Without a request id, nothing is committed.
+    fn into_proto(self, request_id: Option<v1::RequestId>) -> v1::AdoptRequest {
+        let Self { pools, networks, names, plugin_is_off } = self;
+        v1::AdoptRequest { request_id, pools, networks, names, plugin_is_off, commit: request_id.is_some() }
+    }
+}
+
+pub async fn move_center(
+    writer: Writer,
+    NetworkPath(network): NetworkPath,
+    Json(body): Json<Move>,
+) -> Result<Change> {
+    let host: HostRef = body.to.parse().map_err(|error| Problem::invalid("to", error))?;
+    let text = format!("the star-center of {} in network {network} moves to {host}", host.pool);
+    let goal = Goal::Center { network: network.clone(), host: host.clone() };
+    write(writer, Operation::MoveCenter { network, host }, Some(goal), text).await
+}
+
+pub async fn move_pool_center(
+    writer: Writer,
+    NetworkPath(network): NetworkPath,
+    Json(body): Json<Move>,
+) -> Result<Change> {
+    let pool: Name = body.to.parse().map_err(|error| Problem::invalid("to", error))?;
+    let text = format!("the pool-center of network {network} moves to {pool}");
+    let goal = Goal::PoolCenter { network: network.clone(), pool: pool.clone() };
+    write(writer, Operation::MovePoolCenter { network, pool }, Some(goal), text).await
+}
+
+pub async fn release(writer: Writer, NetworkPath(network): NetworkPath) -> Result<Change> {
+    let text = format!("network {network} returns to Xen Orchestra");
+    write(writer, Operation::ReleaseNetwork { network }, None, text).await
+}
+
+pub async fn check_adoption(
+    mut client: Client,
+    Json(body): Json<AdoptionRequest>,
+) -> Result<One<AdoptionView>> {
+    Ok(One::new(client.call(body.into_proto(None)).await?))
+}
+
+pub async fn adopt(mut writer: Writer, Json(body): Json<AdoptionRequest>) -> Result<Change> {
+    if writer.is_dry_run {
+        return Err(Problem::invalid("dry_run", "not available here; use /v1/adoption/check"));
+    }
+    let answer = writer.send(|id| body.into_proto(id)).await?;
+    let names: Vec<&str> = answer.networks.iter().map(|network| network.name.as_str()).collect();
+    let change = described(format!("adopted: {}", names.join(", ")));
+    Ok(writer.finish(answer.receipt.unwrap_or_default().revision, None, change).await)
+}
+
+pub async fn rotate_keys(mut writer: Writer) -> Result<Change> {
+    if writer.is_dry_run {
+        return Err(Problem::invalid("dry_run", "not available for a key rotation"));
+    }
+    let receipt = writer.send(|request_id| v1::RotateKeysRequest { request_id }).await?;
+    Ok(writer.finish(receipt.revision, None, described("encrypted networks get new keys".into())).await)
+}
+
+async fn write(mut writer: Writer, operation: Operation, goal: Option<Goal>, text: String) -> Result<Change> {
+    let request = |request_id| v1::WriteRequest { request_id, operation: operation_to_proto(&operation) };
+    if writer.is_dry_run {
+        let preview = writer.client.call(v1::PreviewWriteRequest { write: Some(request(None)) }).await?;
+        return Ok(Change {
+            choices: preview.choices.into_iter().map(Into::into).collect(),
+            ..described(text)
+        });
+    }
+    let receipt = writer.send(request).await?;
+    Ok(writer.finish(receipt.revision, goal, described(text)).await)
+}
+
+fn described(text: String) -> Change {
+    Change { changed: true, text, ..Change::default() }
+}

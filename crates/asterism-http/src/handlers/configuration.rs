@@ -1,0 +1,227 @@
+//! Reads and changes the configuration of one object.
+//!
+//! Each change reads the object, and then writes on the condition that it is still the same. The replicated
+//! state checks that condition, so concurrent requests to different replicas lose no update.
+
+use std::marker::PhantomData;
+
+use asterism_api::{
+    Class, Client, Failure, Reason,
+    v1::{self, resource_change::Action},
+};
+use asterism_model::config::{Configuration, Resource};
+use asterism_view::{view::config_changes::ConfigChangesView, wait::moves::Goal};
+use axum::http::StatusCode;
+use serde_json::{Value, json};
+
+use crate::{
+    change::{Change, Writer},
+    conditions::{Conditions, Tagged},
+    parameters::{Consistency, Force, HostPath, NetworkPath},
+    problem::{Problem, Result},
+    resource::{self, Config, Object, Patch},
+};
+
+/// How often a change is tried while others change the same object. One of them succeeds in each round.
+const ATTEMPTS: usize = 16;
+
+enum Edit {
+    Replace(Value),
+    Merge(Value),
+    Remove { force: bool },
+}
+
+pub async fn get<O: Object>(
+    mut client: Client,
+    object: O,
+    Consistency(consistency): Consistency,
+) -> Result<Tagged<Config<O>>> {
+    let (all, resource) = (export(&mut client, consistency).await?, object.resource());
+    let config = all.get(&resource).ok_or_else(|| missing(&resource))?;
+    Ok(Tagged(all.version(&resource), Config(config, PhantomData)))
+}
+
+pub async fn create<O: Object>(writer: Writer, Config(body, _): Config<O>) -> Result<Change> {
+    let resource = resource::named_in::<O>(body.clone())?;
+    let created = change::<O>(writer, resource, Conditions::ABSENT, Edit::Replace(body)).await;
+    created.map_err(|problem| as_conflict(problem, StatusCode::PRECONDITION_FAILED))
+}
+
+pub async fn put<O: Object>(
+    writer: Writer,
+    object: O,
+    conditions: Conditions,
+    Config(body, _): Config<O>,
+) -> Result<Change> {
+    change::<O>(writer, object.resource(), conditions, Edit::Replace(body)).await
+}
+
+pub async fn patch<O: Object>(
+    writer: Writer,
+    object: O,
+    conditions: Conditions,
+    Patch(patch): Patch,
+) -> Result<Change> {
+    change::<O>(writer, object.resource(), conditions, Edit::Merge(patch)).await
+}
+
+pub async fn delete<O: Object>(
+    writer: Writer,
+    object: O,
+    conditions: Conditions,
+    Force(force): Force,
+) -> Result<Change> {
+    change::<O>(writer, object.resource(), conditions, Edit::Remove { force }).await
+}
+
+pub async fn delete_network(writer: Writer, network: NetworkPath, conditions: Conditions) -> Result<Change> {
+    delete(writer, network, conditions, Force(false)).await
+}
+
+pub async fn drain(writer: Writer, host: HostPath, conditions: Conditions) -> Result<Change> {
+    patch(writer, host, conditions, Patch(json!({"standing": "disabled"}))).await
+}
+
+pub async fn undrain(writer: Writer, host: HostPath, conditions: Conditions) -> Result<Change> {
+    patch(writer, host, conditions, Patch(json!({"standing": "enabled"}))).await
+}
+
+/// An object's ETag. Read it before the object, so that it is never newer than the body.
+pub async fn version(client: &mut Client, object: &impl Object, consistency: i32) -> Result<Option<String>> {
+    match export(client, consistency).await {
+        // During a rolling upgrade, the leader may not have this call yet.
+        Err(failure) if failure.class == Class::Internal && failure.reason.is_empty() => Ok(None),
+        all => Ok(all?.version(&object.resource())),
+    }
+}
+
+async fn export(client: &mut Client, consistency: i32) -> Result<Configuration, Failure> {
+    let answer = client.call(v1::ExportConfigurationRequest { consistency }).await?;
+    serde_json::from_str(&answer.json)
+        .map_err(|error| Failure::local(Class::Internal, format!("reading the configuration: {error}")))
+}
+
+async fn change<O: Object>(
+    mut writer: Writer,
+    resource: Resource,
+    conditions: Conditions,
+    edit: Edit,
+) -> Result<Change> {
+    // Opening the session checks the caller's role, which takes precedence over preconditions.
+    writer.request_id().await?;
+    let goal = goal(&mut writer.client, &resource, &edit).await?;
+    let mut answer = commit::<O>(&mut writer, &resource, &conditions, &edit).await?;
+    let is_created = answer.is_committed && answer.changes.iter().any(|it| it.action() == Action::Create);
+    let choices = answer.choices.drain(..).map(Into::into).collect();
+    let view = ConfigChangesView::new(answer, None);
+    let change = Change {
+        status: if is_created { StatusCode::CREATED } else { StatusCode::OK },
+        changed: view.is_committed || !view.changes.is_empty(),
+        text: view.summary(),
+        changes: view.changes,
+        choices,
+        warnings: view.warnings,
+        ..Change::default()
+    };
+    Ok(if writer.is_dry_run { change } else { writer.finish(view.revision, goal, change).await })
+}
+
+async fn commit<O: Object>(
+    writer: &mut Writer,
+    resource: &Resource,
+    conditions: &Conditions,
+    edit: &Edit,
+) -> Result<v1::AppliedConfiguration> {
+    // A refused attempt may use up its request id, and only the caller can replace a given one.
+    let mut attempts = if writer.given_id.is_some() { 1 } else { ATTEMPTS };
+    loop {
+        let current = export(&mut writer.client, v1::Consistency::Linearizable.into()).await?;
+        let request = match prepare::<O>(&current, resource, conditions, edit) {
+            Ok(request) => v1::ApplyConfigurationRequest { dry_run: writer.is_dry_run, ..request },
+            Err(problem) => return earlier_answer(writer).await?.ok_or(problem),
+        };
+        if attempts == 0 {
+            let detail = format!("another request changed {resource} at the same time; send a new request");
+            return Err(Problem::new(StatusCode::CONFLICT, Reason::ConfigurationChanged.as_str(), detail));
+        }
+        match writer.send(|request_id| v1::ApplyConfigurationRequest { request_id, ..request }).await {
+            Err(problem) if problem.is(Reason::ConfigurationChanged) => attempts -= 1,
+            answer if matches!(edit, Edit::Remove { .. }) => return answer,
+            // The body refers to something unknown. Status 404 would refer to the path.
+            answer => return answer.map_err(|problem| as_conflict(problem, StatusCode::NOT_FOUND)),
+        }
+    }
+}
+
+fn prepare<O: Object>(
+    current: &Configuration,
+    resource: &Resource,
+    conditions: &Conditions,
+    edit: &Edit,
+) -> Result<v1::ApplyConfigurationRequest> {
+    let version = current.version(resource);
+    if let Some(violation) = conditions.violation(version.as_deref()) {
+        let detail = format!("{resource} {violation}");
+        return Err(Problem::new(StatusCode::PRECONDITION_FAILED, "precondition_failed", detail));
+    }
+    let mut request = match edit {
+        Edit::Replace(body) => resource::to_request::<O>(resource, body.clone())?,
+        Edit::Merge(patch) => {
+            let mut body = current.get(resource).ok_or_else(|| missing(resource))?;
+            json_patch::merge(&mut body, patch);
+            resource::to_request::<O>(resource, body)?
+        }
+        Edit::Remove { force } => v1::ApplyConfigurationRequest {
+            remove: vec![resource.to_string()],
+            force: *force,
+            ..Default::default()
+        },
+    };
+    request.preconditions.insert(resource.to_string(), version.unwrap_or_default());
+    Ok(request)
+}
+
+/// The result of a committed request with the caller's request id. Such a request must not fail because of
+/// its own change when it is repeated. An empty request fetches the result, and changes nothing.
+async fn earlier_answer(writer: &mut Writer) -> Result<Option<v1::AppliedConfiguration>> {
+    if writer.given_id.is_none() {
+        return Ok(None);
+    }
+    match writer.send(|request_id| v1::ApplyConfigurationRequest { request_id, ..Default::default() }).await {
+        Err(problem) if problem.is(Reason::ConfigurationChanged) => Ok(None),
+        answer => Ok(Some(answer?).filter(|answer| answer.is_committed)),
+    }
+}
+
+/// What the change waits for before it waits for the hosts.
+async fn goal(client: &mut Client, resource: &Resource, edit: &Edit) -> Result<Option<Goal>> {
+    Ok(match (resource.clone(), edit) {
+        (Resource::Network(name), Edit::Remove { .. }) => {
+            match client
+                .call(v1::ListNetworksRequest { network: Some(name.to_string()), ..Default::default() })
+                .await
+            {
+                Err(failure) if failure.class == Class::NotFound => None,
+                answer => answer?
+                    .networks
+                    .pop()
+                    .map(|it| Goal::LetGo { network: it.id, pools: it.pools.into_keys().collect() }),
+            }
+        }
+        (Resource::Network(network), _) => Some(Goal::Populated { network }),
+        (Resource::Pool(pool), Edit::Remove { .. }) => Some(Goal::Removed { pool }),
+        (Resource::Pool(pool), _) => Some(Goal::Read { pool }),
+        (Resource::Host(host), Edit::Replace(body) | Edit::Merge(body)) => {
+            (body["standing"] == "disabled").then_some(Goal::Drained { host })
+        }
+        (Resource::Host(_) | Resource::Settings | Resource::Cluster, _) => None,
+    })
+}
+
+fn missing(resource: &Resource) -> Problem {
+    Problem::not_found(format!("{resource} does not exist"))
+}
+
+fn as_conflict(problem: Problem, status: StatusCode) -> Problem {
+    if problem.status() == status { problem.with_status(StatusCode::CONFLICT) } else { problem }
+}

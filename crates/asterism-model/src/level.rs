@@ -47,6 +47,8 @@ impl FeatureLevel {
     pub const HIDDEN_NETWORKS: Self = Self(3);
     /// From which on it is known of pools behind a XAPI whether they trust the cluster.
     pub const POOL_REPORTS: Self = Self(3);
+    /// From this level on, the bridge names of new networks end in a digit.
+    pub(crate) const NUMBERED_BRIDGES: Self = Self(3);
     /// From which on pools behind a XAPI remember that they have carried a network.
     pub const POOLS_REMEMBER: Self = Self(2);
 
@@ -121,6 +123,8 @@ pub const FEATURES: &[Feature] = &[
     // One of an older version would release a network without the keys that the plugin knows it by.
     Feature { level: FeatureLevel::HIDDEN_NETWORKS, name: "protection of adopted networks from Xen Orchestra's SDN controller", is_used_by: |_| false },
     Feature { level: FeatureLevel::GRE_OVER_IPV6, name: "GRE over IPv6 in the hosts' kernels", is_used_by: |_| false },
+    // An older version would give a new network another id.
+    Feature { level: FeatureLevel::NUMBERED_BRIDGES, name: "bridge names that end in a digit", is_used_by: |_| false },
 ];
 
 fn is_about_encryption(operation: &Operation) -> bool {

@@ -9,7 +9,8 @@ use super::{Applied, exhausted};
 use crate::{
     ETHERNET_MTU, Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name,
     NetworkChange, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId,
-    PrivateNetwork, Refusal, Shape, Transport, TransportName, Vni, target::MAX_ID,
+    PrivateNetwork, Refusal, Shape, Transport, TransportName, Vni,
+    target::{MAX_ID, bridge_name},
 };
 
 /// Four times the largest installation that is measured.
@@ -25,9 +26,7 @@ impl NetworkState {
         if self.networks.len() >= MAX_NETWORKS {
             return Err(Refusal::TooMany { what: "networks".into(), limit: MAX_NETWORKS });
         }
-        if self.last_network >= MAX_ID {
-            return Err(exhausted("network"));
-        }
+        let id = self.next_network_id().ok_or_else(|| exhausted("network"))?;
         let mut pools = BTreeMap::new();
         for (name, attachment) in &spec.pools {
             pools.insert(self.find_pool(name)?, self.resolve_attachment(name, attachment)?);
@@ -35,7 +34,7 @@ impl NetworkState {
         let preferred_pool = spec.preferred_pool.as_ref().map(|name| self.find_pool(name)).transpose()?;
         self.check_vni(spec.vni)?;
         let mut network = PrivateNetwork {
-            id: NetworkId(self.last_network + 1),
+            id,
             name: spec.name.clone(),
             encapsulation: spec.encapsulation,
             mtu: MIN_MTU,
@@ -56,13 +55,20 @@ impl NetworkState {
         network.mtu = spec.mtu.unwrap_or_else(|| self.largest_mtu(&network));
         self.check_fit(&network, self.hosts_in(&network))?;
 
-        let id = network.id;
         self.last_network = id.0;
         self.bump();
         self.networks.insert(id, network);
         self.mark_pools_in_use();
         self.record(EventKind::NetworkCreated { network: spec.name.clone() });
         Ok(Effect::Network(id))
+    }
+
+    /// XCP-ng's plugin for traffic rules accepts only bridge names that end in a digit. The name follows from
+    /// the id, so other ids are skipped, and existing bridges keep their names.
+    fn next_network_id(&self) -> Option<NetworkId> {
+        let is_numbered = |id: &NetworkId| bridge_name(*id).ends_with(|last: char| last.is_ascii_digit());
+        let mut free = (self.last_network.saturating_add(1)..=MAX_ID).map(NetworkId);
+        free.find(|id| self.level < FeatureLevel::NUMBERED_BRIDGES || is_numbered(id))
     }
 
     pub(super) fn update_network(&mut self, name: &Name, change: &NetworkChange) -> Applied {

@@ -118,3 +118,22 @@ fn a_recovered_cluster_shuts_all_others_out_and_keeps_its_networks() {
     assert!(membership.invited().is_empty() && membership.drained().is_empty());
     assert_eq!((world.state.networks(), world.state.timeline()), (&networks, 1));
 }
+
+#[test]
+fn new_bridges_end_in_a_digit_and_old_ones_keep_their_names_after_upgrade_and_restore() {
+    let create =
+        |prefix: &str, count| (0..count).map(|it| format!("network {prefix}{it} p1\n")).collect::<String>();
+    let bridges = |state: &NetworkState| -> Vec<String> {
+        state.networks().values().map(|network| network.bridge(asterism_model::PoolId(1))).collect()
+    };
+    let old = with(World::of(BEFORE), &create("old", 10)).state;
+    assert_eq!(bridges(&old)[8..], ["ast9", "asta", "astb"]);
+    let mut world = with(World { state: old.clone() }, "level 3");
+    for _ in ["upgraded", "restored"] {
+        world = with(world, &create("new", 100));
+        let all = bridges(&world.state);
+        assert_eq!((&all[..11], all.len()), (&bridges(&old)[..], 111));
+        assert!(all[11..].iter().all(|name| name.ends_with(|last: char| last.is_ascii_digit())), "{all:?}");
+        assert!(matches!(restore(&mut world, &old, &[1]), Reply::Applied { .. }));
+    }
+}

@@ -6,6 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
+    net::IpAddr,
     str::FromStr,
 };
 
@@ -200,6 +201,9 @@ pub struct ObservedVm {
     pub kind: VmKind,
     /// One of its interfaces on the network is plugged, as those of a running VM are.
     pub is_plugged: bool,
+    /// The addresses that the guest tools report on the network, by MAC address in lower case.
+    #[serde(default)]
+    pub addresses: BTreeMap<String, BTreeSet<IpAddr>>,
 }
 
 /// What XAPI keeps as a VM.

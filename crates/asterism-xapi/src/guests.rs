@@ -17,8 +17,9 @@ use crate::records::{Records, VmRecord};
 /// How long a network counts as new. An import makes the VM's interface within a second of its network,
 /// unless the pool's master is very busy.
 const NEW_FOR: Duration = Duration::from_secs(10);
-/// The maximum number of VMs per network that are looked up and shown by name.
-const NAMED: usize = 100;
+/// The delay from new guest metrics to the search for their VM. XAPI links the VM to them after it has
+/// created them, and VMs that boot together share one search.
+const METRICS_DELAY: Duration = Duration::from_secs(3);
 /// How long a VM's record is cached, since the VM may be renamed.
 const CACHED_FOR: Duration = Duration::from_secs(600);
 
@@ -37,50 +38,67 @@ pub(crate) struct GuestTracker {
     known: Guests,
     /// When each network with our key was seen for the first time in this session.
     appeared: BTreeMap<ObjectRef, Instant>,
-    /// The VMs to look up, each with the time of the last attempt.
-    looked_up: BTreeMap<ObjectRef, Option<Instant>>,
+    /// When each VM is looked up next.
+    due: BTreeMap<ObjectRef, Instant>,
+    /// The guest metrics at the last update.
+    metrics: BTreeSet<ObjectRef>,
 }
 
 impl GuestTracker {
     /// Updates the networks and VMs from the current records.
     pub(crate) fn update(&mut self, records: &Records, now: Instant) -> &Guests {
         let ours = records.networks.iter().filter(|(_, it)| it.other_config.contains_key(POOL_NETWORK_KEY));
-        let mut vms: BTreeMap<&ObjectRef, BTreeSet<&ObjectRef>> =
-            ours.map(|(network, _)| (network, BTreeSet::new())).collect();
-        self.appeared.retain(|network, _| vms.contains_key(network));
-        for network in vms.keys() {
+        let ours: BTreeSet<&ObjectRef> = ours.map(|(network, _)| network).collect();
+        self.appeared.retain(|network, _| ours.contains(network));
+        for network in &ours {
             self.appeared.entry((*network).clone()).or_insert(now);
         }
         let new = self.appeared.iter().filter(|(_, at)| now < **at + NEW_FOR);
         self.known.new_networks = new.map(|(network, _)| network.clone()).collect();
 
-        for vif in records.vifs.values() {
-            let on = vif.network.as_ref().and_then(|network| vms.get_mut(network));
-            if let (Some(on), Some(vm)) = (on.filter(|on| on.len() < NAMED), &vif.vm) {
-                on.insert(vm);
-            }
-        }
-        let vms: BTreeSet<&ObjectRef> = vms.into_values().flatten().collect();
+        let vifs =
+            records.vifs.values().filter(|vif| vif.network.as_ref().is_some_and(|it| ours.contains(it)));
+        let vms: BTreeSet<&ObjectRef> = vifs.clone().filter_map(|vif| vif.vm.as_ref()).collect();
         self.known.vms.retain(|vm, _| vms.contains(vm));
-        self.looked_up.retain(|vm, _| vms.contains(vm));
+        self.due.retain(|vm, _| vms.contains(vm));
         for vm in vms {
-            self.looked_up.entry(vm.clone()).or_default();
+            self.due.entry(vm.clone()).or_insert(now);
+        }
+        if records.guest_metrics.keys().any(|metrics| !self.metrics.contains(metrics)) {
+            self.metrics = records.guest_metrics.keys().cloned().collect();
+            self.search_metrics(vifs.filter(|vif| vif.is_attached).filter_map(|vif| vif.vm.as_ref()), now);
         }
         &self.known
     }
 
+    /// Guest metrics do not name their VM, so each running VM without any is looked up again.
+    fn search_metrics<'a>(&mut self, running: impl Iterator<Item = &'a ObjectRef>, now: Instant) {
+        for vm in running {
+            let metrics = self.known.vms.get(vm).and_then(|known| known.guest_metrics.as_ref());
+            if metrics.is_none_or(|metrics| !self.metrics.contains(metrics))
+                && let Some(due) = self.due.get_mut(vm)
+            {
+                *due = (*due).min(now + METRICS_DELAY);
+            }
+        }
+    }
+
+    /// When the next lookup is due.
+    pub(crate) fn next_at(&self) -> Option<Instant> {
+        self.due.values().min().copied()
+    }
+
     /// Returns the next VM that is due for a lookup, and records the attempt.
     pub(crate) fn next(&mut self, now: Instant) -> Option<ObjectRef> {
-        let is_due = |looked_up: &Option<Instant>| looked_up.is_none_or(|at| at + CACHED_FOR <= now);
-        let (vm, looked_up) = self.looked_up.iter_mut().find(|(_, looked_up)| is_due(looked_up))?;
-        *looked_up = Some(now);
+        let (vm, due) = self.due.iter_mut().filter(|(_, due)| **due <= now).min_by_key(|(_, due)| **due)?;
+        *due = now + CACHED_FOR;
         Some(vm.clone())
     }
 
     /// Stores the result of a lookup; `None` if the VM no longer exists.
     pub(crate) fn learn(&mut self, vm: ObjectRef, record: Option<VmRecord>) {
         match record {
-            Some(record) if self.looked_up.contains_key(&vm) => drop(self.known.vms.insert(vm, record)),
+            Some(record) if self.due.contains_key(&vm) => drop(self.known.vms.insert(vm, record)),
             Some(_) | None => drop(self.known.vms.remove(&vm)),
         }
     }
@@ -113,7 +131,7 @@ mod tests {
         records.put(Class::Network, reference("ours"), &ours);
         records.put(Class::Network, reference("theirs"), &json!({}));
         for (index, (vm, network)) in vifs.iter().enumerate() {
-            let vif = json!({ "VM": vm, "network": network });
+            let vif = json!({ "VM": vm, "network": network, "currently_attached": true });
             records.put(Class::Vif, reference(&format!("vif{index}")), &vif);
         }
         records
@@ -126,7 +144,7 @@ mod tests {
         tracker.update(&both, now);
         assert_eq!(tracker.next(now), Some(reference("web")));
         assert_eq!(tracker.next(now), None);
-        let record = VmRecord { uuid: None, label: "web".into(), kind: VmKind::Vm };
+        let record = VmRecord { uuid: None, label: "web".into(), kind: VmKind::Vm, guest_metrics: None };
         tracker.learn(reference("web"), Some(record.clone()));
         assert_eq!(tracker.update(&both, now).vms, BTreeMap::from([(reference("web"), record.clone())]));
         assert_eq!(tracker.next(now + CACHED_FOR), Some(reference("web")), "it may have another name");
@@ -137,12 +155,25 @@ mod tests {
     }
 
     #[test]
-    fn as_many_vms_are_looked_up_as_are_named() {
+    fn new_guest_metrics_cause_a_lookup_of_the_vms_that_have_none() {
         let (mut tracker, now) = (GuestTracker::default(), Instant::now());
-        let names: Vec<String> = (0..2 * NAMED).map(|number| format!("vm{number}")).collect();
-        let vifs: Vec<(&str, &str)> = names.iter().map(|name| (name.as_str(), "ours")).collect();
-        tracker.update(&records(&vifs), now);
-        assert_eq!(std::iter::from_fn(|| tracker.next(now)).count(), NAMED);
+        let mut records = records(&[("web", "ours"), ("db", "ours")]);
+        records.put(Class::GuestMetrics, reference("of db"), &json!({}));
+        tracker.update(&records, now);
+        while let Some(vm) = tracker.next(now) {
+            let guest_metrics = Some(reference(&format!("of {}", vm.0)));
+            tracker.learn(
+                vm,
+                Some(VmRecord { uuid: None, label: String::new(), kind: VmKind::Vm, guest_metrics }),
+            );
+        }
+        tracker.update(&records, now);
+        assert_eq!(tracker.next_at(), Some(now + CACHED_FOR));
+
+        records.put(Class::GuestMetrics, reference("new"), &json!({}));
+        tracker.update(&records, now);
+        let due: Vec<ObjectRef> = std::iter::from_fn(|| tracker.next(now + METRICS_DELAY)).collect();
+        assert_eq!(due, [reference("web")]);
     }
 
     #[test]

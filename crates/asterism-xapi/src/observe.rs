@@ -114,16 +114,20 @@ fn vms<'a>(
     let mut by_network: BTreeMap<&ObjectRef, BTreeMap<ObjectRef, ObservedVm>> = BTreeMap::new();
     for vif in records.vifs.values() {
         let (Some(network), Some(vm)) = (&vif.network, &vif.vm) else { continue };
-        let observed = by_network.entry(network).or_default().entry(vm.clone()).or_insert_with(|| {
-            let known = guests.vms.get(vm);
-            ObservedVm {
+        let known = guests.vms.get(vm);
+        let observed =
+            by_network.entry(network).or_default().entry(vm.clone()).or_insert_with(|| ObservedVm {
                 uuid: known.and_then(|known| known.uuid),
                 label: known.map(|known| known.label.clone()).unwrap_or_default(),
                 kind: known.map(|known| known.kind).unwrap_or_default(),
                 is_plugged: false,
-            }
-        });
+                addresses: BTreeMap::new(),
+            });
         observed.is_plugged |= vif.is_attached;
+        let metrics = known.and_then(|known| records.guest_metrics.get(known.guest_metrics.as_ref()?));
+        if let Some(addresses) = metrics.and_then(|metrics| metrics.addresses.get(&vif.device?)) {
+            observed.addresses.insert(vif.mac.clone(), addresses.clone());
+        }
     }
     by_network
 }

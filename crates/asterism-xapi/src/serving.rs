@@ -113,6 +113,10 @@ impl<'a> Serving<'a> {
                     self.republish();
                     Ok(())
                 }
+                () = passed(self.guests.next_at()), if !self.is_looking_up_vm => {
+                    self.look_up_next_vm();
+                    Ok(())
+                }
                 () = passed(self.guests.changes_at()) => {
                     self.publish_if_changed();
                     Ok(())
@@ -135,7 +139,6 @@ impl<'a> Serving<'a> {
             self.learn();
             self.publish_if_changed();
         }
-        self.look_up_next_vm();
         Ok(())
     }
 

@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn the_whole_table_can_be_read() {
         let names: Vec<&str> = classes().iter().map(|class| class.name.as_str()).collect();
-        assert_eq!(names.len(), 16);
+        assert_eq!(names.len(), 17);
         assert!(names.contains(&"SDN_controller") && names.contains(&"tunnel"));
     }
 

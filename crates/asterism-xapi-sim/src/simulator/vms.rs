@@ -41,6 +41,21 @@ impl Simulator {
         })
     }
 
+    /// Sets `VM_guest_metrics.networks` as guest tools do, such as `("0/ipv4/0", "192.168.7.1")`. The first
+    /// report creates the VM's guest metrics.
+    pub fn report_addresses(&self, name: &str, networks: &[(&str, &str)]) {
+        let vm = self.vm(name);
+        let networks = networks.iter().map(|(key, address)| ((*key).to_owned(), Value::text(*address)));
+        self.edit(|database| {
+            let mut metrics = database.text("VM", &vm, "guest_metrics").to_owned();
+            if !database.has("VM_guest_metrics", &metrics) {
+                metrics = database.create("VM_guest_metrics", []);
+                database.set("VM", &vm, "guest_metrics", Value::text(&metrics));
+            }
+            database.set("VM_guest_metrics", &metrics, "networks", Value::Map(networks.collect()));
+        });
+    }
+
     /// Deletes a VM and its VIFs in any power state.
     pub fn destroy_vm(&self, name: &str) {
         let vm = self.vm(name);

@@ -8,6 +8,7 @@
 
 mod certificate;
 mod fields;
+mod guest_metrics;
 mod host;
 mod network;
 mod pif;
@@ -22,6 +23,7 @@ use serde_json::Value;
 
 pub use certificate::{CertificateKind, CertificateRecord};
 pub use fields::Fields;
+pub use guest_metrics::GuestMetricsRecord;
 pub use host::{HostMetricsRecord, HostRecord};
 pub use network::{NetworkRecord, VifRecord};
 pub use pif::PifRecord;
@@ -42,6 +44,7 @@ pub enum Class {
     Pif,
     Tunnel,
     Vif,
+    GuestMetrics,
     SdnController,
     Certificate,
 }
@@ -56,6 +59,7 @@ pub struct Records {
     pub pifs: Table<PifRecord>,
     pub tunnels: Table<TunnelRecord>,
     pub vifs: Table<VifRecord>,
+    pub guest_metrics: Table<GuestMetricsRecord>,
     pub sdn_controllers: Table<SdnControllerRecord>,
     pub certificates: Table<CertificateRecord>,
 }
@@ -74,7 +78,7 @@ pub trait Record {
 }
 
 impl Class {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Pool,
         Self::Host,
         Self::HostMetrics,
@@ -82,6 +86,7 @@ impl Class {
         Self::Pif,
         Self::Tunnel,
         Self::Vif,
+        Self::GuestMetrics,
         Self::SdnController,
         Self::Certificate,
     ];
@@ -96,6 +101,7 @@ impl Class {
             Self::Pif => "pif",
             Self::Tunnel => "tunnel",
             Self::Vif => "vif",
+            Self::GuestMetrics => "vm_guest_metrics",
             Self::SdnController => "sdn_controller",
             Self::Certificate => "certificate",
         }
@@ -115,6 +121,7 @@ impl Class {
             Self::Pif => "PIF.get_all_records",
             Self::Tunnel => "tunnel.get_all_records",
             Self::Vif => "VIF.get_all_records",
+            Self::GuestMetrics => "VM_guest_metrics.get_all_records",
             Self::SdnController => "SDN_controller.get_all_records",
             Self::Certificate => "Certificate.get_all_records",
         }
@@ -133,6 +140,7 @@ impl Records {
             Class::Pif => drop(self.pifs.insert(object, Record::read(&fields))),
             Class::Tunnel => drop(self.tunnels.insert(object, Record::read(&fields))),
             Class::Vif => drop(self.vifs.insert(object, Record::read(&fields))),
+            Class::GuestMetrics => drop(self.guest_metrics.insert(object, Record::read(&fields))),
             Class::SdnController => drop(self.sdn_controllers.insert(object, Record::read(&fields))),
             Class::Certificate => drop(self.certificates.insert(object, Record::read(&fields))),
         }
@@ -148,6 +156,7 @@ impl Records {
             Class::Pif => drop(self.pifs.remove(object)),
             Class::Tunnel => drop(self.tunnels.remove(object)),
             Class::Vif => drop(self.vifs.remove(object)),
+            Class::GuestMetrics => drop(self.guest_metrics.remove(object)),
             Class::SdnController => drop(self.sdn_controllers.remove(object)),
             Class::Certificate => drop(self.certificates.remove(object)),
         }
@@ -173,6 +182,7 @@ impl Records {
             Class::Pif => self.pifs.clear(),
             Class::Tunnel => self.tunnels.clear(),
             Class::Vif => self.vifs.clear(),
+            Class::GuestMetrics => self.guest_metrics.clear(),
             Class::SdnController => self.sdn_controllers.clear(),
             Class::Certificate => self.certificates.clear(),
         }
@@ -187,6 +197,7 @@ impl Records {
             Class::Pif => self.pifs.len(),
             Class::Tunnel => self.tunnels.len(),
             Class::Vif => self.vifs.len(),
+            Class::GuestMetrics => self.guest_metrics.len(),
             Class::SdnController => self.sdn_controllers.len(),
             Class::Certificate => self.certificates.len(),
         }

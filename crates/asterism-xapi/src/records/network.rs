@@ -36,6 +36,10 @@ pub struct VifRecord {
     pub vm: Option<ObjectRef>,
     pub network: Option<ObjectRef>,
     pub is_attached: bool,
+    /// The number of the interface in its VM.
+    pub device: Option<u8>,
+    /// In lower case.
+    pub mac: String,
 }
 
 impl Record for VifRecord {
@@ -44,6 +48,8 @@ impl Record for VifRecord {
             vm: fields.reference("VM"),
             network: fields.reference("network"),
             is_attached: fields.flag("currently_attached", false),
+            device: fields.text("device").parse().ok(),
+            mac: fields.text("MAC").to_ascii_lowercase(),
         }
     }
 }

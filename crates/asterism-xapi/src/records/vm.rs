@@ -1,6 +1,6 @@
 //! Class `VM`, with the fields that operators see. VMs are looked up one by one, not watched.
 
-use asterism_model::{VmKind, XapiUuid};
+use asterism_model::{ObjectRef, VmKind, XapiUuid};
 
 use super::{Fields, Record};
 use crate::failure::sanitized;
@@ -11,6 +11,7 @@ pub struct VmRecord {
     /// Shortened to one line.
     pub label: String,
     pub kind: VmKind,
+    pub guest_metrics: Option<ObjectRef>,
 }
 
 impl Record for VmRecord {
@@ -21,6 +22,11 @@ impl Record for VmRecord {
             (false, true) => VmKind::Template,
             (false, false) => VmKind::Vm,
         };
-        Self { uuid: fields.uuid(), label: sanitized(fields.text("name_label")), kind }
+        Self {
+            uuid: fields.uuid(),
+            label: sanitized(fields.text("name_label")),
+            kind,
+            guest_metrics: fields.reference("guest_metrics"),
+        }
     }
 }

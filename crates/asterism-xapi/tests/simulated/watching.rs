@@ -110,3 +110,23 @@ async fn vms_on_our_networks_are_known_by_name_whether_they_run_or_not() {
     let known = BTreeSet::from([("db".to_owned(), false), ("web".to_owned(), true)]);
     picture_where(&session, "both by name", |picture| vms(picture) == known).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn guest_addresses_follow_the_reports_of_the_guest_tools() {
+    let simulator = start(spec(1));
+    let (session, _) = with_network(&simulator, &config(&simulator, &["h1"])).await;
+    simulator.create_vm("web", &[TRANSPORT, "net1"]);
+    simulator.start_vm("web", "h1").unwrap();
+    let has = |picture: &PoolPicture, addresses: &[&str]| {
+        let mut vms = picture.observed.networks.values().flat_map(|network| network.vms.values());
+        vms.any(|vm| {
+            let reported: Vec<String> = vm.addresses.values().flatten().map(ToString::to_string).collect();
+            vm.label == "web" && reported == addresses
+        })
+    };
+    picture_where(&session, "no address", |picture| has(picture, &[])).await;
+    for address in ["192.168.7.1", "192.168.7.2"] {
+        simulator.report_addresses("web", &[("0/ipv4/0", "10.0.0.1"), ("1/ipv4/0", address)]);
+        picture_where(&session, address, |picture| has(picture, &[address])).await;
+    }
+}

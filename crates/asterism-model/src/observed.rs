@@ -163,6 +163,12 @@ pub struct ObservedGuest {
     /// `Port.protected`: no frames pass to other protected ports, among them our uplinks.
     #[serde(default)]
     pub is_protected: bool,
+    /// `Interface.link_state`; `None` if the switch does not report it.
+    #[serde(default)]
+    pub is_link_up: Option<bool>,
+    /// `Interface.error`: why the switch could not open the device.
+    #[serde(default)]
+    pub error: Option<String>,
 }
 
 /// Schema: `Port`, one of ours.

@@ -22,6 +22,7 @@ pub fn guest(port: &Row, interface: &Row, owner: BridgeOwner) -> Option<(String,
     let text = |written: &str, named: Option<&str>| {
         named.filter(|_| written.is_empty()).unwrap_or(written).to_owned()
     };
+    let reported = |column| Some(interface.text(column)).filter(|text| !text.is_empty());
     let guest = ObservedGuest {
         mtu: mtu(interface, owner),
         mac: of(&[MAC_KEY]).to_ascii_lowercase(),
@@ -30,6 +31,8 @@ pub fn guest(port: &Row, interface: &Row, owner: BridgeOwner) -> Option<(String,
         // VLAN 0 is none.
         vlan: port.integer("tag").and_then(|tag| u16::try_from(tag).ok()).filter(|tag| *tag != 0),
         is_protected: port.boolean("protected"),
+        is_link_up: reported("link_state").map(|state| state == "up"),
+        error: reported("error").map(str::to_owned),
     };
     let is_plugged = KINDS.contains(&interface.text("type")) || !guest.vm.is_empty();
     is_plugged.then(|| (name.to_owned(), guest))
@@ -43,10 +46,10 @@ fn mtu(interface: &Row, owner: BridgeOwner) -> Option<u16> {
     Some(u16::try_from(mtu).unwrap_or(u16::MAX))
 }
 
-/// The VM's number and its interface in a name that Proxmox VE gives: `tap100i0`, or `fwpr100p0` behind its
-/// firewall.
+/// The VM's number and its interface in a name that Proxmox VE gives: `tap100i0`, `veth100i0` for a
+/// container, and `fwln100o0` or `fwpr100p0` behind its firewall.
 fn by_proxmox(name: &str) -> Option<(&str, &str)> {
-    let numbers = [("tap", 'i'), ("fwpr", 'p')]
+    let numbers = [("tap", 'i'), ("veth", 'i'), ("fwln", 'o'), ("fwpr", 'p')]
         .into_iter()
         .find_map(|(prefix, middle)| name.strip_prefix(prefix).and_then(|rest| rest.split_once(middle)));
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -61,6 +64,8 @@ mod tests {
     fn names_of_proxmox_tell_the_vm() {
         assert_eq!(by_proxmox("tap100i0"), Some(("100", "0")));
         assert_eq!(by_proxmox("fwpr7p12"), Some(("7", "12")));
+        assert_eq!(by_proxmox("fwln100o1"), Some(("100", "1")));
+        assert_eq!(by_proxmox("veth101i0"), Some(("101", "0")));
         for other in ["tap1.0", "tapi0", "tap100i", "vif1.0", "fwln100i0", "tap12345678-9a", "tap1i2i3"] {
             assert_eq!(by_proxmox(other), None, "{other}");
         }

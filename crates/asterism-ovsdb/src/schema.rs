@@ -51,7 +51,7 @@ impl Table {
             Self::OpenVswitch => &["cur_cfg", "next_cfg", "other_config", "ovs_version"],
             Self::Bridge => &["controller", "fail_mode"],
             Self::Port => &["bond_active_slave", "bond_mode", "lacp", "other_config", "protected", "tag"],
-            Self::Interface => &["error", "mac_in_use", "mtu", "mtu_request"],
+            Self::Interface => &["error", "link_state", "mac_in_use", "mtu", "mtu_request"],
         }
     }
 }

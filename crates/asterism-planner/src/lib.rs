@@ -32,6 +32,7 @@ pub mod target;
 mod testing;
 pub mod tick;
 pub mod verify;
+pub mod vms;
 pub mod vni;
 pub mod whatif;
 

@@ -69,6 +69,8 @@ pub struct Problem {
     pub text: String,
     /// What to do, if the kind alone does not say it; else empty.
     pub remedy: String,
+    /// The VM ports on `host` that it is limited to; empty if it concerns all.
+    pub ports: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,6 +121,8 @@ pub enum Kind {
     Moving,
     /// The host's Open vSwitch is older than the supported versions.
     OldSwitch,
+    /// Several ports have one MAC address; see [`crate::vms::DuplicateMac`].
+    DuplicateMac,
 }
 
 /// Checks one network, or all.
@@ -171,8 +175,7 @@ impl Inspector<'_> {
     }
 
     fn report_with(&mut self, severity: Severity, kind: Kind, place: Place, text: String, remedy: String) {
-        let Place { network, pool, host, peer } = place;
-        self.found.problems.push(Problem { severity, network, host, peer, kind, pool, text, remedy });
+        self.found.problems.push(place.problem(severity, kind, text, remedy));
     }
 
     fn label(&self, host: HostId) -> String {
@@ -341,6 +344,11 @@ struct Place {
 }
 
 impl Place {
+    fn problem(self, severity: Severity, kind: Kind, text: String, remedy: String) -> Problem {
+        let Self { network, pool, host, peer } = self;
+        Problem { severity, network, host, peer, kind, pool, text, remedy, ports: Vec::new() }
+    }
+
     fn host(host: HostId) -> Self {
         Self { network: None, pool: None, host: Some(host), peer: None }
     }

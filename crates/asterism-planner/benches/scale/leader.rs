@@ -50,6 +50,13 @@ pub fn report(sizes: &[(usize, usize)], resilience: Resilience) {
     }
 }
 
+/// A reconciler that has taken over all hosts, and its time.
+pub fn at_rest(state: NetworkState) -> (Reconciler, Tick) {
+    let mut play = Play::new(state);
+    play.run();
+    (play.reconciler, play.now)
+}
+
 /// What was done, and how long the reconciler took for it.
 #[derive(Default)]
 struct Tally {

@@ -13,6 +13,7 @@ mod leader;
 mod memory;
 mod plans;
 mod setup;
+mod vms;
 
 use std::time::{Duration, Instant};
 
@@ -25,10 +26,13 @@ fn main() {
         let mut of_them = words.iter().filter(|word| all.contains(&word.as_str())).peekable();
         of_them.peek().is_none() || of_them.any(|word| word == name)
     };
-    let has_table = |name: &str| is_wanted(name, &["memory", "plans", "death", "leader"]);
+    let has_table = |name: &str| is_wanted(name, &["memory", "plans", "death", "leader", "vms"]);
     // First, while the process has nothing that was freed before.
     if has_table("memory") {
         memory::report();
+    }
+    if has_table("vms") {
+        vms::report();
     }
     let resiliences = [Resilience::Single, Resilience::Dual];
     for resilience in resiliences.into_iter().filter(|it| is_wanted(&it.to_string(), &["single", "dual"])) {

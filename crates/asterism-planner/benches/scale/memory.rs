@@ -53,7 +53,7 @@ fn row(what: &str, count: usize, before: &Weight, after: &Weight) {
 }
 
 /// `VmRSS` (proc(5)).
-fn resident() -> usize {
+pub fn resident() -> usize {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse::<usize>().ok());

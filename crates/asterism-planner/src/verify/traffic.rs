@@ -4,7 +4,7 @@ use asterism_model::{
     ForeignTunnel, HostId, ObservedBridge, ObservedHost, ObservedInterface, PrivateNetwork,
 };
 
-use super::{Inspector, Kind, Place, Severity};
+use super::{Inspector, Kind, Place, Problem, Severity};
 use crate::vni;
 
 /// Ports that are named in a sentence.
@@ -93,6 +93,13 @@ impl Inspector<'_> {
         }
     }
 
+    fn report_ports(&mut self, ports: &[&str], place: Place, text: String, remedy: String) {
+        let problem = place.problem(Severity::Degraded, Kind::FramesLost, text, remedy);
+        self.found
+            .problems
+            .push(Problem { ports: ports.iter().map(|&port| port.into()).collect(), ..problem });
+    }
+
     /// A switch forwards nothing from one protected port to another, and uplinks are protected.
     fn inspect_protected(&mut self, label: &str, bridge: &ObservedBridge, place: Place) {
         if !bridge.ports.values().any(|port| port.is_protected == Some(true)) {
@@ -104,7 +111,7 @@ impl Inspector<'_> {
             let text =
                 format!("`protected=true` keeps frames of {} from the host's uplink", named(&ports, label));
             let remedy = format!("run `ovs-vsctl set port PORT protected=false` on {label}");
-            self.report_with(Severity::Degraded, Kind::FramesLost, place, text, remedy);
+            self.report_ports(&ports, place, text, remedy);
         }
     }
 
@@ -131,7 +138,7 @@ impl Inspector<'_> {
                 network.mtu, network.name
             );
             let place = Place::host(host).in_network(network.id);
-            self.report_with(Severity::Degraded, Kind::FramesLost, place, text, remedy);
+            self.report_ports(&ports, place, text, remedy);
         }
     }
 }

@@ -390,3 +390,4 @@ fn one_network_of_several_is_looked_at_alone() {
 }
 
 mod traffic;
+mod vms;

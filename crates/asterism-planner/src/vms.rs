@@ -1,0 +1,129 @@
+//! The VM inventory: the ports on networks' bridges, with names and addresses from XCP-ng pools.
+//!
+//! Queries read the pictures that the leader has anyway. Nothing here is replicated, and no plan depends on
+//! it.
+
+mod event;
+mod tracker;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use asterism_model::{HostId, NetworkId, ObservedBridge, ObservedGuest, ObservedPool, ObservedVm, XapiUuid};
+
+use crate::LaneStatus;
+
+pub use event::{DuplicateMac, VmChange, VmEvent};
+pub use tracker::{MAX_GAP, MAX_MIGRATION, VmTracker};
+
+/// An interface of a VM on a network.
+#[derive(Debug, Clone, Copy)]
+pub struct VmPort<'a> {
+    pub network: NetworkId,
+    pub host: HostId,
+    pub port: &'a str,
+    pub guest: &'a ObservedGuest,
+}
+
+impl<'a> VmPort<'a> {
+    /// Equal for the ports of one VM on one host. A port without a VM id counts as a VM.
+    pub fn owner(&self) -> (HostId, &'a str) {
+        (self.host, if self.guest.vm.is_empty() { self.port } else { &self.guest.vm })
+    }
+}
+
+/// The VM ports of a host; none if it does not answer.
+pub fn ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
+    let picture = lane.picture.iter().filter(|_| lane.evidence.answers());
+    picture.flat_map(|picture| picture.bridges.values()).flat_map(|bridge| bridge_ports(lane.host, bridge))
+}
+
+/// XCP-ng plugs two devices for one interface: `vif1.0`, and the emulated `tap1.0` until the VM has loaded
+/// its drivers. Only one is returned: the `vif`, unless only the `tap` has a link.
+fn bridge_ports(host: HostId, bridge: &ObservedBridge) -> impl Iterator<Item = VmPort<'_>> {
+    bridge.guests.iter().filter_map(move |(port, guest)| {
+        let twin = |own: &str, other: &str| {
+            let twin = bridge.guests.get(&[other, port.strip_prefix(own)?].concat())?;
+            (!guest.interface.is_empty() && twin.interface == guest.interface).then_some(twin)
+        };
+        let uses_tap = |vif: &ObservedGuest, tap: &ObservedGuest| {
+            vif.is_link_up == Some(false) && tap.is_link_up == Some(true)
+        };
+        let is_unused = twin("vif", "tap").is_some_and(|tap| uses_tap(guest, tap))
+            || twin("tap", "vif").is_some_and(|vif| !uses_tap(vif, guest));
+        (!is_unused).then_some(VmPort { network: bridge.network?, host, port, guest })
+    })
+}
+
+/// The names and addresses of VMs in XCP-ng pools.
+#[derive(Debug, Default)]
+pub struct Directory<'a> {
+    /// A VM has one record for each of its networks.
+    vms: BTreeMap<XapiUuid, Vec<&'a ObservedVm>>,
+}
+
+impl<'a> Directory<'a> {
+    pub fn of(pools: impl IntoIterator<Item = &'a ObservedPool>) -> Self {
+        let mut directory = Self::default();
+        let networks = pools.into_iter().flat_map(|pool| pool.networks.values());
+        for vm in networks.flat_map(|network| network.vms.values()) {
+            if let Some(uuid) = vm.uuid {
+                directory.vms.entry(uuid).or_default().push(vm);
+            }
+        }
+        directory
+    }
+
+    /// The name of the VM with this id.
+    pub fn name(&self, vm: &str) -> Option<&'a str> {
+        self.records(vm).iter().map(|vm| vm.label.as_str()).find(|name| !name.is_empty())
+    }
+
+    /// The addresses that the guest tools report for an interface.
+    pub fn addresses(&self, guest: &ObservedGuest) -> Option<&'a BTreeSet<IpAddr>> {
+        self.records(&guest.vm).iter().find_map(|vm| vm.addresses.get(&guest.mac))
+    }
+
+    /// A filter for the ports that have `text` as name, id, MAC address, IP address or port name.
+    pub fn search<'s>(&'s self, text: &'s str) -> impl Fn(&VmPort<'_>) -> bool + 's {
+        let (mac, address) = (text.replace('-', ":").to_ascii_lowercase(), text.parse::<IpAddr>().ok());
+        move |VmPort { port, guest, .. }| {
+            let has_address = |address| self.addresses(guest).is_some_and(|all| all.contains(&address));
+            !text.is_empty()
+                && (*port == text
+                    || guest.mac == mac
+                    || [&guest.vm, &guest.interface].iter().any(|id| id.eq_ignore_ascii_case(text))
+                    || address.is_some_and(has_address)
+                    || self.name(&guest.vm) == Some(text))
+        }
+    }
+
+    fn records(&self, vm: &str) -> &[&'a ObservedVm] {
+        vm.parse().ok().and_then(|uuid: XapiUuid| self.vms.get(&uuid)).map_or(&[], Vec::as_slice)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_is_found_by_each_of_its_identifiers() {
+        let (uuid, mac) = ("00000000-0000-0000-0000-00000000005c", "0a:00:00:00:00:01");
+        let addresses = [(mac, "fd00::1"), ("0a:00:00:00:00:02", "10.0.0.2")];
+        let addresses =
+            addresses.map(|(mac, address)| (mac.into(), [address.parse().unwrap()].into())).into();
+        let vm = ObservedVm { label: "web".into(), addresses, ..ObservedVm::default() };
+        let directory = Directory { vms: [(uuid.parse().unwrap(), vec![&vm])].into() };
+        let guest = ObservedGuest { mac: mac.into(), vm: uuid.into(), ..ObservedGuest::default() };
+        let port = VmPort { network: NetworkId(1), host: HostId(1), port: "vif1.0", guest: &guest };
+        for text in ["vif1.0", "0A-00-00-00-00-01", mac, &uuid.to_uppercase(), "web", "FD00:0::1"] {
+            assert!(directory.search(text)(&port), "{text}");
+        }
+        for text in ["we", "Web", "", "10.0.0.2"] {
+            assert!(!directory.search(text)(&port), "{text}");
+        }
+    }
+}

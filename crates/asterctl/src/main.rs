@@ -16,7 +16,6 @@ mod exit;
 mod output;
 mod remarks;
 mod top;
-mod trace;
 mod wait;
 
 use std::process::ExitCode;

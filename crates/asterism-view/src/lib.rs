@@ -6,4 +6,5 @@
 
 pub mod health;
 pub mod output;
+pub mod trace;
 pub mod view;

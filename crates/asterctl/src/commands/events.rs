@@ -14,7 +14,7 @@ use crate::{
 /// List cluster events, oldest first.
 ///
 /// Events are elections with their causes, and changes of hosts, networks and leaders. The cluster keeps the
-/// last 1000. With --output json each line is one document.
+/// last 1000. With --output json each line is one document. For VMs see `asterctl vm events`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -57,7 +57,7 @@ impl Events {
     }
 }
 
-fn render(format: Format, event: &EventView) -> Result<String> {
+pub(super) fn render(format: Format, event: &EventView) -> Result<String> {
     let document = Document::one(EventView::KIND, None, event);
     match format {
         Format::Table => Ok(event.text()),

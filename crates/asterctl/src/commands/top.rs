@@ -24,12 +24,12 @@ use crate::{
     top::{KeyAction, Screen, Tab, frame, poller::Poller},
 };
 
-/// Show replicas, alarms, networks, hosts and events live.
+/// Show replicas, alarms, networks, hosts, events and VMs live.
 ///
 /// Works with any replica. Loads only the open tab, and over a slow link less often than --every. Problems
 /// are coloured, unless NO_COLOR is set.
 ///
-/// Keys: Tab or 1 to 4 select a tab; arrows, PgUp, PgDn, Home and End move; s sorts by the next column; r
+/// Keys: Tab or 1 to 5 select a tab; arrows, PgUp, PgDn, Home and End move; s sorts by the next column; r
 /// reverses the order; / filters (Enter keeps the filter, Esc clears it); q quits.
 #[derive(Debug, Args)]
 #[command(after_help = "\

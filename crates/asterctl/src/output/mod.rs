@@ -1,6 +1,6 @@
 //! The output options, and the two functions that print.
 
-pub mod libvirt;
+pub mod attach;
 
 use std::io::{self, Write};
 
@@ -26,6 +26,10 @@ pub enum NetworkFormat {
     Yaml,
     /// A definition for `virsh net-define`
     Libvirt,
+    /// The command that attaches a VM of Proxmox VE
+    Proxmox,
+    /// The commands that attach any device
+    OvsVsctl,
 }
 
 /// The output formats of `topology`.

@@ -21,10 +21,12 @@ pub enum Tab {
     Hosts,
     /// Newest first
     Events,
+    /// Interfaces of running VMs
+    Vms,
 }
 
 impl Tab {
-    pub const ALL: [Self; 4] = [Self::Cluster, Self::Networks, Self::Hosts, Self::Events];
+    pub const ALL: [Self; 5] = [Self::Cluster, Self::Networks, Self::Hosts, Self::Events, Self::Vms];
 
     pub fn title(self) -> &'static str {
         match self {
@@ -32,6 +34,7 @@ impl Tab {
             Self::Networks => "Networks",
             Self::Hosts => "Hosts",
             Self::Events => "Events",
+            Self::Vms => "VMs",
         }
     }
 

@@ -15,7 +15,7 @@ use crate::{
     view::cluster::{ClusterView, REPLICA_SUMMARY},
 };
 
-const KEYS: &str = "q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter";
+const KEYS: &str = "q quit  Tab 1-5 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter";
 /// Spaces between columns.
 const GAP: u16 = 2;
 /// From this age on, the age of the data is shown: the client may still be retrying an unreachable cluster.

@@ -15,7 +15,7 @@ use tokio::{
 use super::{Answer, Page, Tab};
 use crate::{
     health::{Facts, Severity, examine},
-    view::{cluster::ClusterView, event::EventView, host::HostView, network::NetworkView},
+    view::{cluster::ClusterView, event::EventView, host::HostView, network::NetworkView, vm::VmView},
 };
 
 /// The number of events that the cluster keeps.
@@ -84,6 +84,12 @@ impl Poller {
             Tab::Hosts => {
                 let request = v1::ListHostsRequest { consistency, pool: None, host: None };
                 Page::of(self.client.call(request).await?.hosts.into_iter().map(HostView::from))
+            }
+            // Only a leader knows the VMs.
+            Tab::Vms if consistency == i32::from(v1::Consistency::Stale) => Page::default(),
+            Tab::Vms => {
+                let answer = self.client.call(v1::ListVmsRequest::default()).await?;
+                Page::of(answer.interfaces.into_iter().map(VmView::from))
             }
             Tab::Events => {
                 self.fetch_events(consistency).await?;

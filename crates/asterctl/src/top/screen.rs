@@ -83,7 +83,7 @@ impl Screen {
             KeyCode::Char('q') => return KeyAction::Quit,
             KeyCode::Tab => self.select_tab((self.tab.index() + 1) % Tab::ALL.len()),
             KeyCode::BackTab => self.select_tab((self.tab.index() + Tab::ALL.len() - 1) % Tab::ALL.len()),
-            KeyCode::Char(digit @ '1'..='4') => self.select_tab(digit as usize - '1' as usize),
+            KeyCode::Char(digit @ '1'..='5') => self.select_tab(digit as usize - '1' as usize),
             KeyCode::Up | KeyCode::Char('k') => at.above = at.above.min(last).saturating_sub(1),
             KeyCode::Down | KeyCode::Char('j') => at.above = last.min(at.above + 1),
             KeyCode::PageUp => at.above = at.above.min(last).saturating_sub(room),

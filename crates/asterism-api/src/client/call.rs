@@ -82,6 +82,7 @@ unary! {
     ListHostsRequest => list_hosts -> ListHostsResponse, ReadOnly;
     ListNetworksRequest => list_networks -> ListNetworksResponse, ReadOnly;
     ListVmsRequest => list_vms -> ListVmsResponse, ReadOnly;
+    ListVmEventsRequest => list_vm_events -> ListVmEventsResponse, ReadOnly;
     GetTopologyRequest => get_topology -> GetTopologyResponse, ReadOnly;
     GetSettingsRequest => get_settings -> GetSettingsResponse, ReadOnly;
     GetPlanRequest => get_plan -> Plan, ReadOnly;

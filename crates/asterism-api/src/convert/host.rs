@@ -111,6 +111,8 @@ pub fn host(state: &NetworkState, host: &Host) -> v1::Host {
             .map(|obstacle| obstacle.to_string())
             .unwrap_or_default(),
         certificate: host.certificate.as_ref().map(Name::to_string),
+        vm_count: None,
+        vm_interfaces: Vec::new(),
     }
 }
 

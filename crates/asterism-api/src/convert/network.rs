@@ -163,6 +163,8 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         vms: Vec::new(),
         silent_pools: Vec::new(),
         bridges: bridges.collect(),
+        vm_count: None,
+        vm_interfaces: Vec::new(),
     }
 }
 

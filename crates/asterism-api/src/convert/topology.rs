@@ -88,6 +88,7 @@ fn member(
         health: v1::Health::Unspecified.into(),
         uplinks: v1::Uplinks::from(host.uplinks).into(),
         active_uplink: None,
+        vms: Vec::new(),
     }
 }
 

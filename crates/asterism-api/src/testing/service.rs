@@ -257,6 +257,13 @@ impl v1::Admin for Replica {
         .await
     }
 
+    async fn list_vm_events(
+        &self,
+        _request: Request<v1::ListVmEventsRequest>,
+    ) -> Result<Response<v1::ListVmEventsResponse>, Status> {
+        self.answer("list_vm_events", |_| Ok(v1::ListVmEventsResponse::default())).await
+    }
+
     async fn map_vifs(&self, _request: Request<v1::MapVifsRequest>) -> Result<Response<v1::VifMap>, Status> {
         self.answer("map_vifs", |shared| Ok(shared.lock().vif_map.clone())).await
     }

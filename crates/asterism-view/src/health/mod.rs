@@ -19,6 +19,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 pub use facts::{Facts, LeaderFacts, OwnCertificate};
+pub(crate) use networks::remedy;
 
 /// A health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, JsonSchema)]

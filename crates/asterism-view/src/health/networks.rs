@@ -58,6 +58,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::NoCenter
         | Kind::NoStandby
         | Kind::Moving
+        | Kind::DuplicateMac
         | Kind::Unspecified => Check::Networks,
     };
     let host = problem.host.as_ref().map(|host| format!("host {host}"));
@@ -75,7 +76,8 @@ fn without_name<'a>(text: &'a str, about: &str) -> &'a str {
     rest.and_then(|rest| rest.strip_prefix(": ")).unwrap_or(text)
 }
 
-fn remedy(problem: &v1::Problem) -> String {
+/// The server's remedy, or the usual one for the kind of problem.
+pub(crate) fn remedy(problem: &v1::Problem) -> String {
     let host = problem.host.as_deref().unwrap_or("POOL/HOST");
     let network = problem.network.as_deref().unwrap_or("NETWORK");
     match problem.kind() {
@@ -101,7 +103,7 @@ fn remedy(problem: &v1::Problem) -> String {
         Kind::OldSwitch => format!("upgrade Open vSwitch on {host}"),
         Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
         Kind::ComingUp | Kind::Changing | Kind::Moving => "check again in a moment".to_owned(),
-        Kind::FramesLost | Kind::LeftOut | Kind::Unspecified => String::new(),
+        Kind::FramesLost | Kind::LeftOut | Kind::DuplicateMac | Kind::Unspecified => String::new(),
     }
 }
 

@@ -45,6 +45,13 @@ pub fn names<T: AsRef<str>>(names: &[T]) -> String {
     names.iter().map(AsRef::as_ref).collect::<Vec<_>>().join(", ")
 }
 
+/// Joins the first `limit` names, and counts the others: `web, db and 7 more`.
+pub fn first_names(all: &[String], limit: usize) -> String {
+    let (shown, more) = all.split_at(all.len().min(limit));
+    let shown = one_line(&names(shown));
+    if more.is_empty() { shown } else { format!("{shown} and {} more", more.len()) }
+}
+
 /// The text on one line, or a dash if it is empty.
 pub fn or_none(text: &str) -> String {
     if text.is_empty() { NONE.to_owned() } else { one_line(text) }

@@ -4,7 +4,11 @@ use std::fmt::Write as _;
 
 use asterism_api::v1;
 
+use super::table::first_names;
 use crate::view::{time, time_short, topology::root_of, word};
+
+/// The most VMs that are named for one host.
+const NAMED_VMS: usize = 3;
 
 /// Renders one network, with a final newline.
 pub fn render(topology: &v1::Topology) -> String {
@@ -94,7 +98,7 @@ fn write_root(text: &mut String, topology: &v1::Topology, root: &str) {
         members.sort_by_key(|member| star.standby.as_ref() != Some(&member.host));
         let leaves = members.into_iter().map(|member| {
             let mark = if star.standby.as_ref() == Some(&member.host) { "☆ " } else { "" };
-            Node { line: format!("{mark}{}", leaf(topology, member)), below: Vec::new() }
+            Node { line: format!("{mark}{}{}", leaf(topology, member), vms(member)), below: Vec::new() }
         });
         if center.holder == root {
             line = center_line("★", "root", topology, star, center);
@@ -126,11 +130,11 @@ fn center_line(
     center: &v1::Choice,
 ) -> String {
     let chosen = format!("{} since {}", cause(center), time_short(&time(center.since_ms)));
-    let host = match star.members.iter().find(|member| member.host == center.holder) {
-        Some(member) => leaf(topology, member),
-        None => center.holder.clone(),
+    let (host, vms) = match star.members.iter().find(|member| member.host == center.holder) {
+        Some(member) => (leaf(topology, member), vms(member)),
+        None => (center.holder.clone(), String::new()),
     };
-    format!("{mark} {host}  {rank} of {} ({chosen})", star.pool)
+    format!("{mark} {host}  {rank} of {} ({chosen}){vms}", star.pool)
 }
 
 /// Why the center was chosen. The wording makes clear when the cause is about its predecessor.
@@ -154,6 +158,14 @@ fn leaf(topology: &v1::Topology, member: &v1::Member) -> String {
         let _ = write!(line, "  [{}]", remarks.join(", "));
     }
     line
+}
+
+fn vms(member: &v1::Member) -> String {
+    if member.vms.is_empty() {
+        String::new()
+    } else {
+        format!("  VMs: {}", first_names(&member.vms, NAMED_VMS))
+    }
 }
 
 fn remarks(topology: &v1::Topology, member: &v1::Member) -> Vec<String> {
@@ -199,6 +211,18 @@ mod tests {
 
     use super::*;
     use crate::output::fixture::{dual_pools, moving_pools, three_pools, undecided};
+
+    #[test]
+    fn the_first_vms_of_a_host_are_named_and_the_others_counted() {
+        let mut topology = three_pools();
+        topology.stars[0].members[0].vms = vec!["we\nb".into()];
+        topology.stars[0].members[1].vms = (1..=50).map(|number| format!("vm{number}")).collect();
+        let text = render(&topology);
+        assert!(
+            text.contains(")  VMs: we b\n") && text.contains("  VMs: vm1, vm2, vm3 and 47 more\n"),
+            "{text}"
+        );
+    }
 
     #[test]
     fn three_pools_make_a_star_of_stars() {

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{View, time};
+use crate::output::table::one_line;
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct EventView {
@@ -34,6 +35,6 @@ impl View for EventView {
 
     /// Uses fixed column widths, since events are streamed.
     fn text(&self) -> String {
-        format!("{}  {:>6}  {}\n", self.at, self.sequence, self.text)
+        format!("{}  {:>6}  {}\n", self.at, self.sequence, one_line(&self.text))
     }
 }

@@ -7,7 +7,13 @@ use asterism_model::OvsVersion;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, pool::XapiHostView, time, time_short, word};
+use super::{
+    View,
+    pool::XapiHostView,
+    time, time_short,
+    vm::{self, VmView},
+    word,
+};
 use crate::output::table::{counted, indent, pairs, table};
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -32,6 +38,12 @@ pub struct HostView {
     pub offices: Vec<RoleView>,
     /// The host as its pool's XAPI reports it; null in a static pool.
     pub xapi: Option<XapiHostView>,
+    /// The number of running VMs; omitted if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vm_count: Option<u32>,
+    /// Their interfaces; omitted if there are none, and in lists of hosts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub vm_interfaces: Vec<VmView>,
     /// What the leader sees; null in a stale answer.
     pub status: Option<HostStatusView>,
 }
@@ -109,6 +121,8 @@ impl From<v1::Host> for HostView {
             bfd: host.bfd.map(BfdView::from),
             offices: host.offices.into_iter().map(RoleView::from).collect(),
             xapi: host.xapi.map(XapiHostView::from),
+            vm_count: host.vm_count,
+            vm_interfaces: host.vm_interfaces.into_iter().map(VmView::from).collect(),
             status: host.status.map(HostStatusView::from),
         }
     }
@@ -304,8 +318,9 @@ impl View for HostView {
                 format!("roles:\n{}", indent(&table))
             }
         };
+        let vms = vm::section(&self.vm_interfaces, &format!("--host {}", self.name));
         match &self.status {
-            Some(status) => format!("{kept}{offices}as the leader sees it:\n{}", indent(&status.text())),
+            Some(status) => format!("{kept}{offices}as the leader sees it:\n{}{vms}", indent(&status.text())),
             None => kept + &offices,
         }
     }

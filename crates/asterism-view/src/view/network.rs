@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::{
     View,
     pool_vm::{PoolVmView, listed},
+    vm::{self, VmView},
     word,
 };
 use crate::output::table::{names, pairs};
@@ -42,6 +43,12 @@ pub struct NetworkView {
     /// Running and halted VMs of XCP-ng pools with interfaces on the network; omitted if none are known.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub vms: Vec<PoolVmView>,
+    /// The number of running VMs; omitted if it is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub vm_count: Option<u32>,
+    /// Their interfaces; omitted if there are none, and in lists of networks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub vm_interfaces: Vec<VmView>,
     /// What the leader sees; null in a stale answer.
     pub status: Option<NetworkStatusView>,
 }
@@ -113,6 +120,8 @@ impl From<v1::Network> for NetworkView {
                 .map(|v1::LeftOutHost { host, why }| LeftOutView { host, why })
                 .collect(),
             vms: network.vms.into_iter().map(PoolVmView::from).collect(),
+            vm_count: network.vm_count,
+            vm_interfaces: network.vm_interfaces.into_iter().map(VmView::from).collect(),
             status: network.status.map(|status| NetworkStatusView {
                 hosts: status.hosts,
                 hosts_programmed: status.hosts_programmed,
@@ -183,8 +192,18 @@ impl NetworkAdoptionView {
 
 impl View for NetworkView {
     const KIND: &'static str = "Network";
-    const COLUMNS: &'static [&'static str] =
-        &["NETWORK", "ENCAPSULATION", "VNI", "MTU", "POOLS", "ROOT", "PROGRAMMED", "LINKS UP"];
+    const COLUMNS: &'static [&'static str] = &[
+        "NETWORK",
+        "ENCAPSULATION",
+        "VNI",
+        "MTU",
+        "POOLS",
+        "ROOT",
+        "PROGRAMMED",
+        "LINKS UP",
+        "BRIDGE",
+        "VMS",
+    ];
 
     fn cells(&self) -> Vec<String> {
         let pools: Vec<&String> = self.pools.keys().collect();
@@ -197,6 +216,8 @@ impl View for NetworkView {
             self.root.clone().unwrap_or_default(),
             self.hosts_text(),
             self.links_text(),
+            self.bridges().join(","),
+            self.vm_count.map(|count| count.to_string()).unwrap_or_default(),
         ]
     }
 
@@ -228,6 +249,6 @@ impl View for NetworkView {
         rows.extend((!left_out.is_empty()).then(|| ("left out", left_out.join("; "))));
         rows.extend((!self.vms.is_empty()).then(|| ("VMs", listed(&self.vms))));
         rows.extend(self.adoption.as_ref().map(|adoption| ("adopted", adoption.text())));
-        pairs(&rows)
+        pairs(&rows) + &vm::section(&self.vm_interfaces, &format!("--network {}", self.name))
     }
 }

@@ -85,6 +85,9 @@ pub struct MemberView {
     pub uplinks: String,
     /// The peer through which the host sends toward the root.
     pub active_uplink: Option<String>,
+    /// Its running VMs on this network: the name of each, else its id, else its port. Omitted if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub vms: Vec<String>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -191,6 +194,7 @@ impl From<&v1::Member> for MemberView {
             health: word!(Health, "HEALTH_", member.health),
             uplinks: word!(Uplinks, "UPLINKS_", member.uplinks),
             active_uplink: member.active_uplink.clone(),
+            vms: member.vms.clone(),
         }
     }
 }

@@ -4,7 +4,7 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, verification::ProblemView};
+use super::{View, verification::ProblemView, vm::link_word};
 use crate::output::table::{or_none, table};
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -14,7 +14,9 @@ pub struct TraceView {
     pub to: EndView,
     /// `pool/host`, in the order in which frames pass; empty if the two are not connected.
     pub path: Vec<String>,
-    /// The problems on the path.
+    /// The tunnels of the path; if there is no path, those that should connect the two.
+    pub tunnels: Vec<TunnelView>,
+    /// The problems on the path, causes before their effects.
     pub problems: Vec<ProblemView>,
     /// Largest IP packet in bytes that the network carries.
     pub mtu: u32,
@@ -29,15 +31,33 @@ pub struct EndView {
     pub mac: String,
     /// Null where the port has no VLAN tag.
     pub vlan: Option<u32>,
+    /// The MTU of the port; null if it is unknown.
+    pub mtu: Option<u32>,
+    /// The link state of the port: `up`, `down` or `unknown`.
+    pub link: String,
+}
+
+/// A tunnel with the BFD state at each end: `up`, `down`, `drained` or `unknown`.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct TunnelView {
+    pub from: String,
+    pub to: String,
+    pub state_at_from: String,
+    pub state_at_to: String,
+}
+
+impl TunnelView {
+    fn cells(&self) -> Vec<String> {
+        vec![format!("{} - {}", self.from, self.to), format!("{} - {}", self.state_at_from, self.state_at_to)]
+    }
 }
 
 impl EndView {
-    pub fn host(name: &str) -> Self {
-        Self { name: name.into(), host: name.into(), port: String::new(), mac: String::new(), vlan: None }
-    }
-
-    fn vlan_text(&self) -> String {
-        self.vlan.map_or_else(|| "no VLAN tag".to_owned(), |vlan| format!("VLAN tag {vlan}"))
+    fn cells(&self) -> Vec<String> {
+        let Self { name, host, port, mac, vlan, mtu, link } = self.clone();
+        let number = |number: Option<u32>| number.map(|number| number.to_string()).unwrap_or_default();
+        let link = if port.is_empty() { String::new() } else { link };
+        vec![name, host, port, mac, link, number(mtu), number(vlan)]
     }
 }
 
@@ -45,22 +65,9 @@ impl From<&v1::VmInterface> for EndView {
     fn from(interface: &v1::VmInterface) -> Self {
         let names = [&interface.name, &interface.vm, &interface.port];
         let name = names.into_iter().find(|name| !name.is_empty()).cloned().unwrap_or_default();
-        let v1::VmInterface { host, port, mac, vlan, .. } = interface.clone();
-        Self { name, host, port, mac, vlan }
+        let v1::VmInterface { host, port, mac, vlan, mtu, .. } = interface.clone();
+        Self { name, host, port, mac, vlan, mtu, link: link_word(interface) }
     }
-}
-
-/// Reports two ports with different VLAN tags, which can't reach each other on any path.
-pub fn vlan_mismatch(from: &EndView, to: &EndView) -> Option<ProblemView> {
-    let is_port = !from.port.is_empty() && !to.port.is_empty();
-    (is_port && from.vlan != to.vlan).then(|| {
-        let (here, there) = (from.vlan_text(), to.vlan_text());
-        let text = format!("port {} has {here}, and port {} {there}", from.port, to.port);
-        ProblemView::broken(
-            text,
-            "give both the same tag: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`",
-        )
-    })
 }
 
 impl View for TraceView {
@@ -78,14 +85,17 @@ impl View for TraceView {
     }
 
     fn text(&self) -> String {
-        let end = |end: &EndView| vec![end.name.clone(), end.host.clone(), end.port.clone(), end.mac.clone()];
-        let ends = table(&["VM OR HOST", "HOST", "PORT", "MAC"], &[end(&self.from), end(&self.to)]);
+        let columns = ["VM OR HOST", "HOST", "PORT", "MAC", "LINK", "MTU", "VLAN"];
+        let ends = table(&columns, &[self.from.cells(), self.to.cells()]);
+        let tunnels: Vec<Vec<String>> = self.tunnels.iter().map(TunnelView::cells).collect();
+        let tunnels = if tunnels.is_empty() { String::new() } else { table(&["TUNNEL", "BFD"], &tunnels) };
         let path = or_none(&self.path.join(" - "));
         let verdict = if self.problems.is_empty() {
             format!(
                 "no problem on this path. If the VMs do not reach each other, look at their addresses, firewalls and MTU \
-                (at most {})\n",
-                self.mtu
+                (at most {}; {} with a VLAN tag)\n",
+                self.mtu,
+                self.mtu.saturating_sub(4)
             )
         } else {
             let rows: Vec<Vec<String>> = self
@@ -95,6 +105,6 @@ impl View for TraceView {
                 .collect();
             table(&["SEVERITY", "WHAT"], &rows)
         };
-        format!("network {}\n{ends}path: {path}\n{verdict}", self.network)
+        format!("network {}\n{ends}path: {path}\n{tunnels}{verdict}", self.network)
     }
 }

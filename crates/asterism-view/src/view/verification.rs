@@ -33,6 +33,9 @@ pub struct ProblemView {
     /// The server's remedy. If it is empty, `doctor` supplies one.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub remedy: String,
+    /// The VM ports on `host` that the problem is limited to; omitted if it concerns all.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<String>,
 }
 
 impl From<v1::Verification> for VerificationView {
@@ -56,17 +59,12 @@ impl From<v1::Problem> for ProblemView {
             peer: problem.peer,
             text: problem.text,
             remedy: problem.remedy,
+            ports: problem.ports,
         }
     }
 }
 
 impl ProblemView {
-    /// A problem that blocks traffic.
-    pub fn broken(text: String, remedy: &str) -> Self {
-        let (kind, severity) = (v1::problem::Kind::FramesLost.into(), v1::problem::Severity::Broken.into());
-        Self::from(v1::Problem { kind, severity, text, remedy: remedy.into(), ..Default::default() })
-    }
-
     pub fn is_coming_up(&self) -> bool {
         self.severity == "coming_up"
     }

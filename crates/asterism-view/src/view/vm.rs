@@ -5,7 +5,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::View;
-use crate::output::table::pairs;
+use crate::output::table::{indent, list, names, pairs};
+
+/// The most interfaces that `network show` and `host show` print.
+const SHOWN: usize = 20;
 
 /// Texts are empty if the software that runs the VM did not write them.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -19,22 +22,46 @@ pub struct VmView {
     pub interface: String,
     /// Null where the port has no VLAN tag.
     pub vlan: Option<u32>,
+    /// The IP addresses that the guest tools report, in XCP-ng pools.
+    pub addresses: Vec<String>,
+    /// The MTU of the port; null if the switch does not report it.
+    pub mtu: Option<u32>,
+    /// The link state of the port: `up`, `down` or `unknown`.
+    pub link: String,
+    /// Why the switch could not open the port's device.
+    pub error: String,
 }
 
 impl From<v1::VmInterface> for VmView {
     fn from(message: v1::VmInterface) -> Self {
-        let v1::VmInterface { network, host, port, mac, vm, name, interface, vlan } = message;
-        Self { name, vm, network, host, port, mac, interface, vlan }
+        let link = link_word(&message);
+        let v1::VmInterface {
+            network,
+            host,
+            port,
+            mac,
+            vm,
+            name,
+            interface,
+            vlan,
+            addresses,
+            mtu,
+            error,
+            ..
+        } = message;
+        Self { name, vm, network, host, port, mac, interface, vlan, addresses, mtu, link, error }
     }
 }
 
 impl View for VmView {
     const KIND: &'static str = "Vm";
-    const COLUMNS: &'static [&'static str] = &["VM", "NETWORK", "HOST", "PORT", "MAC"];
+    const COLUMNS: &'static [&'static str] = &["VM", "NETWORK", "HOST", "PORT", "MAC", "ADDRESSES"];
 
     fn cells(&self) -> Vec<String> {
         let vm = if self.name.is_empty() { &self.vm } else { &self.name };
-        [vm, &self.network, &self.host, &self.port, &self.mac].map(String::clone).to_vec()
+        [vm, &self.network, &self.host, &self.port, &self.mac, &self.addresses.join(",")]
+            .map(String::clone)
+            .to_vec()
     }
 
     fn text(&self) -> String {
@@ -44,6 +71,25 @@ impl View for VmView {
             ("host", self.host.clone()),
             ("port", self.port.clone()),
             ("MAC", self.mac.clone()),
+            ("addresses", names(&self.addresses)),
         ])
     }
+}
+
+pub(super) fn link_word(interface: &v1::VmInterface) -> String {
+    interface.is_link_up.map_or("unknown", |is_up| if is_up { "up" } else { "down" }).into()
+}
+
+/// The table of the first interfaces, for `network show` and `host show`. `filter` is the option of `vm list`
+/// that shows all.
+pub(super) fn section(interfaces: &[VmView], filter: &str) -> String {
+    if interfaces.is_empty() {
+        return String::new();
+    }
+    let (shown, more) = interfaces.split_at(interfaces.len().min(SHOWN));
+    let mut table = list(shown);
+    if !more.is_empty() {
+        table += &format!("and {} more: `asterctl vm list {filter}`\n", more.len());
+    }
+    format!("running VMs:\n{}", indent(&table))
 }

@@ -55,6 +55,7 @@ const CALLS: &[Row] = &[
     ("ListHosts", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("ListNetworks", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("ListVms", Reads, Need::Role(Viewer), Leader),
+    ("ListVmEvents", Reads, Need::Role(Viewer), Leader),
     ("GetTopology", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("GetPlan", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("GetSettings", Reads, Need::Role(Viewer), LeaderUnlessStale),

@@ -123,6 +123,13 @@ impl v1::Admin for AdminService {
         self.read(request, LINEARIZABLE, |view, request| self.reader.vms(view, request)).await
     }
 
+    async fn list_vm_events(
+        &self,
+        request: Request<v1::ListVmEventsRequest>,
+    ) -> Answer<v1::ListVmEventsResponse> {
+        self.read(request, LINEARIZABLE, |_, request| self.reader.vm_events(request)).await
+    }
+
     async fn verify(&self, request: Request<v1::VerifyRequest>) -> Answer<v1::Verification> {
         self.read(request, LINEARIZABLE, |view, request| self.reader.verification(view, request)).await
     }

@@ -10,6 +10,7 @@ mod pools;
 mod record;
 mod threads;
 mod view;
+mod vms;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -40,6 +41,7 @@ use crate::{
 use lanes::Lanes;
 use pools::PoolLanes;
 use record::Record;
+use vms::VmRecorder;
 
 /// After this time the outcome of the leader's own proposal is unknown, and it plans again.
 const PROPOSAL_DEADLINE: Duration = Duration::from_secs(5);
@@ -136,6 +138,7 @@ async fn lead(context: &mut Context) {
         shown,
         next_view,
         has_lost: false,
+        vms: VmRecorder::default(),
     };
     let reason = leading.run().await;
     info!(epoch, reason, "leadership ended");
@@ -177,6 +180,7 @@ struct Leading<'a> {
     next_view: Instant,
     /// Whether the loss of changes was logged.
     has_lost: bool,
+    vms: VmRecorder,
 }
 
 impl Leading<'_> {
@@ -362,14 +366,18 @@ impl Leading<'_> {
         }
     }
 
-    /// Updates the view for operators, or returns when this is allowed. It uses at most a fifth of the loop's
-    /// time: with hundreds of hosts, the view costs more than most events.
+    /// Updates the view for operators, and returns when to call it again. It uses at most a fifth of the
+    /// loop's time: with hundreds of hosts, the view costs more than most events.
     fn publish(&mut self) -> Option<Instant> {
         let start = Instant::now();
         if start < self.next_view {
             return Some(self.next_view);
         }
-        let view = LeaderView::of(&self.reconciler, &self.pools);
+        let mut view = LeaderView::of(&self.reconciler, &self.pools);
+        if let Some(leading) = &mut view.leading {
+            leading.vms =
+                self.vms.update(&self.context.replica.read_stale().state, leading, &self.context.clock);
+        }
         self.log_lost_changes(&view);
         self.context.view.send_if_modified(|shown| {
             let changed = **shown != view;
@@ -379,7 +387,7 @@ impl Leading<'_> {
             changed
         });
         self.next_view = Instant::now() + start.elapsed() * 4;
-        None
+        self.vms.deadline().map(|at| self.context.clock.instant(at))
     }
 }
 

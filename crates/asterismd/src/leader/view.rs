@@ -10,10 +10,14 @@ use asterism_planner::{
     Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
     pools::{Hindered, Obstacle, PoolLane, PoolSession},
     verify,
+    vms::Directory,
 };
 use tokio::sync::watch;
 
-use super::pools::{PoolLanes, PoolWatch};
+use super::{
+    pools::{PoolLanes, PoolWatch},
+    vms::VmHistory,
+};
 
 /// The newest [`LeaderView`] of this replica.
 pub type LeaderWatch = watch::Receiver<Arc<LeaderView>>;
@@ -40,6 +44,7 @@ pub struct LeadingView {
     pub pools: BTreeMap<PoolId, PoolHealth>,
     /// Whether there is nothing to plan, and nothing to do on any host that answers.
     pub is_at_rest: bool,
+    pub vms: VmHistory,
 }
 
 /// The state of a pool's XAPI, and the work in progress there.
@@ -95,6 +100,7 @@ impl LeaderView {
                 lost_changes: reconciler.lost_changes(),
                 pools: health.collect(),
                 is_at_rest: reconciler.is_at_rest(),
+                vms: VmHistory::default(),
             }),
         }
     }
@@ -104,6 +110,10 @@ impl LeadingView {
     /// The input of the planner's verification.
     pub fn for_verification<'a>(&'a self, timeouts: &'a HealthTimeouts, now: Tick) -> verify::View<'a> {
         verify::View { evidence: &self.evidence, timeouts, now, lanes: &self.lanes, findings: &self.findings }
+    }
+
+    pub fn vm_directory(&self) -> Directory<'_> {
+        Directory::of(self.pools.values().filter_map(|health| health.picture.as_deref()))
     }
 
     pub fn lane(&self, host: HostId) -> Option<&LaneStatus> {

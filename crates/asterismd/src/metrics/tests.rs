@@ -65,6 +65,7 @@ impl Stage {
             lost_changes: [].into(),
             pools: [].into(),
             is_at_rest: true,
+            vms: Default::default(),
         };
         self.show.send_replace(Arc::new(LeaderView { leading: Some(leading) }));
     }

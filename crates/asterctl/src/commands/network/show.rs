@@ -8,7 +8,7 @@ use clap::Args;
 use crate::{
     args::ConsistencyArgs,
     context::{Context, only},
-    output::{self, Format, NetworkFormat, libvirt},
+    output::{self, Format, NetworkFormat, attach},
     view::{index_of, network::NetworkView},
 };
 
@@ -19,7 +19,9 @@ use crate::{
 #[command(after_help = "\
 Examples:
   asterctl network show blue
-  asterctl network show blue -o libvirt > blue.xml; virsh net-define blue.xml")]
+  asterctl network show blue -o libvirt > blue.xml; virsh net-define blue.xml
+  asterctl network show blue -o proxmox
+  asterctl network show blue -o ovs-vsctl")]
 pub struct Show {
     /// Network to show
     #[arg(value_name = "NETWORK")]
@@ -46,7 +48,9 @@ impl Show {
             NetworkFormat::Table => item(Format::Table)?,
             NetworkFormat::Json => item(Format::Json)?,
             NetworkFormat::Yaml => item(Format::Yaml)?,
-            NetworkFormat::Libvirt => libvirt::render(&network)?,
+            NetworkFormat::Libvirt => attach::libvirt(&network)?,
+            NetworkFormat::Proxmox => attach::proxmox(&network)?,
+            NetworkFormat::OvsVsctl => attach::ovs_vsctl(&network)?,
         })
     }
 }

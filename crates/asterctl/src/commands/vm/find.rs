@@ -9,15 +9,18 @@ use crate::{context::Context, output::OutputArgs};
 
 /// Find the network and the host of a VM.
 ///
+/// Names and IP addresses are known in XCP-ng pools; addresses need the guest tools.
+///
 /// Exit code 4: no such VM is on a private network.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl vm find web
+  asterctl vm find 192.168.7.2
   asterctl vm find 0a:00:00:00:00:01
   asterctl vm find vif12.0 -o json | jq -r '.items[] | .host'")]
 pub struct Find {
-    /// VM name or uuid, MAC address, interface uuid or port
+    /// VM name or uuid, MAC or IP address, interface uuid or port
     #[arg(value_name = "VM")]
     vm: String,
 

@@ -1,5 +1,6 @@
 //! `asterctl vm`
 
+mod events;
 mod find;
 mod list;
 
@@ -17,12 +18,14 @@ use crate::{
 pub enum Verb {
     List(list::List),
     Find(find::Find),
+    Events(events::Events),
 }
 
 impl Verb {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         match self {
             Self::List(verb) => verb.run(context).await,
+            Self::Events(verb) => verb.run(context).await,
             Self::Find(verb) => verb.run(context).await,
         }
     }

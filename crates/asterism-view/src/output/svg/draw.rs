@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     output::{
-        table::counted,
+        table::{counted, first_names, names},
         tree::{moves, properties},
     },
     view::{
@@ -35,6 +35,9 @@ const CURVATURE: f64 = 0.22;
 /// Maximum name lengths in characters. The tooltip shows the full name.
 const POOL_NAME: usize = 28;
 const HOST_NAME: usize = 16;
+/// The most VMs that a tooltip names.
+const NAMED_VMS: usize = 30;
+const LINE_HEIGHT: f64 = 12.0;
 
 const STYLE: &str = "\
     text { font-family: Inter, 'Helvetica Neue', Arial, 'DejaVu Sans', sans-serif; fill: #dfe6ff; }
@@ -285,6 +288,26 @@ impl<'a> Canvas<'a> {
             number(label.x),
             number(label.y + 4.0),
             escape(&shortened(name, HOST_NAME))
+        );
+        if !member.vms.is_empty() {
+            // The line goes on the side of the name that faces away from the host.
+            let offset = if place.label.sin() < -0.35 { -LINE_HEIGHT } else { LINE_HEIGHT };
+            self.draw_vms(&member.vms, Point { y: label.y + 4.0 + offset, ..label }, anchor);
+        }
+    }
+
+    /// Writes the names of a host's VMs if they fit, else their number. The tooltip has the names.
+    fn draw_vms(&mut self, vms: &[String], at: Point, anchor: &str) {
+        let names = names(vms);
+        let text = if names.chars().count() <= HOST_NAME { names } else { counted(vms.len(), "VM") };
+        let _ = writeln!(
+            self.svg,
+            "<text class=\"name vms\" x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\" \
+             style=\"font-size: 9px; fill: #9fb0e0\">{}<title>VMs: {}</title></text>",
+            number(at.x),
+            number(at.y),
+            escape(&text),
+            escape(&first_names(vms, NAMED_VMS))
         );
     }
 

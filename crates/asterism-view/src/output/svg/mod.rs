@@ -80,6 +80,16 @@ mod tests {
     }
 
     #[test]
+    fn few_vms_are_named_and_many_are_counted() {
+        let mut topology = three_pools();
+        topology.stars[0].members[0].vms = vec!["<db>".into(), "web".into()];
+        topology.stars[0].members[1].vms = (1..=50).map(|number| format!("vm{number}")).collect();
+        let svg = render(&topology);
+        assert!(svg.contains(">&lt;db&gt;, web<title>") && !svg.contains("<db>"));
+        assert!(svg.contains(">50 VMs<title>VMs: vm1, ") && svg.contains("vm30 and 20 more</title>"));
+    }
+
+    #[test]
     fn names_are_escaped() {
         let mut topology = three_pools();
         topology.network = "<script>&\"".into();

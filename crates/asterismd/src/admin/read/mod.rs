@@ -16,9 +16,10 @@ use asterism_raft::View;
 use super::{pool_status, pool_vms};
 use crate::{
     clock::Clock,
-    leader::{LeaderWatch, LeadingView},
+    leader::{LeaderView, LeaderWatch, LeadingView},
     live,
 };
+use vms::Inventory;
 
 /// Builds the answers to reads.
 #[derive(Clone)]
@@ -82,11 +83,15 @@ impl Reader {
         let shown = self.view.borrow().clone();
         let (state, leading) = (&view.state, shown.leading.as_ref());
         let targets = Targets::of(state);
+        let inventory = leading.map(|leading| Inventory::of(state, leading));
         let hosts = convert::list_hosts(state, request)?.into_iter().map(|host| {
             let lane = leading.and_then(|leading| leading.lane(host.id));
             let mut message = convert::host(state, host);
             message.status = lane.map(|lane| live::host_status(&targets, lane, &self.clock));
             message.bfd = bfd::load(&targets, host.id);
+            if let (Some(inventory), Some(lane)) = (&inventory, lane) {
+                inventory.add_to_host(lane, request.host.is_some(), &mut message);
+            }
             if let Some(health) = leading.and_then(|leading| leading.pools.get(&host.pool)) {
                 pool_status::label(health, &mut message.transports);
             }
@@ -108,11 +113,15 @@ impl Reader {
     ) -> Result<v1::ListNetworksResponse, ApiError> {
         let shown = self.view.borrow().clone();
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
+        let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading));
         let networks = networks.into_iter().map(|network| {
             let mut message = convert::network(&view.state, network);
             if let Some(leading) = &shown.leading {
                 message.status = Some(live::network_status(&view.state, leading, network));
                 pool_vms::add(&view.state, leading, network, &mut message);
+            }
+            if let Some(inventory) = &inventory {
+                inventory.add_to_network(network.id, request.network.is_some(), &mut message);
             }
             message
         });
@@ -127,6 +136,7 @@ impl Reader {
         let shown = self.view.borrow().clone();
         let verdicts = shown.leading.as_ref().map(|leading| self.verdicts(leading));
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
+        let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading));
         let topologies = networks.into_iter().map(|network| {
             let mut topology = convert::topology(&view.state, network);
             topology.links = links(&view.state, shown.leading.as_ref(), network);
@@ -140,10 +150,20 @@ impl Reader {
                 add_uplinks(&mut topology);
                 add_health(&view.state, leading, verdicts, &mut topology);
             }
+            if let Some(inventory) = &inventory {
+                inventory.add_to_topology(network.id, &mut topology);
+            }
             topology
         });
         Ok(v1::GetTopologyResponse { mark: Some(self.mark(view)), topologies: topologies.collect() })
     }
+}
+
+/// The view for a read that only the leader can answer.
+fn require_leading(shown: &LeaderView) -> Result<&LeadingView, ApiError> {
+    shown.leading.as_ref().ok_or_else(|| {
+        ApiError::Busy("this replica has just become leader and is still connecting to the hosts".into())
+    })
 }
 
 fn is_moving(topology: &v1::Topology) -> bool {

@@ -5,7 +5,7 @@ use asterism_model::NetworkState;
 use asterism_planner::verify::{self, Kind, Problem, Severity};
 use asterism_raft::View;
 
-use super::Reader;
+use super::{Reader, require_leading};
 use crate::live;
 
 /// The most problems in an answer: more than anybody reads, and within the size limit of a message.
@@ -24,12 +24,14 @@ impl Reader {
             None => None,
         };
         let shown = self.view.borrow().clone();
-        let Some(leading) = &shown.leading else {
-            return Err(ApiError::Busy(
-                "this replica has just become leader and is still connecting to the hosts".into(),
-            ));
-        };
-        let found = verify::verify(state, leading.for_verification(&self.timeouts, self.clock.tick()), only);
+        let leading = require_leading(&shown)?;
+        let mut found =
+            verify::verify(state, leading.for_verification(&self.timeouts, self.clock.tick()), only);
+        let duplicates = leading.vms.duplicates.iter().filter(|duplicate| {
+            state.networks().contains_key(&duplicate.network)
+                && only.is_none_or(|only| only == duplicate.network)
+        });
+        found.problems.extend(duplicates.flat_map(|duplicate| duplicate.problems(state)));
         let count = |severity: Severity| live::count(found.count(severity));
         let mut problems: Vec<v1::Problem> =
             found.problems.iter().map(|problem| to_proto(state, problem)).collect();
@@ -65,6 +67,7 @@ fn to_proto(state: &NetworkState, problem: &Problem) -> v1::Problem {
         severity: severity(problem.severity).into(),
         text: problem.text.clone(),
         remedy: problem.remedy.clone(),
+        ports: problem.ports.clone(),
     }
 }
 
@@ -96,5 +99,6 @@ fn kind(kind: Kind) -> v1::problem::Kind {
         Kind::OldSwitch => v1::problem::Kind::OldSwitch,
         Kind::FramesLost => v1::problem::Kind::FramesLost,
         Kind::LeftOut => v1::problem::Kind::LeftOut,
+        Kind::DuplicateMac => v1::problem::Kind::DuplicateMac,
     }
 }

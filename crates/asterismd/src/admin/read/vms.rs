@@ -1,135 +1,149 @@
-//! VMs on networks: the interfaces that hosts show on the networks' bridges, with names from XCP-ng pools.
-//! Nothing of this is replicated.
+//! Converts the VM inventory and its events for the API. Nothing of this is replicated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{HostId, NetworkState, ObservedGuest};
-use asterism_planner::{LaneStatus, SessionEvidence};
+use asterism_model::{HostId, NetworkId, NetworkState};
+use asterism_planner::{
+    LaneStatus,
+    vms::{Directory, VmPort, ports},
+};
 use asterism_raft::View;
 
-use super::Reader;
-use crate::leader::LeadingView;
+use super::{Reader, require_leading};
+use crate::{leader::LeadingView, live};
 
 impl Reader {
     pub fn vms(&self, view: &View, request: &v1::ListVmsRequest) -> Result<v1::ListVmsResponse, ApiError> {
         let state = &view.state;
-        if let Some(network) = &request.network {
-            convert::find_network(state, &convert::parse_name("network", network)?)?;
-        }
-        if request.host.is_some() {
-            let host = v1::ListHostsRequest { host: request.host.clone(), ..Default::default() };
-            convert::list_hosts(state, &host)?;
-        }
+        let networks = convert::list_networks(state, request.network.as_ref())?;
+        let hosts = v1::ListHostsRequest { host: request.host.clone(), ..Default::default() };
+        let hosts = convert::list_hosts(state, &hosts)?;
         let shown = self.view.borrow().clone();
-        let leading = shown.leading.as_ref();
-        let lanes = || leading.into_iter().flat_map(|leading| &leading.lanes);
-        let names = leading.map(names).unwrap_or_default();
-        let asked = |lane: &&LaneStatus| {
-            request.host.as_ref().is_none_or(|host| state.host_label(lane.host) == *host)
-        };
-        let (answering, silent): (Vec<_>, Vec<_>) = lanes()
-            .filter(asked)
-            .partition(|lane| matches!(lane.evidence.session, SessionEvidence::Up { .. }));
-        let mut interfaces: Vec<v1::VmInterface> =
-            answering.iter().flat_map(|lane| interfaces(state, lane, &names)).collect();
-        interfaces.retain(|it| request.network.as_ref().is_none_or(|network| it.network == *network));
-        interfaces.retain(|it| request.find.as_ref().is_none_or(|text| is_called(it, text)));
-        interfaces.sort_by(|a, b| {
-            (&a.name, &a.vm, &a.network, &a.host, &a.port)
-                .cmp(&(&b.name, &b.vm, &b.network, &b.host, &b.port))
+        let leading = require_leading(&shown)?;
+        let inventory = Inventory::of(state, leading);
+
+        let wanted: BTreeSet<NetworkId> = networks.iter().map(|network| network.id).collect();
+        let search = request.find.as_ref().map(|text| inventory.directory().search(text));
+        let all = hosts.iter().filter_map(|host| leading.lane(host.id)).flat_map(ports);
+        let found = all.filter(|port| {
+            wanted.contains(&port.network) && search.as_ref().is_none_or(|matches| matches(port))
         });
-        let silent =
-            silent.into_iter().filter(|lane| is_concerned(state, lane.host, request.network.as_deref()));
+        let silent = hosts.iter().filter(|host| {
+            !leading.evidence.answers(host.id) && networks.iter().any(|it| it.pools.contains_key(&host.pool))
+        });
         Ok(v1::ListVmsResponse {
             mark: Some(self.mark(view)),
-            interfaces,
-            silent_hosts: silent.map(|lane| state.host_label(lane.host)).collect(),
+            interfaces: inventory.interfaces(found),
+            silent_hosts: silent.map(|host| state.host_label(host.id)).collect(),
+        })
+    }
+
+    pub fn vm_events(&self, request: &v1::ListVmEventsRequest) -> Result<v1::ListVmEventsResponse, ApiError> {
+        let shown = self.view.borrow().clone();
+        let leading = require_leading(&shown)?;
+        let after = if request.epoch == leading.epoch { request.after } else { 0 };
+        let events = leading.vms.events.iter().filter(|event| event.sequence > after);
+        Ok(v1::ListVmEventsResponse {
+            epoch: leading.epoch,
+            events: events.map(|event| event.to_proto()).collect(),
         })
     }
 }
 
-/// The names of VMs by uuid, as far as XCP-ng pools report them.
-fn names(leading: &LeadingView) -> BTreeMap<String, String> {
-    let pictures = leading.pools.values().filter_map(|health| health.picture.as_ref());
-    let vms = pictures.flat_map(|picture| picture.networks.values()).flat_map(|network| network.vms.values());
-    vms.filter_map(|vm| Some((vm.uuid?.to_string(), vm.label.clone()))).collect()
+/// The VMs for one answer. Each index is built when the answer first needs it.
+pub(super) struct Inventory<'a> {
+    state: &'a NetworkState,
+    leading: &'a LeadingView,
+    directory: OnceCell<Directory<'a>>,
+    by_network: OnceCell<BTreeMap<NetworkId, Vec<VmPort<'a>>>>,
 }
 
-/// The interfaces on one host. XCP-ng plugs two devices for one interface of a VM: `vif1.0`, and `tap1.0`
-/// until the VM has loaded its drivers.
-fn interfaces(
-    state: &NetworkState,
-    lane: &LaneStatus,
-    names: &BTreeMap<String, String>,
-) -> Vec<v1::VmInterface> {
-    let host = state.host_label(lane.host);
-    let mut found = Vec::new();
-    for bridge in lane.picture.iter().flat_map(|picture| picture.bridges.values()) {
-        let Some(network) = bridge.network.and_then(|network| state.networks().get(&network)) else {
-            continue;
-        };
-        let devices: BTreeSet<&str> = bridge
-            .guests
-            .iter()
-            .filter(|(port, _)| port.starts_with("vif"))
-            .map(|(_, guest)| guest.interface.as_str())
-            .collect();
-        let is_stand_in = |port: &str, guest: &ObservedGuest| {
-            port.starts_with("tap")
-                && !guest.interface.is_empty()
-                && devices.contains(guest.interface.as_str())
-        };
-        let guests = bridge.guests.iter().filter(|(port, guest)| !is_stand_in(port, guest));
-        found.extend(guests.map(|(port, guest)| v1::VmInterface {
-            network: network.name.to_string(),
-            host: host.clone(),
-            port: port.clone(),
+impl<'a> Inventory<'a> {
+    pub(super) fn of(state: &'a NetworkState, leading: &'a LeadingView) -> Self {
+        Self { state, leading, directory: OnceCell::new(), by_network: OnceCell::new() }
+    }
+
+    pub(super) fn add_to_host(&self, lane: &'a LaneStatus, is_detailed: bool, host: &mut v1::Host) {
+        let ports = || ports(lane).filter(|port| self.state.networks().contains_key(&port.network));
+        host.vm_count = lane.evidence.answers().then(|| live::count(owners(ports()).len()));
+        if is_detailed {
+            host.vm_interfaces = self.interfaces(ports());
+        }
+    }
+
+    pub(super) fn add_to_network(&self, id: NetworkId, is_detailed: bool, network: &mut v1::Network) {
+        network.vm_count = Some(live::count(owners(self.on(id)).len()));
+        if is_detailed {
+            network.vm_interfaces = self.interfaces(self.on(id));
+        }
+    }
+
+    pub(super) fn add_to_topology(&self, id: NetworkId, topology: &mut v1::Topology) {
+        let mut by_host: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for (host, vm) in owners(self.on(id)) {
+            let label = self.directory().name(vm).unwrap_or(vm);
+            by_host.entry(self.state.host_label(host)).or_default().push(label.into());
+        }
+        for member in topology.stars.iter_mut().flat_map(|star| &mut star.members) {
+            member.vms = by_host.remove(&member.host).unwrap_or_default();
+            member.vms.sort();
+        }
+    }
+
+    fn directory(&self) -> &Directory<'a> {
+        self.directory.get_or_init(|| self.leading.vm_directory())
+    }
+
+    fn on(&self, network: NetworkId) -> impl Iterator<Item = VmPort<'a>> {
+        let by_network = self.by_network.get_or_init(|| {
+            let mut by_network: BTreeMap<NetworkId, Vec<VmPort<'a>>> = BTreeMap::new();
+            for port in self.leading.lanes.iter().flat_map(ports) {
+                by_network.entry(port.network).or_default().push(port);
+            }
+            by_network
+        });
+        by_network.get(&network).into_iter().flatten().copied()
+    }
+
+    /// Ordered by the VMs' names and ids.
+    fn interfaces(&self, ports: impl Iterator<Item = VmPort<'a>>) -> Vec<v1::VmInterface> {
+        let mut interfaces: Vec<v1::VmInterface> = ports.filter_map(|port| self.interface(port)).collect();
+        interfaces.sort_by(|a, b| {
+            (&a.name, &a.vm, &a.network, &a.host, &a.port)
+                .cmp(&(&b.name, &b.vm, &b.network, &b.host, &b.port))
+        });
+        interfaces
+    }
+
+    fn interface(&self, VmPort { network, host, port, guest }: VmPort<'_>) -> Option<v1::VmInterface> {
+        Some(v1::VmInterface {
+            network: self.state.networks().get(&network)?.name.to_string(),
+            host: self.state.host_label(host),
+            port: port.into(),
             mac: guest.mac.clone(),
             vm: guest.vm.clone(),
-            name: names.get(&guest.vm).cloned().unwrap_or_default(),
+            name: self.directory().name(&guest.vm).unwrap_or_default().into(),
             interface: guest.interface.clone(),
             vlan: guest.vlan.map(u32::from),
-        }));
+            addresses: self
+                .directory()
+                .addresses(guest)
+                .into_iter()
+                .flatten()
+                .map(ToString::to_string)
+                .collect(),
+            mtu: guest.mtu.map(u32::from),
+            is_link_up: guest.is_link_up,
+            error: guest.error.clone().unwrap_or_default(),
+            is_protected: guest.is_protected,
+        })
     }
-    found
 }
 
-/// Whether the text is the name, an id, the MAC address or the port of an interface.
-fn is_called(interface: &v1::VmInterface, text: &str) -> bool {
-    let v1::VmInterface { port, mac, vm, name, interface, .. } = interface;
-    let is_mac = !mac.is_empty() && text.replace('-', ":").eq_ignore_ascii_case(mac);
-    is_mac || [port, vm, name, interface].into_iter().any(|it| it == text)
-}
-
-/// Whether the host may have VMs on the network, or on any.
-fn is_concerned(state: &NetworkState, host: HostId, network: Option<&str>) -> bool {
-    let Some(host) = state.hosts().get(&host) else { return false };
-    let mut networks = state.networks().values().filter(|it| it.pools.contains_key(&host.pool));
-    networks.any(|it| network.is_none_or(|network| it.name.as_str() == network))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_interface_is_found_by_all_that_people_know_of_it() {
-        let interface = v1::VmInterface {
-            network: "blue".into(),
-            port: "vif1.0".into(),
-            mac: "0a:00:00:00:00:01".into(),
-            vm: "5c1a".into(),
-            name: "web".into(),
-            interface: "77".into(),
-            ..Default::default()
-        };
-        for text in ["vif1.0", "0A-00-00-00-00-01", "0a:00:00:00:00:01", "5c1a", "web", "77"] {
-            assert!(is_called(&interface, text), "{text}");
-        }
-        for text in ["blue", "we", "Web", ""] {
-            assert!(!is_called(&interface, text), "{text}");
-        }
-        assert!(!is_called(&v1::VmInterface::default(), "x"));
-    }
+fn owners<'a>(ports: impl Iterator<Item = VmPort<'a>>) -> BTreeSet<(HostId, &'a str)> {
+    ports.map(|port| port.owner()).collect()
 }

@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, iter};
 
 use asterism_api::v1;
 
-use crate::view::topology::is_inactive;
+use crate::view::{
+    topology::{LinkView, is_inactive},
+    trace::TunnelView,
+};
 
 pub enum Path<'a> {
     /// The hosts from source to destination.
@@ -25,6 +28,34 @@ impl<'a> Path<'a> {
         };
         let rising = up.into_iter().take_while(|host| *host != down[turn]);
         Self::Whole(rising.chain(down[..=turn].iter().rev().copied()).collect())
+    }
+
+    pub fn contains(&self, host: &str) -> bool {
+        match self {
+            Self::Whole(hosts) => hosts.contains(&host),
+            Self::Broken(hosts) => hosts.contains(host),
+        }
+    }
+
+    /// The tunnels in the direction of the frames. Of a broken path, all between its hosts.
+    pub fn tunnels(&self, topology: &v1::Topology) -> Vec<TunnelView> {
+        let tunnel = |link: &v1::Link, start: &str| {
+            let LinkView { from, to, state_at_from, state_at_to, .. } = link.into();
+            if from == start {
+                TunnelView { from, to, state_at_from, state_at_to }
+            } else {
+                TunnelView { from: to, to: from, state_at_from: state_at_to, state_at_to: state_at_from }
+            }
+        };
+        let links = topology.links.iter().filter(|link| self.contains(&link.from) && self.contains(&link.to));
+        let hop = |ends: &[&str]| {
+            let link = links.clone().find(|link| ends.contains(&&*link.from) && ends.contains(&&*link.to))?;
+            Some(tunnel(link, ends[0]))
+        };
+        match self {
+            Self::Whole(hosts) => hosts.windows(2).filter_map(hop).collect(),
+            Self::Broken(_) => links.map(|link| tunnel(link, &link.from)).collect(),
+        }
     }
 
     /// Whether a problem is on the path and worse than a note.
@@ -85,6 +116,15 @@ mod tests {
     #[test]
     fn frames_take_the_uplink_that_is_in_use() {
         assert_eq!(path(&dual_pools(), "p2/c", "p1/c"), "p2/c p2/b p2/a p1/a p1/c");
+    }
+
+    #[test]
+    fn tunnels_are_listed_in_the_direction_of_the_frames() {
+        let mut topology = three_pools();
+        topology.links[1].set_state_at_from(v1::LinkState::Drained);
+        let tunnels = Path::between(&topology, "p1/b", "p1/c").tunnels(&topology);
+        let tunnels: Vec<_> = tunnels.iter().map(|it| [&it.from, &it.to, &it.state_at_to]).collect();
+        assert_eq!(tunnels, [["p1/b", "p1/a", "up"], ["p1/a", "p1/c", "drained"]]);
     }
 
     #[test]

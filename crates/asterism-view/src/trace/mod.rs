@@ -1,0 +1,172 @@
+//! Traces the path between two VMs or hosts, from the cluster's VM inventory, topologies and verification.
+
+mod causes;
+mod path;
+
+use std::collections::BTreeSet;
+
+use asterism_api::{Class, Client, Failure, v1};
+use asterism_model::HostRef;
+
+use crate::{
+    output::table::one_line,
+    view::{index_of, trace::TraceView},
+};
+use path::Path;
+
+#[derive(Debug, thiserror::Error)]
+pub enum TraceError {
+    #[error(transparent)]
+    Call(#[from] Failure),
+    #[error("`{what}` names several VMs: give one of {vms}")]
+    Ambiguous { what: String, vms: String },
+    #[error("no network connects {from} and {to}")]
+    NoCommonNetwork { from: String, to: String },
+}
+
+/// Returns the log index, and a trace for each pair of interfaces on a common network.
+///
+/// # Errors
+/// An end is unknown or ambiguous, the two have no network in common, or a call fails.
+pub async fn trace(
+    client: &mut Client,
+    source: &str,
+    destination: &str,
+) -> Result<(u64, Vec<TraceView>), TraceError> {
+    let (from, to) = (find(client, source).await?, find(client, destination).await?);
+    let (index, topologies) = common_topologies(client, &from, &to).await?;
+    let mut traces = Vec::new();
+    for topology in &topologies {
+        let pairs = pairs(topology, &from, &to);
+        if !pairs.is_empty() {
+            let found = client.call(v1::VerifyRequest { network: Some(topology.network.clone()) }).await?;
+            traces.extend(pairs.into_iter().map(|pair| trace_pair(topology, &found, pair)));
+        }
+    }
+    if traces.is_empty() {
+        return Err(TraceError::NoCommonNetwork {
+            from: from.describe(source),
+            to: to.describe(destination),
+        });
+    }
+    Ok((index, traces))
+}
+
+/// The source or destination of a trace.
+enum End {
+    /// The interfaces of one VM; never empty.
+    Vm(Vec<v1::VmInterface>),
+    Host(String),
+}
+
+async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
+    let request = v1::ListVmsRequest { find: Some(what.to_owned()), ..Default::default() };
+    let answer = client.call(request).await?;
+    let id = |it: &v1::VmInterface| {
+        // Only some software writes the id of the VM.
+        let ids = [&it.vm, &it.mac, &it.host];
+        ids.into_iter().find(|id| !id.is_empty()).cloned().unwrap_or_default()
+    };
+    let vms: BTreeSet<String> = answer.interfaces.iter().map(id).collect();
+    if vms.len() > 1 {
+        let vms: Vec<String> = vms.into_iter().collect();
+        return Err(TraceError::Ambiguous { what: what.into(), vms: one_line(&vms.join(", ")) });
+    }
+    if !answer.interfaces.is_empty() {
+        return Ok(End::Vm(answer.interfaces));
+    }
+    if let Ok(host) = what.parse::<HostRef>() {
+        let request = v1::ListHostsRequest { host: Some(host.to_string()), ..Default::default() };
+        client.call(request).await?;
+        return Ok(End::Host(host.to_string()));
+    }
+    let unseen = match answer.silent_hosts.as_slice() {
+        [] => "if it is running, its interface is not attached to one".to_owned(),
+        hosts => format!("no answer from {}, whose VMs are not known", hosts.join(", ")),
+    };
+    Err(Failure::local(Class::NotFound, format!("no VM `{what}` is on a private network: {unseen}")).into())
+}
+
+/// The log index, and the topologies of the networks that may connect both ends.
+async fn common_topologies(
+    client: &mut Client,
+    from: &End,
+    to: &End,
+) -> Result<(u64, Vec<v1::Topology>), Failure> {
+    let networks = match (from.networks(), to.networks()) {
+        (Some(from), Some(to)) => from.intersection(&to).cloned().map(Some).collect(),
+        (Some(networks), None) | (None, Some(networks)) => networks.into_iter().map(Some).collect(),
+        (None, None) => vec![None],
+    };
+    let (mut index, mut topologies) = (0, Vec::new());
+    for network in networks {
+        let answer = client.call(v1::GetTopologyRequest { network, ..Default::default() }).await?;
+        index = index_of(answer.mark);
+        topologies.extend(answer.topologies);
+    }
+    Ok((index, topologies))
+}
+
+/// All pairs of a source and a destination interface on this network.
+fn pairs(topology: &v1::Topology, from: &End, to: &End) -> Vec<(v1::VmInterface, v1::VmInterface)> {
+    let to = to.on(topology);
+    let from = from.on(topology).into_iter();
+    from.flat_map(|from| to.iter().map(move |to| (from.clone(), to.clone()))).collect()
+}
+
+fn trace_pair(
+    topology: &v1::Topology,
+    found: &v1::Verification,
+    (from, to): (v1::VmInterface, v1::VmInterface),
+) -> TraceView {
+    let path = Path::between(topology, &from.host, &to.host);
+    let problems = causes::find(topology, &path, [&from, &to], found);
+    TraceView {
+        network: topology.network.clone(),
+        from: (&from).into(),
+        to: (&to).into(),
+        tunnels: path.tunnels(topology),
+        path: match path {
+            Path::Whole(hosts) => hosts.into_iter().map(str::to_owned).collect(),
+            Path::Broken(_) => Vec::new(),
+        },
+        problems: problems.into_iter().map(Into::into).collect(),
+        mtu: topology.mtu,
+    }
+}
+
+impl End {
+    /// The networks of a VM; `None` for a host, which may be in any network.
+    fn networks(&self) -> Option<BTreeSet<String>> {
+        match self {
+            Self::Vm(interfaces) => Some(interfaces.iter().map(|it| it.network.clone()).collect()),
+            Self::Host(_) => None,
+        }
+    }
+
+    /// The interfaces on a network. A host is represented by one without a port.
+    fn on(&self, topology: &v1::Topology) -> Vec<v1::VmInterface> {
+        match self {
+            Self::Vm(interfaces) => {
+                let here = interfaces.iter().filter(|interface| interface.network == topology.network);
+                here.cloned().collect()
+            }
+            Self::Host(host) => {
+                let mut members = topology.stars.iter().flat_map(|star| &star.members);
+                members
+                    .any(|member| member.host == *host)
+                    .then(|| v1::VmInterface { name: host.clone(), host: host.clone(), ..Default::default() })
+                    .into_iter()
+                    .collect()
+            }
+        }
+    }
+
+    /// `web (on blue, green)`
+    fn describe(&self, name: &str) -> String {
+        self.networks().map_or_else(
+            || name.to_owned(),
+            |networks| format!("{name} (on {})", networks.into_iter().collect::<Vec<_>>().join(", ")),
+        )
+    }
+}

@@ -9,6 +9,8 @@ endif
 
 # What makes an emulated machine of Debian's packages.
 EMULATION := mmdebstrap genext2fs
+# What the laboratory's tests of libvirt and of the router guide run.
+VM_TOOLS := libvirt-daemon libvirt-clients qemu-system-x86 ipxe-qemu dnsmasq-base keepalived busybox
 
 # The cargo profile of the programs in packages. PROFILE=dev is quicker, for trying the packages.
 PROFILE := dist
@@ -45,7 +47,7 @@ check: ## lint, and the tests that need no laboratory
 	scripts/test.sh --quick
 
 test: ## all that CI runs: lint, then every test there is
-	@scripts/setup.sh $(EMULATION) dpkg-dev rpm
+	@scripts/setup.sh $(EMULATION) $(VM_TOOLS) dpkg-dev rpm
 	scripts/test.sh
 
 upgrade-test: setup ## roll from an older version to this one and back, under probing: make upgrade-test FROM=COMMIT
@@ -69,7 +71,7 @@ e2e-kernel: build ## plain and encrypted networks in an emulated machine with a 
 	e2e-kernel/run.sh plain
 	e2e-kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner cost failures moves scale" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale" selects
 	scripts/bench.sh $(ONLY)
 
 cost: setup ## three asterismd beside three etcd: writes, reads, failover, memory (two minutes)

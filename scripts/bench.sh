@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner cost failures moves scale)
+sections=(planner vms cost failures moves scale)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -28,9 +28,17 @@ main() {
 measure() {
     case $1 in
         planner) cargo bench --package asterism-planner --bench scale -- memory leader ;;
+        vms) cargo bench --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
     esac
+}
+
+time_vm_queries() {
+    cargo build --release --workspace --bins --test end_to_end || return
+    printf '\nasterctl with 200 VMs in the laboratory, longest of three runs\n'
+    cargo test --release --workspace --test end_to_end -- inventory:: --nocapture 2>&1 |
+        tee $out/vms.log | sed -n 's/.*QUERY //p'
 }
 
 run_scenarios() {

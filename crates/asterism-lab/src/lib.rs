@@ -50,6 +50,7 @@ pub use builder::LabBuilder;
 pub use cluster::TRANSPORT;
 pub use controller::{Controller, ControllerState, HostSessions};
 pub use cpu_quota::CpuQuota;
+pub use daemon::Daemon;
 pub use error::{LabError, Result};
 pub use fabric::{Fabric, Loss, Underlay};
 pub use host::{BridgeRef, Daemons, Host, HostState, MuteHost, OvsdbListen, TRANSPORT_BRIDGE, Vsctl};

@@ -153,7 +153,8 @@ impl Vm {
     pub(crate) fn plug(&self, host: &Host) -> Result<()> {
         let (port, bridge) = (self.port(), host.vsctl().wait_for_bridge(&self.spec.bridge, BRIDGE_DEADLINE)?);
         self.nic.move_to(host.netns(), &port)?;
-        host.vsctl().run(&format!("--may-exist add-port {bridge} {port}")).map(drop)
+        let identify = format!("set Interface {port} external_ids:attached-mac=\"{}\"", self.mac());
+        host.vsctl().run(&format!("--may-exist add-port {bridge} {port} -- {identify}")).map(drop)
     }
 
     /// Removes the VM's port from a host of a static pool.

@@ -4,12 +4,14 @@
 //! operators read; nothing here knows the controllers' inside.
 
 mod adoption;
+mod attach;
 mod authority;
 mod centers;
 mod controllers;
 mod deposed;
 mod foreign;
 mod hanging;
+mod inventory;
 mod leftovers;
 mod losses;
 mod members;
@@ -19,6 +21,7 @@ mod operation;
 mod orchestra;
 mod readdressing;
 mod refusals;
+mod router;
 mod silent;
 mod stage;
 mod trace;

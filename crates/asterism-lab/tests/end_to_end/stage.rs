@@ -8,7 +8,8 @@ use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan};
 use asterism_lab::rows::Journal;
 use asterism_lab::sandbox::cannot_run;
 use asterism_lab::{
-    AllRows, BridgeRef, Cidr, Fence, Host, HostName, HostState, Lab, Result, TRANSPORT, VmSpec, find_program,
+    AllRows, BridgeRef, Cidr, Fence, Host, HostName, HostState, Lab, Result, TRANSPORT, Tool, VmSpec,
+    find_program, wait,
 };
 
 pub(crate) const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
@@ -39,6 +40,38 @@ pub(crate) fn programs_are_built() -> bool {
         cannot_run(thread.name().unwrap_or("an end-to-end test"), &error.to_string());
     }
     missing.is_none()
+}
+
+/// Whether these programs are installed; if not, the test can't run.
+pub(crate) fn are_installed(programs: &[&str]) -> bool {
+    let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());
+    let is_installed = |program: &str| std::env::split_paths(&path).any(|dir| dir.join(program).is_file());
+    let missing = programs.iter().find(|program| !is_installed(program));
+    if let Some(program) = missing {
+        let why = format!("{program} is not installed; `make test` installs or names its package");
+        cannot_run(std::thread::current().name().unwrap_or("an end-to-end test"), &why);
+    }
+    missing.is_none()
+}
+
+/// Waits until an `asterctl` command ends with this exit code and prints this text. Returns all it printed.
+pub(crate) fn wait_for_output(lab: &Lab, command: &str, code: i32, expected: &str) -> Result<String> {
+    let words: Vec<&str> = command.split_whitespace().collect();
+    wait::until(format!("`{command}` ends with {code} and prints `{expected}`"), PATIENCE, || {
+        let output = lab.asterctl(&words).map_err(|error| error.chain())?;
+        let text = output.stdout.clone() + &output.stderr;
+        if output.code() == code && text.contains(expected) {
+            Ok(text)
+        } else {
+            Err(format!("{}: {text}", output.code()))
+        }
+    })
+}
+
+/// A shell script that runs on a host, with its Open vSwitch.
+pub(crate) fn shell(host: &Host, script: &str) -> Tool {
+    let tool = Tool::new("sh").args(["-ec", script]).inside(host.netns()).deadline(PATIENCE);
+    host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value))
 }
 
 /// Three controllers that know all of these hosts.

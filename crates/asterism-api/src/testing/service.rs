@@ -51,7 +51,7 @@ impl Replica {
         &self,
         method: &'static str,
         work: impl FnOnce(&Shared) -> Result<T, ApiError>,
-    ) -> Result<Response<T>, Status> {
+    ) -> Answer<T> {
         let fault = self.admit(method).await?;
         let answer = work(&self.shared)?;
         match fault {
@@ -66,12 +66,14 @@ impl Replica {
     }
 }
 
+type Answer<T> = Result<Response<T>, Status>;
+
 #[tonic::async_trait]
 impl v1::Admin for Replica {
     async fn init_cluster(
         &self,
         request: Request<v1::InitClusterRequest>,
-    ) -> Result<Response<v1::InitClusterResponse>, Status> {
+    ) -> Answer<v1::InitClusterResponse> {
         let request = request.into_inner();
         self.answer("init_cluster", |shared| {
             let cluster: ClusterId =
@@ -86,56 +88,50 @@ impl v1::Admin for Replica {
     async fn change_members(
         &self,
         _request: Request<v1::ChangeMembersRequest>,
-    ) -> Result<Response<v1::ChangeMembersResponse>, Status> {
+    ) -> Answer<v1::ChangeMembersResponse> {
         Err(Status::unimplemented("replicas without Raft have no members to change"))
     }
 
     async fn transfer_leadership(
         &self,
         _request: Request<v1::TransferLeadershipRequest>,
-    ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
+    ) -> Answer<v1::TransferLeadershipResponse> {
         Err(Status::unimplemented("replicas without Raft have no leader"))
     }
 
     async fn finalize_upgrade(
         &self,
         _request: Request<v1::FinalizeUpgradeRequest>,
-    ) -> Result<Response<v1::FinalizeUpgradeResponse>, Status> {
+    ) -> Answer<v1::FinalizeUpgradeResponse> {
         Err(Status::unimplemented("replicas without Raft have no versions to agree on"))
     }
 
-    async fn accept_data_loss(
-        &self,
-        _request: Request<v1::AcceptDataLossRequest>,
-    ) -> Result<Response<v1::Receipt>, Status> {
+    async fn accept_data_loss(&self, _request: Request<v1::AcceptDataLossRequest>) -> Answer<v1::Receipt> {
         Err(Status::unimplemented("replicas without hosts know of no lost changes"))
     }
 
     async fn rotate_secrets(
         &self,
         _request: Request<v1::RotateSecretsRequest>,
-    ) -> Result<Response<v1::RotateSecretsResponse>, Status> {
+    ) -> Answer<v1::RotateSecretsResponse> {
         Err(Status::unimplemented("replicas without Raft have no keys"))
     }
 
-    async fn save_snapshot(
-        &self,
-        _request: Request<v1::SaveSnapshotRequest>,
-    ) -> Result<Response<v1::SnapshotFile>, Status> {
+    async fn save_snapshot(&self, _request: Request<v1::SaveSnapshotRequest>) -> Answer<v1::SnapshotFile> {
         Err(Status::unimplemented("replicas without Raft have no log to take a snapshot of"))
     }
 
     async fn restore_snapshot(
         &self,
         _request: Request<tonic::Streaming<v1::SnapshotPiece>>,
-    ) -> Result<Response<v1::Receipt>, Status> {
+    ) -> Answer<v1::Receipt> {
         Err(Status::unimplemented("replicas without Raft have no log to restore through"))
     }
 
     async fn get_cluster_status(
         &self,
         _request: Request<v1::GetClusterStatusRequest>,
-    ) -> Result<Response<v1::ClusterStatus>, Status> {
+    ) -> Answer<v1::ClusterStatus> {
         self.answer("get_cluster_status", |shared| {
             let state = shared.lock().state.clone();
             let status = v1::ReplicaStatus {
@@ -172,16 +168,13 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn get_metrics(
-        &self,
-        request: Request<v1::GetMetricsRequest>,
-    ) -> Result<Response<v1::Metrics>, Status> {
+    async fn get_metrics(&self, request: Request<v1::GetMetricsRequest>) -> Answer<v1::Metrics> {
         let node = request.get_ref().node;
         self.answer("get_metrics", |_| Ok(v1::Metrics { openmetrics: format!("test_node {node}\n# EOF\n") }))
             .await
     }
 
-    async fn probe(&self, _request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeAnswer>, Status> {
+    async fn probe(&self, _request: Request<v1::ProbeRequest>) -> Answer<v1::ProbeAnswer> {
         self.answer("probe", |shared| {
             let index = *shared.index.borrow();
             Ok(v1::ProbeAnswer { node: self.node.0, index, took_us: 1500 })
@@ -189,7 +182,7 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn write(&self, request: Request<v1::WriteRequest>) -> Result<Response<v1::Receipt>, Status> {
+    async fn write(&self, request: Request<v1::WriteRequest>) -> Answer<v1::Receipt> {
         let mut request = request.into_inner();
         let ignores_labels = self.script.lock().unwrap_or_else(PoisonError::into_inner).ignores_labels;
         self.answer("write", |shared| {
@@ -204,10 +197,7 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn add_xapi_pool(
-        &self,
-        request: Request<v1::AddXapiPoolRequest>,
-    ) -> Result<Response<v1::XapiReceipt>, Status> {
+    async fn add_xapi_pool(&self, request: Request<v1::AddXapiPoolRequest>) -> Answer<v1::XapiReceipt> {
         let request = request.into_inner();
         self.answer("add_xapi_pool", |shared| pool::add(shared, &request)).await
     }
@@ -215,15 +205,12 @@ impl v1::Admin for Replica {
     async fn change_xapi_access(
         &self,
         request: Request<v1::ChangeXapiAccessRequest>,
-    ) -> Result<Response<v1::XapiReceipt>, Status> {
+    ) -> Answer<v1::XapiReceipt> {
         let request = request.into_inner();
         self.answer("change_xapi_access", |shared| pool::change(shared, &request)).await
     }
 
-    async fn rotate_keys(
-        &self,
-        request: Request<v1::RotateKeysRequest>,
-    ) -> Result<Response<v1::Receipt>, Status> {
+    async fn rotate_keys(&self, request: Request<v1::RotateKeysRequest>) -> Answer<v1::Receipt> {
         self.answer("rotate_keys", |shared| {
             let secret = SealedSecret { key: "00000000".into(), sealed: "00".into() };
             let operation = Operation::TurnTunnelKeys { secret, is_first: false };
@@ -234,18 +221,12 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn check_pool(
-        &self,
-        request: Request<v1::CheckPoolRequest>,
-    ) -> Result<Response<v1::PoolCheck>, Status> {
+    async fn check_pool(&self, request: Request<v1::CheckPoolRequest>) -> Answer<v1::PoolCheck> {
         let request = request.into_inner();
         self.answer("check_pool", |shared| pool::check(shared, &request)).await
     }
 
-    async fn list_vms(
-        &self,
-        request: Request<v1::ListVmsRequest>,
-    ) -> Result<Response<v1::ListVmsResponse>, Status> {
+    async fn list_vms(&self, request: Request<v1::ListVmsRequest>) -> Answer<v1::ListVmsResponse> {
         self.answer("list_vms", |shared| {
             let mut list = shared.lock().vm_list.clone();
             if let Some(wanted) = &request.get_ref().find {
@@ -260,29 +241,33 @@ impl v1::Admin for Replica {
     async fn export_configuration(
         &self,
         _request: Request<v1::ExportConfigurationRequest>,
-    ) -> Result<Response<v1::ExportedConfiguration>, Status> {
+    ) -> Answer<v1::ExportedConfiguration> {
         Err(Status::unimplemented("tested with real replicas"))
     }
 
     async fn apply_configuration(
         &self,
         _request: Request<v1::ApplyConfigurationRequest>,
-    ) -> Result<Response<v1::AppliedConfiguration>, Status> {
+    ) -> Answer<v1::AppliedConfiguration> {
         Err(Status::unimplemented("tested with real replicas"))
     }
 
-    async fn map_vifs(&self, _request: Request<v1::MapVifsRequest>) -> Result<Response<v1::VifMap>, Status> {
+    async fn list_vm_events(
+        &self,
+        _request: Request<v1::ListVmEventsRequest>,
+    ) -> Answer<v1::ListVmEventsResponse> {
+        self.answer("list_vm_events", |_| Ok(v1::ListVmEventsResponse::default())).await
+    }
+
+    async fn map_vifs(&self, _request: Request<v1::MapVifsRequest>) -> Answer<v1::VifMap> {
         self.answer("map_vifs", |shared| Ok(shared.lock().vif_map.clone())).await
     }
 
-    async fn adopt(&self, _request: Request<v1::AdoptRequest>) -> Result<Response<v1::Adoption>, Status> {
+    async fn adopt(&self, _request: Request<v1::AdoptRequest>) -> Answer<v1::Adoption> {
         self.answer("adopt", |shared| Ok(shared.lock().adoption.clone())).await
     }
 
-    async fn list_pools(
-        &self,
-        request: Request<v1::ListPoolsRequest>,
-    ) -> Result<Response<v1::ListPoolsResponse>, Status> {
+    async fn list_pools(&self, request: Request<v1::ListPoolsRequest>) -> Answer<v1::ListPoolsResponse> {
         self.answer("list_pools", |shared| {
             let state = shared.lock().state.clone();
             let pools = convert::list_pools(&state, request.get_ref())?;
@@ -292,10 +277,7 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn list_hosts(
-        &self,
-        request: Request<v1::ListHostsRequest>,
-    ) -> Result<Response<v1::ListHostsResponse>, Status> {
+    async fn list_hosts(&self, request: Request<v1::ListHostsRequest>) -> Answer<v1::ListHostsResponse> {
         self.answer("list_hosts", |shared| {
             let state = shared.lock().state.clone();
             let hosts = convert::list_hosts(&state, request.get_ref())?;
@@ -308,7 +290,7 @@ impl v1::Admin for Replica {
     async fn list_networks(
         &self,
         request: Request<v1::ListNetworksRequest>,
-    ) -> Result<Response<v1::ListNetworksResponse>, Status> {
+    ) -> Answer<v1::ListNetworksResponse> {
         self.answer("list_networks", |shared| {
             let (state, vms) = {
                 let replicated = shared.lock();
@@ -325,7 +307,7 @@ impl v1::Admin for Replica {
     async fn get_topology(
         &self,
         request: Request<v1::GetTopologyRequest>,
-    ) -> Result<Response<v1::GetTopologyResponse>, Status> {
+    ) -> Answer<v1::GetTopologyResponse> {
         self.answer("get_topology", |shared| {
             let state = shared.lock().state.clone();
             let networks = convert::list_networks(&state, request.get_ref().network.as_ref())?;
@@ -338,7 +320,7 @@ impl v1::Admin for Replica {
     async fn get_settings(
         &self,
         _request: Request<v1::GetSettingsRequest>,
-    ) -> Result<Response<v1::GetSettingsResponse>, Status> {
+    ) -> Answer<v1::GetSettingsResponse> {
         self.answer("get_settings", |shared| {
             let state = shared.lock().state.clone();
             let settings = Some(convert::settings(state.settings()));
@@ -347,10 +329,7 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn verify(
-        &self,
-        request: Request<v1::VerifyRequest>,
-    ) -> Result<Response<v1::Verification>, Status> {
+    async fn verify(&self, request: Request<v1::VerifyRequest>) -> Answer<v1::Verification> {
         self.answer("verify", |shared| {
             let replicated = shared.lock();
             convert::list_networks(&replicated.state, request.get_ref().network.as_ref())?;
@@ -360,10 +339,7 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn list_audit(
-        &self,
-        request: Request<v1::ListAuditRequest>,
-    ) -> Result<Response<v1::ListAuditResponse>, Status> {
+    async fn list_audit(&self, request: Request<v1::ListAuditRequest>) -> Answer<v1::ListAuditResponse> {
         self.answer("list_audit", |shared| {
             let state = shared.lock().state.clone();
             let (entries, dropped) = convert::list_audit(&state, request.get_ref());
@@ -375,7 +351,7 @@ impl v1::Admin for Replica {
     async fn report_denied(
         &self,
         request: Request<v1::ReportDeniedRequest>,
-    ) -> Result<Response<v1::ReportDeniedResponse>, Status> {
+    ) -> Answer<v1::ReportDeniedResponse> {
         self.answer("report_denied", |shared| {
             let (_, method) = convert::denied_from_proto(request.into_inner())?;
             shared.apply(None, Operation::RecordDenied { method });
@@ -384,7 +360,7 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn what_if(&self, request: Request<v1::WhatIfRequest>) -> Result<Response<v1::Forecast>, Status> {
+    async fn what_if(&self, request: Request<v1::WhatIfRequest>) -> Answer<v1::Forecast> {
         self.answer("what_if", |shared| {
             let mut replicated = shared.lock();
             let mark = self.mark(replicated.state.revision());
@@ -394,14 +370,11 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn preview_write(
-        &self,
-        _request: Request<v1::PreviewWriteRequest>,
-    ) -> Result<Response<v1::WritePreview>, Status> {
+    async fn preview_write(&self, _request: Request<v1::PreviewWriteRequest>) -> Answer<v1::WritePreview> {
         Err(Status::unimplemented("tested with real replicas"))
     }
 
-    async fn get_plan(&self, _request: Request<v1::GetPlanRequest>) -> Result<Response<v1::Plan>, Status> {
+    async fn get_plan(&self, _request: Request<v1::GetPlanRequest>) -> Answer<v1::Plan> {
         self.answer("get_plan", |shared| {
             let revision = shared.lock().state.revision();
             Ok(v1::Plan { mark: self.mark(revision), ..Default::default() })
@@ -409,10 +382,7 @@ impl v1::Admin for Replica {
         .await
     }
 
-    async fn explain(
-        &self,
-        request: Request<v1::ExplainRequest>,
-    ) -> Result<Response<v1::Explanation>, Status> {
+    async fn explain(&self, request: Request<v1::ExplainRequest>) -> Answer<v1::Explanation> {
         self.answer("explain", |shared| {
             let state = shared.lock().state.clone();
             let text = match &request.get_ref().subject {
@@ -435,7 +405,7 @@ impl v1::Admin for Replica {
     async fn watch_events(
         &self,
         request: Request<v1::WatchEventsRequest>,
-    ) -> Result<Response<Self::WatchEventsStream>, Status> {
+    ) -> Answer<Self::WatchEventsStream> {
         let fault = self.admit("watch_events").await?;
         let v1::WatchEventsRequest { mut after, follow, .. } = request.into_inner();
         let shared = Arc::clone(&self.shared);
@@ -452,10 +422,7 @@ impl v1::Admin for Replica {
 
     type AwaitStream = Streamed<v1::Progress>;
 
-    async fn r#await(
-        &self,
-        request: Request<v1::AwaitRequest>,
-    ) -> Result<Response<Self::AwaitStream>, Status> {
+    async fn r#await(&self, request: Request<v1::AwaitRequest>) -> Answer<Self::AwaitStream> {
         let fault = self.admit("await").await?;
         let v1::AwaitRequest { revision, stage, .. } = request.into_inner();
         let mut told: Vec<v1::Progress> = self.shared.lock().progress.drain(..).collect();

@@ -68,6 +68,10 @@ parameters! {
     Vm(String) = required(Query, "vm", str::parse), {"type": "string"};
     /// The VM's current pool, if its name is not unique.
     SourcePool(Option<String>) = optional(Query, "from", str::parse), {"type": "string"};
+    /// A VM as in `asterctl vm find`, or `POOL/HOST`.
+    Source(String) = required(Query, "from", str::parse), {"type": "string"};
+    /// The other end, in the same forms as `from`.
+    Destination(String) = required(Query, "to", str::parse), {"type": "string"};
     /// At least one of `host:POOL/HOST`, `pool:POOL`, `link:POOL/HOST,POOL/HOST` and `controller:ID`.
     Kills(Vec<KillArg>) = repeated(Query, "kill", str::parse), {"type": "array", "items": {"type": "string"}};
     /// Only entries of this caller.

@@ -4,7 +4,7 @@ use std::{fmt::Display, time::Duration};
 
 use asterism_api::Client;
 use axum::{
-    body::{Body, Bytes, HttpBody as _},
+    body::{Body, Bytes},
     extract::{FromRequestParts as _, Path},
     http::{HeaderMap, StatusCode, header},
 };
@@ -12,6 +12,7 @@ use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use schemars::JsonSchema;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use crate::{
     Backend,
@@ -21,6 +22,9 @@ use crate::{
 };
 
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long the rest of an oversized body is discarded. A client that is still sending would report a broken
+/// connection instead of the response.
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// An argument of a handler.
 pub trait Input: Sized {
@@ -186,17 +190,14 @@ fn is_media_type(header: &str, media_type: &str) -> bool {
     header.split(';').next().is_some_and(|name| name.trim().eq_ignore_ascii_case(media_type))
 }
 
-async fn read_body(body: Body, max_bytes: usize) -> Result<Bytes> {
-    let too_large = || {
-        let detail = format!("the body is too large; expected at most {max_bytes} bytes");
-        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", detail)
-    };
-    if body.size_hint().lower() > max_bytes as u64 {
-        return Err(too_large());
-    }
-    match tokio::time::timeout(BODY_TIMEOUT, Limited::new(body, max_bytes).collect()).await {
+async fn read_body(mut body: Body, max_bytes: usize) -> Result<Bytes> {
+    match timeout(BODY_TIMEOUT, Limited::new(&mut body, max_bytes).collect()).await {
         Ok(Ok(body)) => Ok(body.to_bytes()),
-        Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            let _ = timeout(DISCARD_TIMEOUT, async { while let Some(Ok(_)) = body.frame().await {} }).await;
+            let detail = format!("the body is too large; expected at most {max_bytes} bytes");
+            Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", detail))
+        }
         Ok(Err(error)) => Err(Problem::invalid("body", error)),
         Err(_) => {
             let detail = format!("the body did not arrive within {BODY_TIMEOUT:?}");

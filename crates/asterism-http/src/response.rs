@@ -58,8 +58,8 @@ impl<V: View + JsonSchema> Output for One<V> {
 
 /// The document of a list of views.
 pub struct List<V> {
-    index: u64,
-    items: Vec<V>,
+    pub index: u64,
+    pub items: Vec<V>,
 }
 
 impl<V> List<V> {

@@ -96,6 +96,10 @@ routes! {
     explain_host: GET "/v1/hosts/{pool}/{host}/explain" => diagnosis::explain_host;
     /// List or find the interfaces of VMs
     list_vms: GET "/v1/vms" => inventory::vms;
+    /// List the VMs that appeared, moved or disappeared under the current leader
+    list_vm_events: GET "/v1/vms/events" => events::vm_events;
+    /// Show the path between two VMs or hosts, and its problems
+    trace: GET "/v1/trace" => diagnosis::trace;
 
     /// Show the cluster-wide settings
     get_settings: GET "/v1/settings" => inventory::settings;

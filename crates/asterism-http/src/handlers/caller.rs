@@ -6,7 +6,7 @@ use asterism_api::Client;
 use asterism_view::{input::RequestIdArg, view::time};
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::{Backend, openapi, problem::Result, request::Json};
 
@@ -39,7 +39,7 @@ pub async fn open_session(mut client: Client) -> Result<Json<Session>> {
     Ok(Json(Session { session: id.session.0, request_id: RequestIdArg(id).to_string() }))
 }
 
-pub async fn openapi(_: Backend) -> Result<Json<&'static Value>> {
+pub async fn openapi(_: Backend) -> Result<Json<&'static Map<String, Value>>> {
     static DOCUMENT: LazyLock<Value> = LazyLock::new(openapi::document);
-    Ok(Json(&DOCUMENT))
+    Ok(Json(DOCUMENT.as_object().expect("the document is an object")))
 }

@@ -6,19 +6,21 @@ use asterism_api::{
 };
 use asterism_view::{
     health::{Check, Facts, OwnCertificate, Severity, examine},
+    trace::{self, TraceError},
     view::{
         diagnosis::DiagnosisView, explanation::ExplanationView, forecast::ForecastView,
         overview::OverviewView, plan::PlanView, pool_check::PoolCheckView, probe::ProbeView,
-        verification::VerificationView,
+        trace::TraceView, verification::VerificationView,
     },
 };
+use axum::http::StatusCode;
 use tokio::time::Instant;
 
 use crate::{
     Backend,
-    parameters::{Consistency, HostPath, Kills, NetworkFilter, NetworkPath, PoolPath},
-    problem::Result,
-    response::One,
+    parameters::{Consistency, Destination, HostPath, Kills, NetworkFilter, NetworkPath, PoolPath, Source},
+    problem::{Problem, Result},
+    response::{List, One},
 };
 
 pub async fn status(backend: Backend) -> Result<One<OverviewView>> {
@@ -44,6 +46,19 @@ pub async fn verify(
 ) -> Result<One<VerificationView>> {
     let answer = client.call(v1::VerifyRequest { network }).await?;
     Ok(One::at(answer.mark, answer))
+}
+
+pub async fn trace(
+    mut client: Client,
+    Source(from): Source,
+    Destination(to): Destination,
+) -> Result<List<TraceView>> {
+    let (index, items) = trace::trace(&mut client, &from, &to).await.map_err(|error| match error {
+        TraceError::Call(failure) => failure.into(),
+        TraceError::Ambiguous { .. } => Problem::new(StatusCode::CONFLICT, "vm_ambiguous", error),
+        TraceError::NoCommonNetwork { .. } => Problem::new(StatusCode::CONFLICT, "no_common_network", error),
+    })?;
+    Ok(List { index, items })
 }
 
 pub async fn what_if(

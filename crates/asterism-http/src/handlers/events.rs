@@ -117,6 +117,10 @@ fn message(event: v1::Event) -> sse::Event {
     sse::Event::default().id(view.sequence.to_string()).data(document)
 }
 
+pub async fn vm_events(mut client: Client) -> Result<List<EventView>> {
+    Ok(List::at(None, client.call(v1::ListVmEventsRequest::default()).await?.events))
+}
+
 pub async fn audit(
     mut client: Client,
     User(user): User,

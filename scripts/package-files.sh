@@ -77,6 +77,7 @@ asterismd_files() {
     install -m 0644 cluster-config/monitoring/* "$doc/examples/monitoring/"
     install -m 0644 cluster-config/host/* "$doc/examples/host/"
     install -m 0644 cluster-config/README.md docs/{INSTALL,OPERATIONS,XCP-NG,ENCRYPTION,METRICS}.md "$doc/"
+    install -m 0644 docs/HTTP-API.md docs/openapi.json "$doc/"
 }
 
 # fail MESSAGE [EXIT_CODE]

@@ -25,6 +25,7 @@ if [ "${1:-}" = --quick ]; then
     echo "== done in ${SECONDS} s"
     exit
 fi
+step scripts/http-clients.sh "${CARGO_TARGET_DIR:-target}/tmp" python
 step cargo test --workspace --doc --locked
 if cargo nextest --version >/dev/null 2>&1; then
     step cargo nextest run --workspace --locked

@@ -11,6 +11,7 @@ mod controllers;
 mod deposed;
 mod foreign;
 mod hanging;
+mod http;
 mod inventory;
 mod leftovers;
 mod losses;

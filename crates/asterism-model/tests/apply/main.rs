@@ -4,6 +4,7 @@
 
 mod adoption;
 mod audit;
+mod config;
 mod host;
 mod host_update;
 mod inventory;

@@ -90,12 +90,15 @@ const XAPI_CASES: &[&str] = &[
     "reseal 00ff",
 ];
 
-/// What is refused of changes of hosts, besides what new hosts are refused for: with `level 3` after [`LAB`].
+/// Refusals of host updates and of batches: with `level 3` after [`LAB`].
 const UPDATE_CASES: &[&str] = &[
     "host p1/a 10.0.0.9",
     "change-host p1/a wan=-/9000",
     "change-host p1/a remove=wan",
     "change-host p1/a san=10.1.0.9 remove=san",
+    r#"batch {"preconditions":{"pool/p1":"absent"}}"#,
+    r#"batch {"steps":[{"resource":"pool/p1","operation":{"add_pool":{"name":"p1"}}}]}"#,
+    r#"batch {"identity":{"cluster_id":"00000000000000000000000000000009","timeline":0,"last_host_id":1,"last_network_id":0,"hosts":{},"networks":{}}}"#,
 ];
 
 /// The same of networks that Xen Orchestra's plugin made.
@@ -241,6 +244,12 @@ fn each_refusal_says_what_is_wrong_and_what_would_be_valid() {
             transport: host `p1/a` has no `wan`; its transports: lan, san; a new one needs an address
         (level 3) change-host p1/a san=10.1.0.9 remove=san
             transport: `san` is to be both changed and removed; name it once
+        (level 3) batch {"preconditions":{"pool/p1":"absent"}}
+            pool/p1: its configuration is not the expected one; read it again and repeat the change
+        (level 3) batch {"steps":[{"resource":"pool/p1","operation":{"add_pool":{"name":"p1"}}}]}
+            pool/p1: pool: the name `p1` is taken; choose another
+        (level 3) batch {"identity":{"cluster_id":"00000000000000000000000000000009","timeline":0,"last_host_id":1,"last_network_id":0,"hosts":{},"networks":{}}}
+            identity: the id of host/p1/a conflicts with the ids of the lost cluster; restore into a newly initialised cluster
         (xapi) change-host x1/a xenbr1=10.1.0.9
             host `x1/a`: its pool's XAPI says where it answers and what its transports are; change them there (`xe pif-reconfigure-ip`, `xe network-param-set MTU=`), and they follow here
         (xapi) xapi-pool x3 uuid=49

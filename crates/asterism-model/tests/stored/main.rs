@@ -94,6 +94,13 @@ const COMMANDS: &[(&str, &str)] = &[
     ("delete_network", "delete n1"),
     ("record_denied", "by=bob:viewer@fd00::9 denied Write"),
     ("add_pool_for", "s1#1 by=alice:operator@10.0.0.9 pool p9"),
+    (
+        "batch",
+        r#"batch {"preconditions":{"cluster":{"version":"ab"},"pool/p9":"absent","host/p1/a":"exists"},
+        "steps":[{"resource":"pool/p9","operation":{"add_pool":{"name":"p9"}}}],
+        "identity":{"cluster_id":"00000000000000000000000000000009","timeline":1,"last_host_id":2,
+        "last_network_id":3,"hosts":{"p1/a":2},"networks":{"n1":{"id":3,"vni":7}}},"takes_over":true}"#,
+    ),
     ("release_network", "release n1"),
     ("forget_network", "forget-network n7 epoch=3"),
     (

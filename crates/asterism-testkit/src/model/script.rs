@@ -11,6 +11,7 @@
 //! update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2 prefer=- mtu=1400 detection=normal
 //! invite c4 10.0.0.4:7400 [learner] [replaces=c1] | join c4 | retire c4 | drain-node c1 | undrain-node c1
 //! renew c3 10.0.0.3:7400 | readmit c3 DIRECTORY
+//! batch JSON (its stored form)
 //! restore [c1 c2 ...] (of the state itself) | recover c1 c2 ...
 //! delete n | move n p1/a | move-pool n p1 | settings bfd=4000 mode=read-only | level 2 | reseal KEY [KEY:HEX>KEY:HEX ...]
 //! adopt [epoch=1] [based=5] n1:vni=7:p1=h1:p2=h4+h5~h5>h6:center=p1:next=p2~:cause=dead
@@ -78,6 +79,7 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
             cluster: ClusterId(option(words, "id").map_or(0xa57e, parse_as)),
             name: parse_as(first()),
         },
+        "batch" => Operation::Batch(serde_json::from_str(&words.concat()).unwrap()),
         "session" => Operation::OpenSession,
         "denied" => Operation::RecordDenied { method: first().to_owned() },
         "claim" => Operation::ClaimEpoch { node: NodeId(parse_id(first(), 'c')) },

@@ -4,10 +4,11 @@ use clap::{Parser, Subcommand};
 
 use crate::{
     commands::{
-        adopt::Adopt, audit::Audit, check::CheckCluster, cluster, completions::Completions, doctor::Doctor,
-        events::Events, explain::Explain, health::Health, host, leader, manual::Manual, member, network, pki,
-        plan::Plan, pool, release::Release, secrets, snapshot, status::Status, support_bundle::SupportBundle,
-        top::Top, topology::ShowTopology, trace::Trace, upgrade, verify::Verify, vm, whatif::WhatIf,
+        adopt::Adopt, apply::Apply, audit::Audit, check::CheckCluster, cluster, completions::Completions,
+        doctor::Doctor, events::Events, explain::Explain, export::Export, health::Health, host, leader,
+        manual::Manual, member, network, pki, plan::Plan, pool, release::Release, secrets, snapshot,
+        status::Status, support_bundle::SupportBundle, top::Top, topology::ShowTopology, trace::Trace,
+        upgrade, verify::Verify, vm, whatif::WhatIf,
     },
     connection::ConnectionArgs,
     exit,
@@ -26,6 +27,8 @@ Examples:
   asterctl pool check --xapi https://10.30.0.1 --trust-on-first-use
   asterctl pool add xcp --xapi https://10.30.0.1 --trust-on-first-use
   asterctl network create blue --pool p1:storage --pool p2:storage --encapsulation vxlan
+  asterctl export > cluster.yaml
+  asterctl apply -f cluster.yaml --dry-run
   asterctl vm find web
   asterctl topology blue
   asterctl topology blue -o svg > blue.svg
@@ -99,6 +102,8 @@ pub enum Noun {
     /// Create, renew and show certificates, without contacting a replica
     #[command(subcommand)]
     Pki(pki::Verb),
+    Export(Export),
+    Apply(Apply),
     Adopt(Adopt),
     Release(Release),
     Topology(ShowTopology),

@@ -11,7 +11,7 @@ use crate::{exit::usage, output};
 /// # Errors
 /// The answer is no.
 pub fn confirm(yes: bool, consequence: &str, question: &str) -> Result<()> {
-    if yes || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+    if yes || !can_ask() {
         output::notice(&format!("warning: {consequence}"));
         return Ok(());
     }
@@ -20,6 +20,10 @@ pub fn confirm(yes: bool, consequence: &str, question: &str) -> Result<()> {
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).context("reading the answer")?;
     if is_yes(&answer) { Ok(()) } else { Err(usage("nothing was changed")) }
+}
+
+pub fn can_ask() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
 fn is_yes(answer: &str) -> bool {

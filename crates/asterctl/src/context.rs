@@ -65,24 +65,7 @@ impl Context {
         goal: Option<Goal>,
         done: String,
     ) -> Result<()> {
-        let mut outcome = Outcome::Whole;
-        if args.wait != Stage::Committed {
-            let waiting = async {
-                let deadline = Instant::now() + args.wait_timeout;
-                if let Some(goal) = goal {
-                    outcome = wait::moves::until(&mut self.client, &goal, args.wait_timeout).await?;
-                }
-                wait::until(&mut self.client, receipt.revision, deadline, args).await
-            };
-            let goes_on = || {
-                format!(
-                    "the change is committed as revision {}, and the controllers continue to apply it; `asterctl \
-                    verify` shows the progress",
-                    receipt.revision
-                )
-            };
-            interruptible(waiting, goes_on).await?;
-        }
+        let outcome = self.wait(args, receipt, goal).await?.pop().unwrap_or(Outcome::Whole);
         let (stage, done) = match outcome {
             Outcome::Whole => (args.wait, done),
             Outcome::ButFor(what) => (args.wait, format!("{done}; {what}")),
@@ -90,6 +73,35 @@ impl Context {
         };
         let view = ReceiptView::new(receipt, stage.as_str(), done);
         output::data(&output::item(args.output.output, Some(receipt.index), &view)?)
+    }
+
+    /// Waits for the goals and then for the requested stage, all within one `--wait-timeout`.
+    pub async fn wait(
+        &mut self,
+        args: &WriteArgs,
+        receipt: &v1::Receipt,
+        goals: impl IntoIterator<Item = Goal>,
+    ) -> Result<Vec<Outcome>> {
+        if args.wait == Stage::Committed {
+            return Ok(Vec::new());
+        }
+        let waiting = async {
+            let start = Instant::now();
+            let mut outcomes = Vec::new();
+            for goal in goals {
+                outcomes.push(wait::moves::until(&mut self.client, &goal, start, args.wait_timeout).await?);
+            }
+            wait::until(&mut self.client, receipt.revision, start + args.wait_timeout, args).await?;
+            Ok(outcomes)
+        };
+        let goes_on = || {
+            format!(
+                "the change is committed as revision {}, and the controllers continue to apply it; `asterctl \
+                verify` shows the progress",
+                receipt.revision
+            )
+        };
+        interruptible(waiting, goes_on).await
     }
 
     async fn commit(&mut self, args: &WriteArgs, operation: &Operation) -> Result<v1::Receipt> {

@@ -28,6 +28,7 @@ Exit codes:
      pool check: something prevents a private network;
      pool vif-map: an interface has no network in the other pool;
      pki show: a certificate is not valid
+  10  apply --dry-run: changes are pending
   130  interrupted by Ctrl-C; the message says what continues in the background";
 
 /// A failure that has an exit code of its own.
@@ -43,6 +44,8 @@ pub enum Problem {
     NotWell(String),
     /// The result is unknown, because no replica leads.
     Unavailable(String),
+    /// A dry run found changes.
+    ChangesPending,
     /// By Ctrl-C.
     Interrupted(String),
 }
@@ -56,6 +59,7 @@ impl fmt::Display for Problem {
             | Self::NotWell(text)
             | Self::Unavailable(text)
             | Self::Interrupted(text) => f.write_str(text),
+            Self::ChangesPending => f.write_str("changes are pending"),
         }
     }
 }
@@ -122,6 +126,7 @@ fn classify(error: &anyhow::Error) -> (u8, &'static str) {
             Problem::NotReached(_) => (8, "not_reached"),
             Problem::NotWell(_) => (9, "not_well"),
             Problem::Unavailable(_) => (5, "unavailable"),
+            Problem::ChangesPending => (10, "changes_pending"),
             Problem::Interrupted(_) => (130, "interrupted"),
         };
     }

@@ -13,6 +13,7 @@ mod confirm;
 mod connection;
 mod context;
 mod exit;
+mod files;
 mod output;
 mod remarks;
 mod top;

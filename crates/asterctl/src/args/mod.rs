@@ -6,7 +6,7 @@ mod duration;
 mod force;
 mod kill;
 mod member;
-mod password;
+pub mod password;
 mod request_id;
 mod transport;
 

@@ -4,7 +4,7 @@
 use std::{
     env,
     fmt::Display,
-    fs::{self, File, OpenOptions},
+    fs::{File, OpenOptions},
     io::{self, Read, Write},
     os::unix::ffi::OsStrExt as _,
     path::Path,
@@ -18,7 +18,10 @@ use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 use crate::{exit::usage, output};
 
 /// The environment variable with the password, for scripts.
-const VARIABLE: &str = "ASTERISM_XAPI_PASSWORD";
+pub const VARIABLE: &str = "ASTERISM_XAPI_PASSWORD";
+
+/// How much of a password file is read; far more than the longest password that the cluster accepts.
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// Reads the password from `file` if given, else from the environment, else from the terminal.
 ///
@@ -28,8 +31,8 @@ pub fn get(file: Option<&Path>, user: &str, place: &dyn Display) -> Result<Strin
     if let Some(file) = file {
         return from_file(file);
     }
-    if let Some(content) = env::var_os(VARIABLE) {
-        return first_line(VARIABLE, content.as_bytes());
+    if let Some(password) = from_variable(VARIABLE)? {
+        return Ok(password);
     }
     let Ok(terminal) = OpenOptions::new().read(true).write(true).open("/dev/tty") else {
         return Err(usage(format!(
@@ -45,12 +48,25 @@ pub fn get(file: Option<&Path>, user: &str, place: &dyn Display) -> Result<Strin
 /// # Errors
 /// The file can't be read, or its first line is empty.
 pub fn from_file(file: &Path) -> Result<String> {
-    let shown = format!("--password-file: {}", file.display());
-    let content = fs::read(file).map_err(|error| usage(format!("{shown} can't be read: {error}")))?;
+    from_file_of("--password-file", file)
+}
+
+/// Like [`from_file`], for a file that another option or field names.
+pub fn from_file_of(option: &str, file: &Path) -> Result<String> {
+    let shown = format!("{option}: {}", file.display());
+    let mut content = Vec::new();
+    File::open(file)
+        .and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut content))
+        .map_err(|error| usage(format!("{shown} can't be read: {error}")))?;
     if let Err(exposed) = require_private(file) {
-        output::notice(&format!("note: --password-file: {exposed}"));
+        output::notice(&format!("note: {option}: {exposed}"));
     }
     first_line(&shown, &content)
+}
+
+/// The variable's first line; `None` if it is not set.
+pub fn from_variable(name: &str) -> Result<Option<String>> {
+    env::var_os(name).map(|content| first_line(name, content.as_bytes())).transpose()
 }
 
 /// The first line of a file or variable, without byte order mark and line ending.
@@ -121,6 +137,8 @@ fn read_line(keys: &mut impl Read) -> io::Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -1,6 +1,7 @@
 //! The commands, one per file: arguments, request and output.
 
 pub mod adopt;
+pub mod apply;
 pub mod audit;
 pub mod check;
 pub mod cluster;
@@ -8,6 +9,7 @@ pub mod completions;
 pub mod doctor;
 pub mod events;
 pub mod explain;
+pub mod export;
 pub mod health;
 pub mod host;
 pub mod leader;
@@ -70,6 +72,8 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Host(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Vm(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Network(verb) => verb.run(&mut Context::connect(&connection)?).await,
+        Noun::Export(export) => export.run(&mut Context::connect(&connection)?).await,
+        Noun::Apply(apply) => apply.run(&mut Context::connect(&connection)?).await,
         Noun::Adopt(adopt) => adopt.run(&mut Context::connect(&connection)?).await,
         Noun::Release(release) => release.run(&mut Context::connect(&connection)?).await,
         Noun::Topology(topology) => topology.run(&mut Context::connect(&connection)?).await,

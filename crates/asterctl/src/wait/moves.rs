@@ -63,8 +63,8 @@ pub(super) enum GoalStatus {
 ///
 /// # Errors
 /// Always [`Problem::NotReached`], since the change is already committed and continues if it can.
-pub async fn until(client: &mut Client, goal: &Goal, timeout: Duration) -> Result<Outcome> {
-    let deadline = Instant::now() + timeout;
+pub async fn until(client: &mut Client, goal: &Goal, start: Instant, timeout: Duration) -> Result<Outcome> {
+    let deadline = start + timeout;
     let mut line = ProgressLine::default();
     let mut last = "no replica reported the progress".to_owned();
     let mut blocked_since: Option<Instant> = None;

@@ -8,6 +8,7 @@ mod authority;
 mod centers;
 mod controllers;
 mod deposed;
+mod files;
 mod foreign;
 mod hanging;
 mod leftovers;

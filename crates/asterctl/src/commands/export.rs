@@ -1,0 +1,116 @@
+//! `asterctl export`
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, Result};
+use asterism_api::v1;
+use asterism_model::{config::Configuration, pool::Standing};
+use clap::{Args, ValueEnum};
+
+use crate::{
+    args::ConsistencyArgs,
+    context::Context,
+    exit::usage,
+    output::{self, document::Document},
+};
+
+/// Write the configuration of pools, hosts, networks and settings for `asterctl apply`.
+///
+/// The output has no elected roles, no status and no secrets. Its section `identity` records allocated ids,
+/// with which a new cluster can take over the hosts and their running VMs.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl export > cluster.yaml
+  asterctl export --dir cluster/
+  asterctl export --only identity --dir cluster/ --overwrite
+  asterctl export --only pools,networks -o json")]
+pub struct Export {
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", value_enum, default_value_t = Format::Yaml)]
+    output: Format,
+
+    /// Sections to write [default: all]
+    #[arg(long, value_name = "SECTION", value_enum, value_delimiter = ',')]
+    only: Vec<Section>,
+
+    /// Write one file per section into this directory, instead of stdout
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
+
+    /// Replace existing files in --dir; their comments and password references are lost
+    #[arg(long, requires = "dir")]
+    overwrite: bool,
+
+    #[command(flatten)]
+    consistency: ConsistencyArgs,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Format {
+    Yaml,
+    Json,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Section {
+    Settings,
+    Pools,
+    Hosts,
+    Networks,
+    Identity,
+}
+
+impl Export {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let request = v1::ExportConfigurationRequest { consistency: self.consistency.to_proto() };
+        let mut all: Configuration = serde_json::from_str(&context.client.call(request).await?.json)
+            .context("the configuration can't be read; use the asterctl of the cluster's version")?;
+        // The hosts of an XCP-ng pool come and go by themselves. Only a drain is an operator's decision.
+        all.hosts.retain(|host| host.ovsdb.is_some() || host.standing == Some(Standing::Disabled));
+        let sections = if self.only.is_empty() { Section::value_variants() } else { &self.only };
+        match &self.dir {
+            Some(dir) => self.write_files(dir, &all, sections),
+            None => output::data(&self.render(&all, sections)?),
+        }
+    }
+
+    fn write_files(&self, dir: &Path, all: &Configuration, sections: &[Section]) -> Result<()> {
+        let path = |section: &Section| dir.join(format!("{section:?}.{:?}", self.output).to_lowercase());
+        if let Some(existing) = sections.iter().map(path).find(|path| !self.overwrite && path.exists()) {
+            return Err(usage(format!("{} exists; use --overwrite to replace it", existing.display())));
+        }
+        fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
+        // A truncated list would still be valid YAML, so each file gets its name only when it is complete.
+        let partial = dir.join(format!(".export-{}", std::process::id()));
+        for section in sections {
+            let path = path(section);
+            fs::write(&partial, self.render(all, &[*section])?)
+                .and_then(|()| fs::rename(&partial, &path))
+                .with_context(|| format!("writing {}", path.display()))?;
+            output::notice(&format!("wrote {}", path.display()));
+        }
+        Ok(())
+    }
+
+    fn render(&self, all: &Configuration, sections: &[Section]) -> Result<String> {
+        let mut part = Configuration::default();
+        for section in sections {
+            match section {
+                Section::Settings => part.settings = all.settings,
+                Section::Pools => part.pools.clone_from(&all.pools),
+                Section::Hosts => part.hosts.clone_from(&all.hosts),
+                Section::Networks => part.networks.clone_from(&all.networks),
+                Section::Identity => part.identity.clone_from(&all.identity),
+            }
+        }
+        let document = Document::one("Configuration", None, &part);
+        match self.output {
+            Format::Yaml => document.to_yaml(),
+            Format::Json => document.to_json(),
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! The configuration files of `asterctl apply`, merged into one configuration.
+
+mod passwords;
+mod position;
+mod read;
+#[cfg(test)]
+mod tests;
+mod yaml;
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use anyhow::Result;
+use asterism_model::config::{
+    Configuration, HostConfig, Identity, NetworkConfig, PoolConfig, Resource, SettingsConfig,
+};
+use serde::Deserialize;
+
+pub use self::passwords::default_variable;
+use self::read::Source;
+use crate::exit::usage;
+
+/// One YAML document. A section may be null, as it is when all of its entries are commented out.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Document {
+    #[serde(rename = "api")]
+    _api: Option<Api>,
+    #[serde(rename = "kind")]
+    _kind: Option<Kind>,
+    settings: Option<SettingsConfig>,
+    pools: Option<Vec<PoolConfig>>,
+    hosts: Option<Vec<HostConfig>>,
+    networks: Option<Vec<NetworkConfig>>,
+    identity: Option<Identity>,
+}
+
+#[derive(Deserialize)]
+enum Api {
+    #[serde(rename = "asterism/v1")]
+    V1,
+}
+
+#[derive(Deserialize)]
+enum Kind {
+    Configuration,
+}
+
+/// Where a resource is defined.
+struct Origin {
+    source: usize,
+    /// From the number of the document on: `0.networks.2`.
+    path: String,
+}
+
+/// A configuration, and where its parts come from.
+pub struct Files {
+    pub configuration: Configuration,
+    sources: Vec<Source>,
+    /// [`Resource::Cluster`] stands for the section `identity`.
+    origins: BTreeMap<Resource, Origin>,
+}
+
+impl Files {
+    /// Reads files, directories, and `-` for stdin.
+    ///
+    /// # Errors
+    /// The input is unreadable, too large, malformed or empty, or defines a resource twice.
+    pub fn read(paths: &[PathBuf]) -> Result<Self> {
+        let sources = read::all(paths)?;
+        let mut files = Self { configuration: Configuration::default(), sources, origins: BTreeMap::new() };
+        for source in 0..files.sources.len() {
+            for (number, document) in yaml::parse(&files.sources[source])?.into_iter().enumerate() {
+                files.add(source, number, document)?;
+            }
+        }
+        if files.configuration.resources().next().is_none() {
+            return Err(usage(
+                "the input defines nothing; expected `settings`, `pools`, `hosts` or `networks`",
+            ));
+        }
+        Ok(files)
+    }
+
+    /// `FILE:LINE:COLUMN` of a resource's field, or of the nearest enclosing value that is in the file.
+    pub fn locate(&self, resource: &Resource, field: &str) -> Option<String> {
+        self.origins.get(resource).map(|origin| self.position(origin, field))
+    }
+
+    fn position(&self, origin: &Origin, field: &str) -> String {
+        position::find(&self.sources[origin.source], &format!("{}.{field}", origin.path))
+    }
+
+    fn add(&mut self, source: usize, number: usize, document: Document) -> Result<()> {
+        let origin = |path: &str| Origin { source, path: format!("{number}.{path}") };
+        if let Some(settings) = document.settings {
+            self.define(Resource::Settings, origin("settings"))?;
+            self.configuration.settings = Some(settings);
+        }
+        for (index, pool) in document.pools.into_iter().flatten().enumerate() {
+            self.define(Resource::Pool(pool.name.clone()), origin(&format!("pools.{index}")))?;
+            self.configuration.pools.push(pool);
+        }
+        for (index, host) in document.hosts.into_iter().flatten().enumerate() {
+            self.define(Resource::Host(host.name.clone()), origin(&format!("hosts.{index}")))?;
+            self.configuration.hosts.push(host);
+        }
+        for (index, network) in document.networks.into_iter().flatten().enumerate() {
+            self.define(Resource::Network(network.name.clone()), origin(&format!("networks.{index}")))?;
+            self.configuration.networks.push(network);
+        }
+        if let Some(identity) = document.identity {
+            self.define(Resource::Cluster, origin("identity"))?;
+            self.configuration.identity = Some(identity);
+        }
+        Ok(())
+    }
+
+    fn define(&mut self, resource: Resource, origin: Origin) -> Result<()> {
+        if let Some(first) = self.locate(&resource, "name") {
+            let what = if resource == Resource::Cluster { "identity".into() } else { resource.to_string() };
+            return Err(usage(format!(
+                "{}: {what} is already defined at {first}",
+                self.position(&origin, "name")
+            )));
+        }
+        self.origins.insert(resource, origin);
+        Ok(())
+    }
+}

@@ -1,0 +1,165 @@
+//! Tests of reading configuration files.
+
+use std::fs;
+
+use expect_test::expect;
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::*;
+use crate::output::document;
+
+const SAMPLE: &str = "\
+pools:
+- name: p1
+networks:
+- name: blue
+  mtu: 1400
+  pools:
+    p1: {transport: lan}
+";
+
+fn directory(files: &[(&str, &[u8])]) -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    for (name, content) in files {
+        let path = dir.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+    dir
+}
+
+fn read(content: impl AsRef<[u8]>) -> Result<Files, String> {
+    let dir = directory(&[("a.yaml", content.as_ref())]);
+    let files = Files::read(&[dir.path().into()]).and_then(|mut files| files.take_passwords().map(|_| files));
+    files.map_err(|error| format!("{error:#}").replace(&format!("{}/", dir.path().display()), ""))
+}
+
+#[test]
+fn encodings_and_layouts_give_the_same_configuration() {
+    let expected = read(SAMPLE).unwrap().configuration;
+    assert_eq!(expected.networks[0].mtu, Some(1400));
+    let marked = format!("\u{feff}{SAMPLE}");
+    let variants: [Vec<u8>; _] = [
+        marked.replace('\n', "\r\n").into(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        SAMPLE.replace('\n', "\r").into(),
+        SAMPLE.replace('\n', "  # café\n\n").into(),
+        SAMPLE.replace("networks:", "hosts:\n---\n---\nnetworks:").into(),
+        SAMPLE.replace("mtu: 1400", "<<: {mtu: 1400}").into(),
+        format!("{}{SAMPLE}...\n", "# comment\n".repeat(100)).into(),
+        serde_json::to_string(&expected).unwrap().into(),
+        serde_json::to_string_pretty(&expected).unwrap().replace("  ", "\t").into(),
+    ];
+    for variant in variants {
+        assert_eq!(read(&variant).unwrap().configuration, expected, "{}", variant.escape_ascii());
+    }
+}
+
+#[test]
+fn names_that_look_like_other_values_survive_an_export() {
+    let names = ["no", "null", "true", "007", "7", "1e3", "0x10", "16", "1.10", "1_000", "2026-01-01"];
+    let attached: BTreeMap<_, _> =
+        names.map(|it| (it, json!({"transport": it, "preferred_host": it}))).into();
+    let pem = "-----BEGIN CERTIFICATE-----\r\nAAAA\n-----END CERTIFICATE-----\n";
+    let xapi = json!({"addresses": ["[fd00::1]"], "user": "AD\\a: #b", "trust": {"authority": pem}});
+    let pools = names.map(|name| json!({"name": name, "xapi": xapi}));
+    let all = json!({"pools": pools, "networks": [{"name": "y", "pools": attached}]});
+    let all: Configuration = serde_json::from_value(all).unwrap();
+    let document = document::Document::one("Configuration", None, &all);
+    for text in [document.to_yaml().unwrap(), document.to_json().unwrap()] {
+        assert_eq!(read(&text).unwrap().configuration, all, "{text}");
+    }
+}
+
+#[test]
+fn errors_give_line_and_column() {
+    let xapi = |line| format!("- name: p1\n  xapi:\n    addresses: [a]\n    trust: first_use\n    {line}");
+    let edits = [
+        ("mtu:", "mut:"),
+        ("1400", "1400\n  mtu: 1300"),
+        ("1400", "70000"),
+        ("1400", "1400\n  encapsulation: vlan"),
+        ("1400", "1400\n  requested_vni: 0"),
+        ("1400", "1400\n  requested_vni: 1,000"),
+        ("1400", "1400\n  is_encrypted: maybe"),
+        ("{transport: lan}", "lan"),
+        ("  mtu", "\tmtu"),
+        ("blue", "dark blue"),
+        ("blue", "!vault blue"),
+        ("lan}", "lan}\n    p1: {transport: wan}"),
+        ("lan}", "lan"),
+        ("- name: blue\n ", "-"),
+        ("networks:", "---\npools: [{name: p1}]\nnetworks:"),
+        ("networks:", "api: asterism/v2\nnetworks:"),
+        ("networks:", "hosts:\n- ovsdb: tcp:10.0.0.1\n  name: a\nnetworks:"),
+        ("- name: p1", "  p1: {}"),
+        ("- name: p1", &xapi("password: hunter2")),
+        ("- name: p1", &xapi("password_file: missing")),
+        ("- name: p1", &xapi("password_env: ASTERISM_TEST_UNSET")),
+        (SAMPLE, "# nothing\n"),
+    ];
+    let errors = edits.map(|(old, new)| read(SAMPLE.replace(old, new)).err().expect(new) + "\n");
+    expect![[r#"
+        a.yaml:5:3: unknown field `mut`, expected one of `name`, `encapsulation`, `mtu`, `requested_vni`, `resilience`, `detection`, `is_encrypted`, `authentication`, `pools`, `preferred_pool`
+        a.yaml:6:3: duplicate mapping key `mtu` is not allowed here
+        a.yaml:5:8: invalid u16
+        a.yaml:6:18: unknown variant `vlan`, expected one of `vxlan`, `gre`, `geneve`
+        a.yaml:6:18: VNI 0 is out of range: expected 1 to 16777215
+        a.yaml:4:9: while scanning a plain scalar, found a tab
+        a.yaml:4:9: `dark blue` is not a name: expected 1 to 63 of the letters a to z and A to Z, digits, `.`, `_` and `-`, beginning with a letter or digit
+        a.yaml:4:16: unsupported tag `!vault`
+        a.yaml:8:5: duplicate mapping key `p1` is not allowed here
+        a.yaml:7:9: unclosed bracket '{'
+        a.yaml:4:3: missing field `name`
+        a.yaml:4:10: pool/p1 is already defined at a.yaml:2:3
+        a.yaml:3:6: unknown variant `asterism/v2`, expected `asterism/v1`
+        a.yaml:5:9: `a` is not a host: expected POOL/HOST
+        a.yaml:2:3: expected sequence start
+        a.yaml:6:5: unknown field `password`, expected one of `addresses`, `user`, `trust`, `password_file`, `password_env`
+        a.yaml:6:5: password_file: missing can't be read: No such file or directory (os error 2)
+        a.yaml:6:5: password_env: the variable ASTERISM_TEST_UNSET is not set
+        the input defines nothing; expected `settings`, `pools`, `hosts` or `networks`
+    "#]].assert_eq(&errors.concat());
+}
+
+#[test]
+fn oversized_input_is_refused() {
+    let error = read(vec![b'#'; read::MAX_BYTES + 1]).err().unwrap();
+    assert_eq!(error, "a.yaml: the input is too large; expected at most 4 MiB in all");
+    assert!(read(format!("pools: {}", "[".repeat(100_000))).is_err());
+}
+
+#[test]
+fn a_field_is_located_in_its_document() {
+    let files = read(format!("---\n---\nsettings: {{mode: active}}\nhosts:\n---\n{SAMPLE}")).unwrap();
+    for (field, position) in [("mtu", ":10:3"), ("pools.p1.transport", ":12:10"), ("detection", ":9:3")] {
+        let found = files.locate(&"network/blue".parse().unwrap(), field).unwrap();
+        assert!(found.ends_with(position), "{field}: {found}");
+    }
+}
+
+#[test]
+fn a_directory_is_read_recursively_with_passwords_relative_to_each_file() {
+    let dir = directory(&[
+        ("a.YML", SAMPLE.as_bytes()),
+        ("site/x.yaml", b"pools: [{name: x, xapi: {addresses: [a], trust: first_use, password_file: pw}}]"),
+        ("site/pw", b"hunter2\r\n"),
+        ("a.yaml~", b"{"),
+        ("._a.yaml", b"{"),
+        (".github/ci.yaml", b"{"),
+    ]);
+    let mut files = Files::read(&[dir.path().into()]).unwrap();
+    assert_eq!(files.take_passwords().unwrap()["x"].text, "hunter2");
+    let resources: Vec<String> = files.configuration.resources().map(String::from).collect();
+    assert_eq!(resources, ["pool/p1", "pool/x", "network/blue"]);
+    assert_eq!(default_variable(&"xcp-1.a".parse().unwrap()), "ASTERISM_XAPI_PASSWORD_XCP_1_A");
+}
+
+#[test]
+fn the_example_in_the_manual_is_valid() {
+    let (_, rest) = include_str!("../../../../docs/FILES.md").split_once("```yaml\n").unwrap();
+    let dir = directory(&[("a.yaml", rest.split_once("```").unwrap().0.as_bytes())]);
+    assert_eq!(Files::read(&[dir.path().into()]).unwrap().configuration.resources().count(), 7);
+}

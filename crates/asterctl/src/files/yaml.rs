@@ -1,0 +1,44 @@
+//! Parses YAML, and JSON as a subset of it.
+
+use anyhow::Result;
+use serde::de::DeserializeOwned;
+use serde_saphyr::{DuplicateKeyPolicy, Error, Location, MessageFormatter as _, UserMessageFormatter};
+
+use super::read::{MAX_BYTES, Source};
+use crate::exit::usage;
+
+/// Returns the documents that are not empty. An error quotes no lines, since they might contain a password.
+pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<Vec<T>> {
+    let options = serde_saphyr::options! {
+        duplicate_keys: DuplicateKeyPolicy::Error,
+        reject_unsupported_tags: true,
+        with_snippet: false,
+        // The library's limits on nesting and on the expansion of aliases stay in force.
+        budget: serde_saphyr::budget! {
+            max_nodes: MAX_BYTES / 4,
+            max_documents: 10_000,
+            enforce_alias_anchor_ratio: false,
+        },
+    };
+    serde_saphyr::from_str_multiple_with_options(&source.text, options)
+        .map_err(|error| usage(format!("{}: {}", position(source, error.location()), describe(&error))))
+}
+
+/// `FILE:LINE:COLUMN`, as editors read it.
+pub fn position(source: &Source, location: Option<Location>) -> String {
+    location.map_or_else(|| source.to_string(), |at| format!("{source}:{}:{}", at.line(), at.column()))
+}
+
+/// Replaces the messages that name Rust types or parser events.
+fn describe(error: &Error) -> String {
+    let message = UserMessageFormatter.format_message(error);
+    let message = match message.as_ref() {
+        "invalid u16" => "expected a whole number up to 65535, without unit or separators",
+        "invalid u32" => "expected a whole number up to 4294967295, without unit or separators",
+        "invalid boolean" => "expected true or false",
+        "expected mapping start" => "expected `key: value` pairs, with an ordinary space after each colon",
+        "expected sequence start" => "expected a list: lines that start with `- `, or `[a, b]`",
+        other => other,
+    };
+    message.replace(char::is_control, " ")
+}

@@ -1,0 +1,162 @@
+//! `asterctl export` and `asterctl apply`, with an XCP-ng pool `p1` and a static pool `p2`.
+
+use std::fs;
+
+use asterism_lab::{HostName, Lab, Result, TRANSPORT_BRIDGE, XAPI_PASSWORD, wait};
+
+use crate::stage::{self, PATIENCE, end_to_end};
+
+const CONFIGURATION: [&str; 3] = ["export", "--only", "settings,pools,hosts,networks"];
+
+fn cluster(controllers: u8) -> Result<Lab> {
+    let lab = Lab::builder().pools(2).xapi_pools(1).hosts(2).controllers(controllers).build()?;
+    lab.bootstrap_cluster()?;
+    finalize(&lab)?;
+    Ok(lab)
+}
+
+/// A new cluster starts at the lowest feature level if a replica is slow to answer.
+fn finalize(lab: &Lab) -> Result<()> {
+    wait::until("all features are enabled", PATIENCE, || {
+        lab.asterctl_ok(&["upgrade", "finalize"]).map(drop).map_err(|error| error.chain())
+    })
+}
+
+fn directory(lab: &Lab) -> String {
+    lab.dir().join("files").display().to_string()
+}
+
+fn write(lab: &Lab, file: &str, text: &str) {
+    fs::write(format!("{}/{file}", directory(lab)), text).expect("the directory exists");
+}
+
+fn read(lab: &Lab, file: &str) -> String {
+    fs::read_to_string(format!("{}/{file}", directory(lab))).expect("the file was exported")
+}
+
+fn edit(lab: &Lab, file: &str, old: &str, new: &str) {
+    let text = read(lab, file);
+    assert!(text.contains(old), "{old} is not in {text}");
+    write(lab, file, &text.replace(old, new));
+}
+
+/// Applies the directory, checks the exit code and the output, and returns stdout.
+#[track_caller]
+fn apply(lab: &Lab, options: &[&str], code: i32, expected: &[&str]) -> Result<String> {
+    let output =
+        lab.asterctl(&[&["apply", "-f", &directory(lab), "--wait-timeout", "80s"], options].concat())?;
+    let text = format!("{}{}", output.stdout, output.stderr);
+    assert_eq!(output.code(), code, "{text}");
+    assert!(expected.iter().all(|part| text.contains(part)), "expected {expected:?} in {text}");
+    Ok(output.stdout)
+}
+
+#[test]
+fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
+    end_to_end!(|| {
+        let mut lab = cluster(3)?;
+        let hosts = [HostName::new(1, 1), HostName::new(2, 2)];
+        let p1 = format!("{},prefer=h2", lab.attachment(1));
+        // The files list blue first, so newly allocated ids would swap the bridges.
+        for name in ["red", "blue"] {
+            stage::create(&lab, name, &[2], &["--pool", &p1, "--wait", "verified", "--wait-timeout", "80s"])?;
+            stage::add_vms(&mut lab, name, &hosts)?;
+        }
+        stage::create(&lab, "secret", &[2], &["--encrypted", "--wait", "committed"])?;
+        lab.asterctl_ok(&["cluster", "settings", "--auto-extend", "on", "--wait", "committed"])?;
+        lab.asterctl_ok(&["export", "--dir", &directory(&lab)])?;
+        let exported = lab.asterctl_ok(&CONFIGURATION)?;
+        assert!(!exported.contains(XAPI_PASSWORD) && !exported.contains("sealed"), "{exported}");
+        let pool_networks = lab.xapi(1)?.simulator().database().refs("network");
+
+        (1..=3).try_for_each(|node| lab.controller_mut(node)?.kill())?;
+        for node in 1..=3 {
+            let controller = lab.controller_mut(node)?;
+            fs::remove_dir_all(controller.data_dir()).expect("the controller had data");
+            controller.start()?;
+        }
+        lab.init_cluster()?;
+        finalize(&lab)?;
+        apply(&lab, &["--take-over"], 3, &["pools.yaml:5:3", "ASTERISM_XAPI_PASSWORD_P1"])?;
+        write(&lab, "password", XAPI_PASSWORD);
+        edit(&lab, "pools.yaml", "user: root", "password_file: password");
+        apply(&lab, &["--dry-run"], 10, &["7 to create", "--take-over"])?;
+
+        apply(&lab, &["--take-over", "--wait-unreachable"], 0, &["7 created, 2 changed"])?;
+        assert_eq!(lab.asterctl_ok(&CONFIGURATION)?, exported);
+        assert_eq!((lab.network("red")?.id, lab.network("blue")?.id), (1, 2));
+        for name in ["red", "blue"] {
+            wait::until("the network is verified", PATIENCE, || {
+                lab.asterctl_ok(&["verify", name]).map_err(|error| error.chain())
+            })?;
+            lab.wait_for_ping(&format!("{name}-p1h1"), &format!("{name}-p2h2"), PATIENCE)?;
+        }
+        assert_eq!(lab.xapi(1)?.simulator().database().refs("network"), pool_networks);
+
+        let audit = lab.asterctl_ok(&["audit"])?;
+        assert!(audit.contains("secret") && !audit.contains(XAPI_PASSWORD), "{audit}");
+        apply(&lab, &["--take-over", "--prune"], 0, &["no changes"])?;
+        assert_eq!(lab.asterctl_ok(&["audit"])?, audit);
+        Ok(())
+    });
+}
+
+#[test]
+fn edited_files_are_previewed_and_applied_as_a_whole() {
+    end_to_end!(|| {
+        let mut lab = cluster(1)?;
+        lab.asterctl_ok(&["export", "--dir", &directory(&lab)])?;
+        assert_eq!(lab.asterctl(&["export", "--dir", &directory(&lab)])?.code(), 2);
+        apply(&lab, &["--dry-run", "--prune"], 0, &["no changes"])?;
+
+        let label = {
+            let database = lab.xapi(1)?.simulator().database();
+            let mut networks = database.refs("network").into_iter();
+            let network = networks.find(|it| database.text("network", it, "bridge") == TRANSPORT_BRIDGE);
+            database.text("network", &network.expect("the pool has a transport"), "name_label").to_owned()
+        };
+        let p2 = ", p2: {transport: storage}";
+        let blue = format!(
+            "networks:\n- name: blue\n  mtu: 20000\n  pools: {{p1: {{xapi_network: {label:?}}}{p2}}}"
+        );
+        write(&lab, "networks.yaml", &blue);
+        edit(&lab, "settings.yaml", "4000", "3000");
+        wait::until("the leader knows the pool's labels", PATIENCE, || {
+            let pool = lab.asterctl_ok(&["pool", "show", "p1"]).map_err(|error| error.chain())?;
+            if pool.contains(&label) { Ok(()) } else { Err(pool) }
+        })?;
+        apply(&lab, &[], 3, &["networks.yaml:3:3: network/blue: mtu"])?;
+        edit(&lab, "networks.yaml", "20000", "1400");
+        let preview = apply(&lab, &["--dry-run"], 10, &["bfd_budget: 4000 -> 3000", "+ network/blue"])?;
+        let version = preview.trim_end_matches(")\n").rsplit(' ').next().expect("a version ends the output");
+        apply(&lab, &["--if-version", version, "--wait", "verified"], 0, &["1 created, 1 changed"])?;
+        apply(&lab, &["--if-version", version], 3, &["not the expected one"])?;
+
+        // A retired certificate in the file is not a change, but a new password is.
+        edit(&lab, "pools.yaml", "fingerprints:\n", &format!("fingerprints:\n      - {}\n", "ab".repeat(32)));
+        apply(&lab, &["--dry-run"], 0, &["no changes"])?;
+        edit(&lab, "pools.yaml", "user: root", "password_file: password");
+        write(&lab, "password", "changed");
+        apply(&lab, &[], 3, &["pools.yaml:", "pool/p1"])?;
+        lab.xapi(1)?.simulator().set_password("changed");
+        apply(&lab, &[], 0, &["xapi.password: (old) -> (new)"])?;
+
+        stage::add_vms(&mut lab, "blue", &[HostName::new(2, 1)])?;
+        wait::until("the leader sees the VM", PATIENCE, || {
+            let vms = lab.asterctl_ok(&["vm", "list"]).map_err(|error| error.chain())?;
+            if vms.contains("p2/h1") { Ok(()) } else { Err(vms) }
+        })?;
+        edit(&lab, "networks.yaml", p2, "");
+        edit(&lab, "pools.yaml", "- name: p2\n", "");
+        write(&lab, "hosts.yaml", "");
+        apply(&lab, &["--dry-run"], 10, &["! in pool p2, VMs lose this network: ", "0 to remove"])?;
+        apply(&lab, &["--prune"], 3, &["2 of 2 hosts", "--allow-mass-removal"])?;
+        lab.unplug_vms(HostName::new(2, 1))?;
+        apply(&lab, &["--prune", "--allow-mass-removal"], 0, &["- host/p2/h1", "- pool/p2"])?;
+        apply(&lab, &["--prune", "--dry-run"], 0, &["no changes"])?;
+        wait::until("the pool is forgotten", PATIENCE, || {
+            let shown = lab.asterctl(&["pool", "show", "p2"]).map_err(|error| error.chain())?;
+            if shown.code() == 4 { Ok(()) } else { Err(shown.stdout) }
+        })
+    });
+}

@@ -6,9 +6,9 @@ use crate::{
     commands::{
         adopt::Adopt, apply::Apply, audit::Audit, check::CheckCluster, cluster, completions::Completions,
         doctor::Doctor, events::Events, explain::Explain, export::Export, health::Health, host, leader,
-        manual::Manual, member, network, pki, plan::Plan, pool, release::Release, secrets, snapshot,
-        status::Status, support_bundle::SupportBundle, top::Top, topology::ShowTopology, trace::Trace,
-        upgrade, verify::Verify, vm, whatif::WhatIf,
+        manual::Manual, member, network, pki, plan::Plan, pool, proxy::ServeProxy, release::Release, secrets,
+        snapshot, status::Status, support_bundle::SupportBundle, top::Top, topology::ShowTopology,
+        trace::Trace, upgrade, verify::Verify, vm, whatif::WhatIf,
     },
     connection::ConnectionArgs,
     exit,
@@ -114,6 +114,7 @@ pub enum Noun {
     Whatif(WhatIf),
     Events(Events),
     Audit(Audit),
+    Proxy(ServeProxy),
     Completions(Completions),
     Manual(Manual),
 }

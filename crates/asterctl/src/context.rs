@@ -1,5 +1,7 @@
 //! The client of a command, and the steps that all writes share.
 
+use std::time::Duration;
+
 use anyhow::{Result, anyhow};
 use asterism_api::{Class, Client, Failure, Reason, client::Unary, convert::request_id_to_proto, v1};
 use asterism_model::{Operation, RequestId};
@@ -89,7 +91,9 @@ impl Context {
             let start = Instant::now();
             let mut outcomes = Vec::new();
             for goal in goals {
-                outcomes.push(wait::moves::until(&mut self.client, &goal, start, args.wait_timeout).await?);
+                // Whole seconds, since a message may show the time limit.
+                let left = args.wait_timeout.saturating_sub(Duration::from_secs(start.elapsed().as_secs()));
+                outcomes.push(wait::until_goal(&mut self.client, &goal, left).await?);
             }
             wait::until(&mut self.client, receipt.revision, start + args.wait_timeout, args).await?;
             Ok(outcomes)

@@ -15,9 +15,9 @@ mod context;
 mod exit;
 mod files;
 mod output;
+mod proxy;
 mod remarks;
 mod top;
-mod trace;
 mod wait;
 
 use std::process::ExitCode;

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use tonic::{Request, Response, Status, Streaming, transport::Channel};
+use tonic::{Request, Response, Status, Streaming};
 
+use super::Channel;
 use crate::v1::{self, AdminClient};
 
 /// Extra time for calls that contact a pool's XAPI. The leader gives up earlier, and reports what it waited
@@ -87,10 +88,12 @@ unary! {
     ListHostsRequest => list_hosts -> ListHostsResponse, ReadOnly;
     ListNetworksRequest => list_networks -> ListNetworksResponse, ReadOnly;
     ListVmsRequest => list_vms -> ListVmsResponse, ReadOnly;
+    ListVmEventsRequest => list_vm_events -> ListVmEventsResponse, ReadOnly;
     GetTopologyRequest => get_topology -> GetTopologyResponse, ReadOnly;
     GetSettingsRequest => get_settings -> GetSettingsResponse, ReadOnly;
     ExportConfigurationRequest => export_configuration -> ExportedConfiguration, ReadOnly;
     GetPlanRequest => get_plan -> Plan, ReadOnly;
+    PreviewWriteRequest => preview_write -> WritePreview, ReadOnly;
     ExplainRequest => explain -> Explanation, ReadOnly;
     ListAuditRequest => list_audit -> ListAuditResponse, ReadOnly;
     VerifyRequest => verify -> Verification, ReadOnly;

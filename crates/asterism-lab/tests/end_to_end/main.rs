@@ -4,6 +4,7 @@
 //! operators read; nothing here knows the controllers' inside.
 
 mod adoption;
+mod attach;
 mod authority;
 mod centers;
 mod controllers;
@@ -11,6 +12,7 @@ mod deposed;
 mod files;
 mod foreign;
 mod hanging;
+mod inventory;
 mod leftovers;
 mod losses;
 mod members;
@@ -20,6 +22,7 @@ mod operation;
 mod orchestra;
 mod readdressing;
 mod refusals;
+mod router;
 mod silent;
 mod stage;
 mod trace;

@@ -55,6 +55,7 @@ const CALLS: &[Row] = &[
     ("ListHosts", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("ListNetworks", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("ListVms", Reads, Need::Role(Viewer), Leader),
+    ("ListVmEvents", Reads, Need::Role(Viewer), Leader),
     ("GetTopology", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("GetPlan", Reads, Need::Role(Viewer), LeaderUnlessStale),
     ("GetSettings", Reads, Need::Role(Viewer), LeaderUnlessStale),
@@ -74,6 +75,7 @@ const CALLS: &[Row] = &[
     ("RotateKeys", Changes, Need::Role(Operator), Leader),
     // It dials where it is told to. A stored account that works there is tried again from then on.
     ("CheckPool", Reads, Need::Role(Operator), Leader),
+    ("PreviewWrite", Reads, Need::Role(Operator), Leader),
     ("MapVifs", Reads, Need::Role(Operator), Leader),
     ("Adopt", Changes, Need::Role(Operator), Leader),
     ("InitCluster", Changes, Need::Role(Admin), Receiver),

@@ -139,6 +139,13 @@ impl v1::Admin for AdminService {
         self.read(request, LINEARIZABLE, |view, request| self.reader.vms(view, request)).await
     }
 
+    async fn list_vm_events(
+        &self,
+        request: Request<v1::ListVmEventsRequest>,
+    ) -> Answer<v1::ListVmEventsResponse> {
+        self.read(request, LINEARIZABLE, |_, request| self.reader.vm_events(request)).await
+    }
+
     async fn verify(&self, request: Request<v1::VerifyRequest>) -> Answer<v1::Verification> {
         self.read(request, LINEARIZABLE, |view, request| self.reader.verification(view, request)).await
     }
@@ -149,6 +156,14 @@ impl v1::Admin for AdminService {
     ) -> Answer<v1::GetSettingsResponse> {
         let consistency = request.get_ref().consistency;
         self.read(request, consistency, |view, _| Ok(self.reader.settings(view))).await
+    }
+
+    async fn preview_write(&self, request: Request<v1::PreviewWriteRequest>) -> Answer<v1::WritePreview> {
+        self.read(request, LINEARIZABLE, |view, request| {
+            let operation = convert::operation_from_request(&request.write.clone().unwrap_or_default())?;
+            Ok(v1::WritePreview { choices: self.reader.preview(view, operation)? })
+        })
+        .await
     }
 
     async fn get_plan(&self, request: Request<v1::GetPlanRequest>) -> Answer<v1::Plan> {

@@ -9,6 +9,7 @@ mod authority;
 mod centers;
 mod controllers;
 mod deposed;
+mod files;
 mod foreign;
 mod hanging;
 mod http;

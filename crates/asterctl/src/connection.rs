@@ -65,8 +65,7 @@ impl ConnectionArgs {
     }
 
     fn certificate(&self) -> Option<Certificate> {
-        let key = files::read_key(self.key.as_ref()?).ok()?;
-        Some(files::read_chain(self.cert.as_ref()?, Some(&key)).ok()?.own().clone())
+        Some(files::read_chain(self.cert.as_ref()?, None).ok()?.own().clone())
     }
 
     /// Creates a client without connecting.

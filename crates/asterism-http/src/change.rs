@@ -69,6 +69,8 @@ pub struct Writer {
     pub client: Client,
     pub is_dry_run: bool,
     pub given_id: Option<RequestId>,
+    /// Whether `verified` also requires that the tunnels stay up with new keys.
+    pub rotates_keys: bool,
     stage: Stage,
     timeout: Duration,
     include_unreachable: bool,
@@ -90,6 +92,7 @@ impl Input for Writer {
             client,
             is_dry_run: DryRun::extract(request)?.0,
             given_id: GivenRequestId::extract(request)?.0.map(|id| id.0),
+            rotates_keys: false,
             stage: Wait::extract(request)?.0.unwrap_or(Stage::Programmed),
             timeout: WaitTimeout::extract(request)?.0.unwrap_or(DEFAULT_WAIT),
             include_unreachable: WaitUnreachable::extract(request)?.0,
@@ -126,8 +129,8 @@ impl Writer {
         })
     }
 
-    /// Waits for the goal and then for the requested stage. The change is committed, so a failure gives status
-    /// 202 and a warning.
+    /// Waits for the goal and then for the requested stage. The change is committed, so a failure gives
+    /// status 202 and a warning.
     pub async fn finish(mut self, revision: u64, goal: Option<Goal>, mut change: Change) -> Change {
         change.revision = Some(revision);
         change.stage = Some(Stage::Committed.as_str());
@@ -164,6 +167,11 @@ impl Writer {
                     return Ok(());
                 }
             }
+        }
+        if self.rotates_keys && self.stage == Stage::Verified {
+            let cost =
+                wait::key_rotation::until_rotated(&mut self.client, self.timeout, |now| *step = now).await?;
+            change.text += &format!("; {cost}");
         }
         let (stage, include_unreachable) = (self.stage.to_proto().into(), self.include_unreachable);
         let text = |failure: Failure| failure.message;

@@ -1,6 +1,5 @@
 //! Waits until a change has reached the `--wait` stage, and shows the progress on stderr.
 
-pub mod key_rotation;
 mod progress_line;
 
 use std::{pin::pin, time::Duration};
@@ -8,7 +7,7 @@ use std::{pin::pin, time::Duration};
 use anyhow::Result;
 use asterism_api::{Class, Client, v1};
 pub use asterism_view::wait::moves;
-use asterism_view::wait::{line, unreachable_hosts};
+use asterism_view::wait::{key_rotation, line, unreachable_hosts};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{args::WriteArgs, exit::Problem, output};
@@ -25,6 +24,14 @@ pub async fn until_goal(
 ) -> Result<moves::Outcome> {
     let mut line = ProgressLine::default();
     let outcome = moves::until(client, goal, timeout, |step| line.show(step)).await;
+    line.end();
+    outcome.map_err(|why| Problem::NotReached(why).into())
+}
+
+/// Like [`until_goal`], for a key rotation. Returns a description of the longest interruption.
+pub async fn until_rotated(client: &mut Client, timeout: Duration) -> Result<String> {
+    let mut line = ProgressLine::default();
+    let outcome = key_rotation::until_rotated(client, timeout, |step| line.show(step)).await;
     line.end();
     outcome.map_err(|why| Problem::NotReached(why).into())
 }

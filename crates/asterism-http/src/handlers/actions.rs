@@ -91,6 +91,7 @@ pub async fn rotate_keys(mut writer: Writer) -> Result<Change> {
     if writer.is_dry_run {
         return Err(Problem::invalid("dry_run", "not available for a key rotation"));
     }
+    writer.rotates_keys = true;
     let receipt = writer.send(|request_id| v1::RotateKeysRequest { request_id }).await?;
     Ok(writer.finish(receipt.revision, None, described("encrypted networks get new keys".into())).await)
 }

@@ -113,7 +113,7 @@ class RoundTrip(Case):
 
     def delete(self):
         self.call("release_network", "blue", status=409)
-        self.call("rotate_keys")
+        self.assertEqual(self.call("rotate_keys", wait="verified").stage, "verified")
         self.call("delete_network", "blue")
         for name in "h1", "h2":
             self.call("delete_host", "p2", name)

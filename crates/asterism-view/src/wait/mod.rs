@@ -1,5 +1,6 @@
 //! The progress of a committed change.
 
+pub mod key_rotation;
 pub mod moves;
 mod pool_cleanup;
 

@@ -7,7 +7,7 @@ use clap::Args;
 use crate::{
     args::{Stage, WriteArgs},
     context::Context,
-    wait::key_rotation::until_rotated,
+    wait::until_rotated,
 };
 
 /// Replace the IPsec keys of all encrypted networks.

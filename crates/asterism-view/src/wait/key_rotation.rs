@@ -7,12 +7,8 @@ use std::{
     time::Duration,
 };
 
-use anyhow::Result;
 use asterism_api::{Class, Client, Failure, v1};
 use tokio::time::{Instant, sleep, timeout_at};
-
-use super::progress_line::ProgressLine;
-use crate::exit::Problem;
 
 /// Shorter than the detection time of BFD.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -23,18 +19,20 @@ const QUIET: Duration = Duration::from_secs(10);
 /// Waits until the tunnels of encrypted networks stay up. Returns a description of the longest interruption.
 ///
 /// # Errors
-/// Always [`Problem::NotReached`], since the rotation is already committed.
-pub async fn until_rotated(client: &mut Client, timeout: Duration) -> Result<String> {
-    let mut line = ProgressLine::default();
+/// Why they did not. The rotation is already committed.
+pub async fn until_rotated(
+    client: &mut Client,
+    timeout: Duration,
+    show: impl FnMut(String),
+) -> Result<String, String> {
     let mut watch = Watch::default();
-    let outcome = timeout_at(Instant::now() + timeout, watch.follow(client, &mut line)).await;
-    line.end();
+    let outcome = timeout_at(Instant::now() + timeout, watch.follow(client, show)).await;
     let why = match outcome {
         Ok(Ok(())) => return Ok(watch.interruption_text()),
         Ok(Err(failure)) => format!("the outcome is unknown: {failure}"),
         Err(_) => format!("not verified within {timeout:?}: {}", watch.progress_text()),
     };
-    Err(Problem::NotReached(format!("committed, but {why}")).into())
+    Err(format!("committed, but {why}"))
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +59,7 @@ struct Watch {
 }
 
 impl Watch {
-    async fn follow(&mut self, client: &mut Client, line: &mut ProgressLine) -> Result<(), Failure> {
+    async fn follow(&mut self, client: &mut Client, mut show: impl FnMut(String)) -> Result<(), Failure> {
         let networks = client.call(v1::ListNetworksRequest::default()).await?.networks;
         let encrypted = networks.into_iter().filter(|network| network.is_encrypted);
         let encrypted: BTreeSet<String> = encrypted.map(|network| network.name).collect();
@@ -81,7 +79,7 @@ impl Watch {
             if self.is_over(Instant::now()) {
                 return Ok(());
             }
-            line.show(self.progress_text());
+            show(self.progress_text());
             sleep(POLL_INTERVAL).await;
         }
     }

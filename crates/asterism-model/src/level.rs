@@ -47,6 +47,8 @@ impl FeatureLevel {
     pub const HIDDEN_NETWORKS: Self = Self(3);
     /// From this level on, the state records whether a XAPI pool trusts the cluster.
     pub const POOL_REPORTS: Self = Self(3);
+    /// From this level on, the bridge names of new networks end in a digit.
+    pub(crate) const NUMBERED_BRIDGES: Self = Self(3);
     /// From this level on, the state records whether a XAPI pool has ever had a network.
     pub const POOLS_REMEMBER: Self = Self(2);
 
@@ -116,12 +118,15 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel::HOST_UPDATES, name: "changing a host in place", is_used_by: |operation| matches!(operation, Operation::UpdateHost { .. }) },
     Feature { level: FeatureLevel::POOL_REPORTS, name: "repair of a replaced CA in XCP-ng pools", is_used_by: |operation| matches!(operation, Operation::RecordPoolReport { .. }) },
     Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
+    Feature { level: FeatureLevel(3), name: "applying a configuration", is_used_by: |operation| matches!(operation, Operation::Batch(_)) },
     // No operation needs these: the leader writes them to the hosts' tunnels, and one of an older version
     // would take them away.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
     // One of an older version would release a network without the keys that the plugin knows it by.
     Feature { level: FeatureLevel::HIDDEN_NETWORKS, name: "protection of adopted networks from Xen Orchestra's SDN controller", is_used_by: |_| false },
     Feature { level: FeatureLevel::GRE_OVER_IPV6, name: "GRE over IPv6 in the hosts' kernels", is_used_by: |_| false },
+    // An older version would give a new network another id.
+    Feature { level: FeatureLevel::NUMBERED_BRIDGES, name: "bridge names that end in a digit", is_used_by: |_| false },
 ];
 
 fn is_about_encryption(operation: &Operation) -> bool {
@@ -153,6 +158,9 @@ impl NetworkState {
             && state.level > self.level
         {
             return closed("a snapshot of a newer version", state.level);
+        }
+        if let Operation::Batch(batch) = operation {
+            batch.steps().iter().try_for_each(|step| self.check_open(&step.operation))?;
         }
         let used = FEATURES.iter().filter(|feature| feature.level > self.level);
         match used.into_iter().find(|feature| (feature.is_used_by)(operation)) {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, net::IpAddr};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -20,9 +21,17 @@ pub struct Pool {
     pub name: Name,
     #[serde(default, skip_serializing_if = "is_default")]
     pub management: Management,
+    /// Whether this static pool was removed together with its hosts, and waits for them to be cleaned up.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_removed: bool,
 }
 
 impl Pool {
+    /// Whether the pool is forgotten with its last host.
+    pub fn is_leaving(&self) -> bool {
+        self.is_removed || self.xapi().is_some_and(|xapi| xapi.is_leaving)
+    }
+
     /// `None` for a static pool.
     pub fn xapi(&self) -> Option<&XapiPool> {
         match &self.management {
@@ -78,7 +87,7 @@ impl Host {
 }
 
 /// What the operator wants of a host.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Standing {
     /// Carries networks and may be a center.
@@ -120,7 +129,7 @@ pub struct Transport {
 }
 
 /// Which of Open vSwitch's datapaths a host's bridges run on (schema: `Bridge.datapath_type`).
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Datapath {
     /// The kernel's.

@@ -17,12 +17,15 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-ovsdb", &["asterism-model", "asterism-pki"]),
     ("asterism-xapi", &["asterism-model", "asterism-pki", "asterism-xapi-sim"]),
     ("asterism-api", &["asterism-model", "asterism-pki"]),
+    ("asterism-view", &["asterism-api", "asterism-model", "asterism-pki"]),
+    ("asterism-http", &["asterism-api", "asterism-model", "asterism-view"]),
     ("asterism-xapi-sim", &[]),
     ("asterism-lab", &["asterism-model", "asterism-api", "asterism-pki", "asterism-xapi-sim"]),
     (
         "asterismd",
         &[
             "asterism-api",
+            "asterism-http",
             "asterism-model",
             "asterism-ovsdb",
             "asterism-pki",
@@ -35,14 +38,14 @@ const OURS: &[(&str, &[&str])] = &[
         ],
     ),
     (TESTKIT, &["asterism-model", "asterism-pki", "asterism-planner"]),
-    ("asterctl", &["asterism-api", "asterism-model", "asterism-pki"]),
+    ("asterctl", &["asterism-api", "asterism-http", "asterism-model", "asterism-pki", "asterism-view"]),
 ];
 
 /// The tests of any crate may use it.
 const TESTKIT: &str = "asterism-testkit";
 
-/// What the pure crates may use of others' crates: values, their stored form, and errors.
-const PURE: &[&str] = &["serde", "serde_json", "sha2", "thiserror"];
+/// What the pure crates may use of others' crates: values, their stored form and schema, and errors.
+const PURE: &[&str] = &["schemars", "serde", "serde_json", "sha2", "thiserror"];
 /// What their tests may use besides: expectations, generators, scripts, and the manifests that they read.
 const PURE_TESTS: &[&str] = &["datatest-stable", "expect-test", "proptest", "toml"];
 

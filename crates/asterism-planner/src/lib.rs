@@ -32,6 +32,7 @@ pub mod target;
 mod testing;
 pub mod tick;
 pub mod verify;
+pub mod vms;
 pub mod vni;
 pub mod whatif;
 
@@ -44,7 +45,7 @@ pub use explain::{Explanation, explain};
 pub use finding::Finding;
 pub use judge::{Verdict, Verdicts, judge};
 pub use picture::Picture;
-pub use plan::{Plan, plan};
+pub use plan::{Plan, plan, to_plan};
 pub use reconciler::{Action, Event, LaneStatus, Phase, Reconciler, Settings};
 pub use target::{Targets, target};
 pub use tick::Tick;

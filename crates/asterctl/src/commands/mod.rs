@@ -1,6 +1,7 @@
 //! The commands, one per file: arguments, request and output.
 
 pub mod adopt;
+pub mod apply;
 pub mod audit;
 pub mod check;
 pub mod cluster;
@@ -8,6 +9,7 @@ pub mod completions;
 pub mod doctor;
 pub mod events;
 pub mod explain;
+pub mod export;
 pub mod health;
 pub mod host;
 pub mod leader;
@@ -17,6 +19,7 @@ pub mod network;
 pub mod pki;
 pub mod plan;
 pub mod pool;
+pub mod proxy;
 pub mod release;
 pub mod secrets;
 pub mod snapshot;
@@ -61,6 +64,7 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Check(check) => check.run(&mut Context::connect(&connection)?).await,
         Noun::Doctor(doctor) => doctor.run(&mut Context::connect(&connection)?).await,
         Noun::SupportBundle(bundle) => bundle.run(&connection).await,
+        Noun::Proxy(proxy) => proxy.run(&connection).await,
         Noun::Member(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Leader(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Upgrade(verb) => verb.run(&mut Context::connect(&connection)?).await,
@@ -70,6 +74,8 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Host(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Vm(verb) => verb.run(&mut Context::connect(&connection)?).await,
         Noun::Network(verb) => verb.run(&mut Context::connect(&connection)?).await,
+        Noun::Export(export) => export.run(&mut Context::connect(&connection)?).await,
+        Noun::Apply(apply) => apply.run(&mut Context::connect(&connection)?).await,
         Noun::Adopt(adopt) => adopt.run(&mut Context::connect(&connection)?).await,
         Noun::Release(release) => release.run(&mut Context::connect(&connection)?).await,
         Noun::Topology(topology) => topology.run(&mut Context::connect(&connection)?).await,

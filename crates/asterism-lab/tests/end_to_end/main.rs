@@ -4,12 +4,16 @@
 //! operators read; nothing here knows the controllers' inside.
 
 mod adoption;
+mod attach;
 mod authority;
 mod centers;
 mod controllers;
 mod deposed;
+mod files;
 mod foreign;
 mod hanging;
+mod http;
+mod inventory;
 mod leftovers;
 mod losses;
 mod members;
@@ -19,6 +23,7 @@ mod operation;
 mod orchestra;
 mod readdressing;
 mod refusals;
+mod router;
 mod silent;
 mod stage;
 mod trace;

@@ -1,0 +1,82 @@
+//! Collects the data for the health checks from the cluster.
+
+use asterism_api::{Client, Failure, v1};
+
+use crate::view::cluster::ClusterView;
+
+/// The input of all health checks.
+#[derive(Debug)]
+pub struct Facts {
+    pub cluster: v1::ClusterStatus,
+    pub pools: Vec<v1::Pool>,
+    pub hosts: Vec<v1::Host>,
+    pub networks: Vec<v1::Network>,
+    pub topologies: Vec<v1::Topology>,
+    /// The leader's observations, or why they are unavailable. Without them, pools, hosts and networks may be
+    /// stale.
+    pub seen: Result<LeaderFacts, String>,
+    /// The certificate of this client.
+    pub own: Option<OwnCertificate>,
+}
+
+/// The name and expiry of a client certificate.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OwnCertificate {
+    pub name: String,
+    pub ends_ms: u64,
+}
+
+#[derive(Debug)]
+pub struct LeaderFacts {
+    pub verification: v1::Verification,
+}
+
+impl Facts {
+    /// Reads the cluster status from any replica, and the rest from the leader. Without a quorum it reads
+    /// stale data instead of waiting for a leader.
+    ///
+    /// # Errors
+    /// No replica answers.
+    pub async fn gather(client: &mut Client) -> Result<Self, Failure> {
+        let cluster = client.call(v1::GetClusterStatusRequest { local: false }).await?;
+        let mut facts = Self {
+            pools: Vec::new(),
+            hosts: Vec::new(),
+            networks: Vec::new(),
+            topologies: Vec::new(),
+            seen: Err("the cluster is not initialised".into()),
+            own: None,
+            cluster,
+        };
+        let has_quorum = ClusterView::from(facts.cluster.clone()).has_quorum;
+        match has_quorum {
+            None => return Ok(facts),
+            Some(false) => facts.seen = Err("no majority of the voters answers".into()),
+            Some(true) => {
+                let asked = facts.ask(client, v1::Consistency::Linearizable).await;
+                let seen = match asked {
+                    Ok(()) => client.call(v1::VerifyRequest::default()).await,
+                    Err(failure) => Err(failure),
+                };
+                facts.seen =
+                    seen.map(|verification| LeaderFacts { verification }).map_err(|failure| failure.message);
+            }
+        }
+        if facts.seen.is_err() {
+            facts.ask(client, v1::Consistency::Stale).await?;
+        }
+        Ok(facts)
+    }
+
+    async fn ask(&mut self, client: &mut Client, consistency: v1::Consistency) -> Result<(), Failure> {
+        let consistency = consistency.into();
+        self.pools = client.call(v1::ListPoolsRequest { consistency, pool: None }).await?.pools;
+        let hosts = v1::ListHostsRequest { consistency, pool: None, host: None };
+        self.hosts = client.call(hosts).await?.hosts;
+        let networks = v1::ListNetworksRequest { consistency, network: None };
+        self.networks = client.call(networks).await?.networks;
+        let topologies = v1::GetTopologyRequest { consistency, network: None };
+        self.topologies = client.call(topologies).await?.topologies;
+        Ok(())
+    }
+}

@@ -1,0 +1,205 @@
+//! Checks of hosts, pools and networks, based on the leader's status and on `verify`.
+
+use std::collections::BTreeSet;
+
+use asterism_api::v1::{self, problem::Kind};
+
+use super::{Check, Facts, Severity, Symptom};
+use crate::view::pool::PoolStatusView;
+
+pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
+    let seen = match &facts.seen {
+        Ok(seen) => seen,
+        Err(why) => return unknown(why),
+    };
+    let problems = &seen.verification.problems;
+    let mut found: Vec<Symptom> = problems.iter().map(problem).collect();
+    // Skip hosts that `verify` has already reported in more detail.
+    let reported: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
+    let silent = facts.hosts.iter().filter(|host| !reported.contains(host.name.as_str()));
+    found.extend(silent.filter_map(host));
+    found.extend(facts.pools.iter().filter_map(pool));
+    found.extend(facts.pools.iter().flat_map(unserved_vms));
+    found
+}
+
+/// The result of these checks when no leader answers.
+fn unknown(why: &str) -> Vec<Symptom> {
+    [(Check::Hosts, "hosts"), (Check::Pools, "pools"), (Check::Networks, "networks")]
+        .map(|(check, about)| {
+            let what = format!("unknown without a leader: {why}");
+            Symptom::new(check, Severity::Unknown, about, what).remedy("restore the quorum first")
+        })
+        .into()
+}
+
+fn problem(problem: &v1::Problem) -> Symptom {
+    use v1::problem::Severity as ProblemSeverity;
+    let severity = match problem.severity() {
+        ProblemSeverity::Broken => Severity::Critical,
+        ProblemSeverity::Degraded => Severity::Warning,
+        ProblemSeverity::ComingUp | ProblemSeverity::Note | ProblemSeverity::Unspecified => Severity::Note,
+    };
+    let check = match problem.kind() {
+        Kind::Unreachable
+        | Kind::Blocked
+        | Kind::Drift
+        | Kind::Changing
+        | Kind::InterfaceError
+        | Kind::Dead
+        | Kind::NotEncrypting
+        | Kind::OldSwitch
+        | Kind::FramesLost
+        | Kind::LeftOut
+        | Kind::OneUplink => Check::Hosts,
+        Kind::LinkDown
+        | Kind::ComingUp
+        | Kind::CutOff
+        | Kind::NoCenter
+        | Kind::NoStandby
+        | Kind::Moving
+        | Kind::DuplicateMac
+        | Kind::Unspecified => Check::Networks,
+    };
+    let host = problem.host.as_ref().map(|host| format!("host {host}"));
+    let network = problem.network.as_ref().map(|network| format!("network {network}"));
+    let about = if check == Check::Hosts { host.or(network) } else { network.or(host) };
+    let about = about.unwrap_or_default();
+    let what = without_name(&problem.text, &about).to_owned();
+    Symptom::new(check, severity, about, what).remedy(remedy(problem))
+}
+
+/// Removes the object's name from the start of a message, since the name is printed separately.
+fn without_name<'a>(text: &'a str, about: &str) -> &'a str {
+    let name = about.split_once(' ').map_or(about, |(_, name)| name);
+    let rest = text.strip_prefix(about).or_else(|| text.strip_prefix(name));
+    rest.and_then(|rest| rest.strip_prefix(": ")).unwrap_or(text)
+}
+
+/// The server's remedy, or the usual one for the kind of problem.
+pub(crate) fn remedy(problem: &v1::Problem) -> String {
+    let host = problem.host.as_deref().unwrap_or("POOL/HOST");
+    let network = problem.network.as_deref().unwrap_or("NETWORK");
+    match problem.kind() {
+        _ if !problem.remedy.is_empty() => problem.remedy.clone(),
+        Kind::Unreachable if problem.text.contains("`ovs-vsctl init`") => {
+            format!("run `ovs-vsctl init` on {host}, and make sure that Open vSwitch starts at boot")
+        }
+        Kind::Unreachable => format!(
+            "check that {host} is up and its ovsdb-server listens; `asterctl explain {host}`; OPERATIONS: A host does not answer"
+        ),
+        Kind::Dead => format!("check {host}; other hosts have taken over its roles"),
+        Kind::Blocked => "OPERATIONS: A host is `blocked`, and `the name ... is taken`".to_owned(),
+        Kind::Drift => format!("`asterctl explain {host}` shows why it is not repaired"),
+        Kind::InterfaceError => format!("check the log of ovs-vswitchd on {host}"),
+        Kind::LinkDown | Kind::CutOff => {
+            format!("check the transport network and its firewall; `asterctl topology {network}`")
+        }
+        Kind::NoCenter => {
+            format!("add a host to that pool, undrain one, or bring one back; `asterctl explain {network}`")
+        }
+        Kind::NoStandby => "add a host to the pool, or undrain one".to_owned(),
+        Kind::OneUplink => "upgrade its Open vSwitch to a version with active-backup bonds".to_owned(),
+        Kind::OldSwitch => format!("upgrade Open vSwitch on {host}"),
+        Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
+        Kind::ComingUp | Kind::Changing | Kind::Moving => "check again in a moment".to_owned(),
+        Kind::FramesLost | Kind::LeftOut | Kind::DuplicateMac | Kind::Unspecified => String::new(),
+    }
+}
+
+fn host(host: &v1::Host) -> Option<Symptom> {
+    let status = host.status.as_ref()?;
+    let about = format!("host {}", host.name);
+    let symptom = |severity, what: String| Symptom::new(Check::Hosts, severity, about, what);
+    if status.phase() == v1::LanePhase::Blocked {
+        let what = format!("Asterism can't change it: {}", status.waiting_for);
+        return Some(symptom(Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
+    }
+    if status.session() == v1::Session::Lost {
+        let what = format!("its OVSDB does not answer: {}", status.last_error);
+        return Some(symptom(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"));
+    }
+    None
+}
+
+fn pool(pool: &v1::Pool) -> Option<Symptom> {
+    let status = pool.xapi.as_ref()?.status.as_ref()?;
+    let about = format!("pool {}", pool.name);
+    if status.refuses_account {
+        let what = format!("it refuses the cluster's account; networks keep working: {}", status.last_error);
+        let remedy =
+            format!("`asterctl pool update {} --password`; with `--user` for another user", pool.name);
+        return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));
+    }
+    if status.session() == v1::Session::Lost {
+        let what = format!("its XAPI does not answer; networks keep working: {}", status.last_error);
+        let remedy = format!(
+            "`asterctl pool check {}`; OPERATIONS: A XCP-ng pool does not answer, or is refused",
+            pool.name
+        );
+        return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));
+    }
+    if !status.problems.is_empty() {
+        let what = format!("networks can't be set up on its hosts: {}", status.problems.join("; "));
+        return Some(
+            Symptom::new(Check::Pools, Severity::Warning, about, what)
+                .remedy(format!("`asterctl pool check {}`", pool.name)),
+        );
+    }
+    // `unserved_vms` reports the problems of VMs separately.
+    let waits = PoolStatusView::from(status.clone()).awaited().join("; ");
+    (!waits.is_empty()).then(|| {
+        Symptom::new(Check::Pools, Severity::Note, about, format!("waits for: {waits}"))
+            .remedy(format!("`asterctl pool show {}`", pool.name))
+    })
+}
+
+/// Warnings about VMs on networks that are deleted or don't span the pool.
+fn unserved_vms(pool: &v1::Pool) -> Vec<Symptom> {
+    let status = pool.xapi.as_ref().and_then(|xapi| xapi.status.as_ref());
+    let left =
+        status.into_iter().flat_map(|status| &status.leftovers).filter(|left| !left.problem.is_empty());
+    let warning = |left: &v1::PoolLeftover| {
+        let about = format!("pool {}", pool.name);
+        // Include the remedy, because symptom tables have no column for it.
+        let what = format!("{}: {}", left.problem, left.remedy);
+        Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(&left.remedy)
+    };
+    left.map(warning).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pool_that_refuses_the_account_needs_another_password() {
+        let status = v1::PoolStatus {
+            session: v1::Session::Lost.into(),
+            refuses_account: true,
+            last_error: "the pool refuses user `root`".into(),
+            ..Default::default()
+        };
+        let xapi = v1::XapiPool { status: Some(status), ..Default::default() };
+        let symptom = pool(&v1::Pool { name: "p1".into(), xapi: Some(xapi), ..Default::default() }).unwrap();
+        assert_eq!(symptom.severity, Severity::Warning);
+        assert!(format!("{symptom:?}").contains("asterctl pool update p1 --password"), "{symptom:?}");
+    }
+
+    #[test]
+    fn a_pool_whose_hosts_get_no_networks_is_a_warning() {
+        let status = |problems: Vec<String>| v1::PoolStatus {
+            session: v1::Session::Connected.into(),
+            waiting_for: vec!["host p1/b is down".to_owned()],
+            problems,
+            ..Default::default()
+        };
+        let severity = |problems| {
+            let xapi = v1::XapiPool { status: Some(status(problems)), ..Default::default() };
+            let symptom = pool(&v1::Pool { name: "p1".into(), xapi: Some(xapi), ..Default::default() });
+            symptom.map(|symptom| symptom.severity)
+        };
+        assert_eq!(severity(vec!["host p1/b is down".to_owned()]), Some(Severity::Warning));
+        assert_eq!(severity(Vec::new()), Some(Severity::Note));
+    }
+}

@@ -1,0 +1,110 @@
+//! The view of the path between two VMs or hosts.
+
+use asterism_api::v1;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::{View, verification::ProblemView, vm::link_word};
+use crate::output::table::{or_none, table};
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct TraceView {
+    pub network: String,
+    pub from: EndView,
+    pub to: EndView,
+    /// `pool/host`, in the order in which frames pass; empty if the two are not connected.
+    pub path: Vec<String>,
+    /// The tunnels of the path; if there is no path, those that should connect the two.
+    pub tunnels: Vec<TunnelView>,
+    /// The problems on the path, causes before their effects.
+    pub problems: Vec<ProblemView>,
+    /// Largest IP packet in bytes that the network carries.
+    pub mtu: u32,
+}
+
+/// A VM's interface, or a host. A host has an empty port and MAC address.
+#[derive(Debug, Clone, Serialize, JsonSchema)]
+pub struct EndView {
+    pub name: String,
+    pub host: String,
+    pub port: String,
+    pub mac: String,
+    /// Null where the port has no VLAN tag.
+    pub vlan: Option<u32>,
+    /// The MTU of the port; null if it is unknown.
+    pub mtu: Option<u32>,
+    /// The link state of the port: `up`, `down` or `unknown`.
+    pub link: String,
+}
+
+/// A tunnel with the BFD state at each end: `up`, `down`, `drained` or `unknown`.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct TunnelView {
+    pub from: String,
+    pub to: String,
+    pub state_at_from: String,
+    pub state_at_to: String,
+}
+
+impl TunnelView {
+    fn cells(&self) -> Vec<String> {
+        vec![format!("{} - {}", self.from, self.to), format!("{} - {}", self.state_at_from, self.state_at_to)]
+    }
+}
+
+impl EndView {
+    fn cells(&self) -> Vec<String> {
+        let Self { name, host, port, mac, vlan, mtu, link } = self.clone();
+        let number = |number: Option<u32>| number.map(|number| number.to_string()).unwrap_or_default();
+        let link = if port.is_empty() { String::new() } else { link };
+        vec![name, host, port, mac, link, number(mtu), number(vlan)]
+    }
+}
+
+impl From<&v1::VmInterface> for EndView {
+    fn from(interface: &v1::VmInterface) -> Self {
+        let names = [&interface.name, &interface.vm, &interface.port];
+        let name = names.into_iter().find(|name| !name.is_empty()).cloned().unwrap_or_default();
+        let v1::VmInterface { host, port, mac, vlan, mtu, .. } = interface.clone();
+        Self { name, host, port, mac, vlan, mtu, link: link_word(interface) }
+    }
+}
+
+impl View for TraceView {
+    const KIND: &'static str = "Trace";
+    const COLUMNS: &'static [&'static str] = &["NETWORK", "FROM", "TO", "PATH", "PROBLEMS"];
+
+    fn cells(&self) -> Vec<String> {
+        vec![
+            self.network.clone(),
+            self.from.name.clone(),
+            self.to.name.clone(),
+            self.path.join(" - "),
+            self.problems.len().to_string(),
+        ]
+    }
+
+    fn text(&self) -> String {
+        let columns = ["VM OR HOST", "HOST", "PORT", "MAC", "LINK", "MTU", "VLAN"];
+        let ends = table(&columns, &[self.from.cells(), self.to.cells()]);
+        let tunnels: Vec<Vec<String>> = self.tunnels.iter().map(TunnelView::cells).collect();
+        let tunnels = if tunnels.is_empty() { String::new() } else { table(&["TUNNEL", "BFD"], &tunnels) };
+        let path = or_none(&self.path.join(" - "));
+        let verdict = if self.problems.is_empty() {
+            format!(
+                "no problem on this path. If the VMs do not reach each other, look at their addresses, firewalls and MTU \
+                (at most {}; {} with a VLAN tag)\n",
+                self.mtu,
+                self.mtu.saturating_sub(4)
+            )
+        } else {
+            let rows: Vec<Vec<String>> = self
+                .problems
+                .iter()
+                .map(|problem| vec![problem.severity.replace('_', " "), problem.sentence()])
+                .collect();
+            table(&["SEVERITY", "WHAT"], &rows)
+        };
+        format!("network {}\n{ends}path: {path}\n{tunnels}{verdict}", self.network)
+    }
+}

@@ -104,9 +104,12 @@ fn errors_give_line_and_column() {
     expect![[r#"
         a.yaml:5:3: unknown field `mut`, expected one of `name`, `encapsulation`, `mtu`, `requested_vni`, `resilience`, `detection`, `is_encrypted`, `authentication`, `pools`, `preferred_pool`
         a.yaml:6:3: duplicate mapping key `mtu` is not allowed here
-        a.yaml:5:8: invalid u16
+        a.yaml:5:8: expected a whole number up to 65535, without unit or separators
         a.yaml:6:18: unknown variant `vlan`, expected one of `vxlan`, `gre`, `geneve`
         a.yaml:6:18: VNI 0 is out of range: expected 1 to 16777215
+        a.yaml:6:18: expected a whole number up to 4294967295, without unit or separators
+        a.yaml:6:17: expected true or false
+        a.yaml:7:9: expected `key: value` pairs, with an ordinary space after each colon
         a.yaml:4:9: while scanning a plain scalar, found a tab
         a.yaml:4:9: `dark blue` is not a name: expected 1 to 63 of the letters a to z and A to Z, digits, `.`, `_` and `-`, beginning with a letter or digit
         a.yaml:4:16: unsupported tag `!vault`
@@ -116,7 +119,7 @@ fn errors_give_line_and_column() {
         a.yaml:4:10: pool/p1 is already defined at a.yaml:2:3
         a.yaml:3:6: unknown variant `asterism/v2`, expected `asterism/v1`
         a.yaml:5:9: `a` is not a host: expected POOL/HOST
-        a.yaml:2:3: expected sequence start
+        a.yaml:2:3: expected a list: lines that start with `- `, or `[a, b]`
         a.yaml:6:5: unknown field `password`, expected one of `addresses`, `user`, `trust`, `password_file`, `password_env`
         a.yaml:6:5: password_file: missing can't be read: No such file or directory (os error 2)
         a.yaml:6:5: password_env: the variable ASTERISM_TEST_UNSET is not set

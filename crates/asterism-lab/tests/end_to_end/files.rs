@@ -62,6 +62,10 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
             stage::create(&lab, name, &[2], &["--pool", &p1, "--wait", "verified", "--wait-timeout", "80s"])?;
             stage::add_vms(&mut lab, name, &hosts)?;
         }
+        // Moves are not exported, so the new cluster has to rebuild tunnels that it finds.
+        for name in ["red", "blue"] {
+            lab.asterctl_ok(&["network", "move-center", name, "--to", "p2/h2", "--wait-timeout", "80s"])?;
+        }
         stage::create(&lab, "secret", &[2], &["--encrypted", "--wait", "committed"])?;
         lab.asterctl_ok(&["cluster", "settings", "--auto-extend", "on", "--wait", "committed"])?;
         lab.asterctl_ok(&["export", "--dir", &directory(&lab)])?;

@@ -17,14 +17,24 @@ use crate::{busy::aside, consensus::Consensus, credentials::CredentialState, poo
 
 /// Answers `ApplyConfiguration` on the leader.
 pub struct Configurator {
-    pub consensus: Consensus,
-    pub reader: Reader,
-    pub writer: Writer,
-    pub pools: PoolAccess,
-    pub credentials: watch::Receiver<CredentialState>,
+    consensus: Consensus,
+    reader: Reader,
+    writer: Writer,
+    pools: PoolAccess,
+    credentials: watch::Receiver<CredentialState>,
 }
 
 impl Configurator {
+    pub fn new(
+        consensus: Consensus,
+        reader: Reader,
+        writer: Writer,
+        pools: PoolAccess,
+        credentials: watch::Receiver<CredentialState>,
+    ) -> Self {
+        Self { consensus, reader, writer, pools, credentials }
+    }
+
     pub async fn apply(
         &self,
         caller: Caller,

@@ -39,8 +39,11 @@ impl Hosts {
 
     fn connect_a(&mut self, is_connected: bool) -> Changes {
         let since = self.now;
-        self.lanes[0].evidence.session =
-            if is_connected { SessionEvidence::Up { since } } else { SessionEvidence::Awaited { since } };
+        self.lanes[0].evidence.session = if is_connected {
+            SessionEvidence::Up { since }
+        } else {
+            SessionEvidence::Awaited { since, why: Default::default() }
+        };
         self.pass(Duration::ZERO)
     }
 

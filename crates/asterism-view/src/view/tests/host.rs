@@ -12,6 +12,8 @@ use crate::{
 fn hosts() -> Vec<HostView> {
     let transport = v1::Transport { address: "10.20.1.1".into(), mtu: Some(9000), label: None };
     let well = v1::Host {
+        vm_count: None,
+        vm_interfaces: Vec::new(),
         id: 1,
         name: "p1/a".into(),
         ovsdb: "tcp:10.10.1.1:6640".into(),

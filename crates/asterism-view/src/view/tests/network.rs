@@ -9,6 +9,8 @@ use crate::{output::Format, view::network::NetworkView};
 fn network() -> NetworkView {
     let attachment = v1::PoolAttachment { transport: "storage".into(), preferred_host: Some("a".into()) };
     NetworkView::from(v1::Network {
+        vm_count: None,
+        vm_interfaces: Vec::new(),
         id: 1,
         name: "blue".into(),
         encapsulation: v1::Encapsulation::Vxlan.into(),

@@ -44,7 +44,11 @@ fn vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fails() {
         let _first = start_router(&lab, 1, &outside)?;
         check_dhcp(&lab, &web)?;
         check_gateway(&web)?;
-        let _second = start_router(&lab, 2, &outside)?;
+        let [_dnsmasq, keepalived] = start_router(&lab, 2, &outside)?;
+        wait::until("the second router is the backup", PATIENCE, || {
+            let log = keepalived.log_tail(50);
+            if log.contains("BACKUP STATE") { Ok(()) } else { Err(log) }
+        })?;
         // Only the master has the gateway address.
         wait_for(
             lab.vm("router2")?.netns(),

@@ -23,6 +23,8 @@ fn queries_are_correct_after_each_migration_among_200_vms() {
         }
         wait_for_inventory(&lab)?;
         wait_for_output(&lab, "vm events", 0, "VM vm-v200 appeared on p2/h1")?;
+        wait_for_output(&lab, "vm events", 0, "VM v1 appeared on p1/h2")?;
+        wait_for_output(&lab, "trace v1 192.168.7.200", 4, "try its MAC address")?;
         check_views(&lab)?;
 
         for (name, label) in

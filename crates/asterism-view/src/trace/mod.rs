@@ -3,7 +3,7 @@
 mod causes;
 mod path;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use asterism_api::{Class, Client, Failure, v1};
 use asterism_model::HostRef;
@@ -81,6 +81,9 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
         return Ok(End::Host(host.to_string()));
     }
     let unseen = match answer.silent_hosts.as_slice() {
+        [] if what.parse::<IpAddr>().is_ok() => {
+            "only guest tools in XCP-ng pools report addresses; try its MAC address".to_owned()
+        }
         [] => "if it is running, its interface is not attached to one".to_owned(),
         hosts => format!("no answer from {}, whose VMs are not known", hosts.join(", ")),
     };

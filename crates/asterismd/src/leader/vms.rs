@@ -10,7 +10,7 @@ use asterism_api::v1;
 use asterism_model::{NetworkState, Shared};
 use asterism_planner::{
     Tick,
-    vms::{DuplicateMac, VmChange, VmEvent, VmTracker},
+    vms::{Directory, DuplicateMac, VmChange, VmEvent, VmTracker},
 };
 use tracing::{info, warn};
 
@@ -104,8 +104,13 @@ impl NamedVmEvent {
         Some(Self { sequence, at_ms, kind, fields, text: format!("network {network}: {what}") })
     }
 
-    pub fn to_proto(&self) -> v1::Event {
-        let (fields, text) = (self.fields.clone(), self.text.clone());
+    /// Adds the VM's name if its pool reported it only after the event.
+    pub fn to_proto(&self, directory: &Directory<'_>) -> v1::Event {
+        let (mut fields, mut text, vm) = (self.fields.clone(), self.text.clone(), &self.fields["vm"]);
+        if let Some(name) = directory.name(vm).filter(|_| fields["name"].is_empty()) {
+            text = text.replacen(vm, name, 1);
+            fields.insert("name".into(), name.into());
+        }
         v1::Event { sequence: self.sequence, at_ms: self.at_ms, kind: self.kind.into(), fields, text }
     }
 }

@@ -1,7 +1,7 @@
 //! Converts the VM inventory and its events for the API. Nothing of this is replicated.
 
 use std::{
-    cell::OnceCell,
+    cell::{LazyCell, OnceCell},
     collections::{BTreeMap, BTreeSet},
 };
 
@@ -45,11 +45,12 @@ impl Reader {
     pub fn vm_events(&self, request: &v1::ListVmEventsRequest) -> Result<v1::ListVmEventsResponse, ApiError> {
         let shown = self.view.borrow().clone();
         let leading = require_leading(&shown)?;
+        let directory = LazyCell::new(|| leading.vm_directory());
         let after = if request.epoch == leading.epoch { request.after } else { 0 };
         let events = leading.vms.events.iter().filter(|event| event.sequence > after);
         Ok(v1::ListVmEventsResponse {
             epoch: leading.epoch,
-            events: events.map(|event| event.to_proto()).collect(),
+            events: events.map(|event| event.to_proto(&directory)).collect(),
         })
     }
 }

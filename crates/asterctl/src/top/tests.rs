@@ -62,7 +62,7 @@ fn a_cluster_with_an_alarm() {
         now,
         expect![[r#"
             connecting to the cluster
-             1 Cluster  2 Networks  3 Hosts  4 Events
+             1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
 
 
 
@@ -72,7 +72,7 @@ fn a_cluster_with_an_alarm() {
 
 
 
-            q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+            q quit  Tab 1-5 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
         "#]],
     );
     screen.update(Ok(answer(Tab::Cluster, Page::alarms(&[alarm]))), now);
@@ -80,19 +80,19 @@ fn a_cluster_with_an_alarm() {
         &screen,
         now,
         expect![[r#"
-        prod: replica 1 leads, 3 of 3 voters answer
-         1 Cluster  2 Networks  3 Hosts  4 Events
-        REPLICA    ROLE      APPLIED    LAG    ADDRESS
-        1          leader    120        0      10.0.0.1:7400
-        2          follower  120        0      10.0.0.2:7400
-        3          follower  120        0      10.0.0.3:7400
+            prod: replica 1 leads, 3 of 3 voters answer
+             1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
+            REPLICA    ROLE      APPLIED    LAG    ADDRESS
+            1          leader    120        0      10.0.0.1:7400
+            2          follower  120        0      10.0.0.2:7400
+            3          follower  120        0      10.0.0.3:7400
 
-        SEVERITY    ABOUT      WHAT
-        critical    host p1/b  it does not answer
+            SEVERITY    ABOUT      WHAT
+            critical    host p1/b  it does not answer
 
 
-        q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
-    "#]],
+            q quit  Tab 1-5 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+        "#]],
     );
 }
 
@@ -110,7 +110,7 @@ fn rows_are_sorted_filtered_and_moved() {
         now,
         expect![[r#"
         prod: replica 1 leads, 3 of 3 voters answer
-         1 Cluster  2 Networks  3 Hosts  4 Events
+         1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
         HOST ▼  TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
         p1/h11  -             connected  reached   0/0        -
         p1/h10  -             connected  reached   0/0        -
@@ -120,7 +120,7 @@ fn rows_are_sorted_filtered_and_moved() {
         p1/h6   -             connected  reached   0/0        -
         p1/h5   -             connected  reached   0/0        -
         p1/h4   -             connected  reached   0/0        -
-        q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+        q quit  Tab 1-5 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
     "#]],
     );
     press(&mut screen, "/REFUSED".chars().map(KeyCode::Char));
@@ -130,7 +130,7 @@ fn rows_are_sorted_filtered_and_moved() {
         now,
         expect![[r#"
             prod: replica 1 leads, 3 of 3 voters answer
-             1 Cluster  2 Networks  3 Hosts  4 Events   filter `REFUSED`
+             1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs   filter `REFUSED`
             HOST ▼  TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
             p1/h12  -             lost       reached   0/0        connection refused
 
@@ -140,7 +140,7 @@ fn rows_are_sorted_filtered_and_moved() {
 
 
 
-            q quit  Tab 1-4 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
+            q quit  Tab 1-5 tabs  ↑↓ PgUp PgDn rows  ←→ columns  s sort  r reverse  / filter
         "#]],
     );
 }
@@ -157,7 +157,7 @@ fn a_cluster_that_is_silent_is_shown_as_it_was_last_seen() {
         now + Duration::from_secs(7),
         expect![[r#"
         prod: replica 1 leads, 3 of 3 voters answer; seen 7 seconds ago
-         1 Cluster  2 Networks  3 Hosts  4 Events
+         1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
         HOST    STANDING    OVSDB    TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
         p1/h5   unknown     -        -             connected  reached   0/0        -
         p1/h6   unknown     -        -             connected  reached   0/0        -

@@ -163,7 +163,7 @@ async fn a_live_view_prints_one_frame_where_there_is_no_terminal() {
                 exit 0
                 stdout:
                 test: replica 1 leads, 1 of 1 voters answer
-                 1 Cluster  2 Networks  3 Hosts  4 Events   filter `P1/`
+                 1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs   filter `P1/`
                 HOST    STANDING    OVSDB               TRANSPORTS         SESSION    TARGET    TUNNELS    REMARK
                 p1/a    enabled     tcp:10.10.1.1:6640  storage=10.20.1.1  -          -         -          -
             "#]],
@@ -173,15 +173,15 @@ async fn a_live_view_prints_one_frame_where_there_is_no_terminal() {
         .check(
             "top events --once",
             expect![[r#"
-        exit 0
-        stdout:
-        test: replica 1 leads, 1 of 1 voters answer
-         1 Cluster  2 Networks  3 Hosts  4 Events
-        AT                        SEQUENCE    EVENT
-        1970-01-01T00:00:05.000Z  3           host p1/a added
-        1970-01-01T00:00:03.000Z  2           pool p1 added
-        1970-01-01T00:00:01.000Z  1           cluster test initialised
-    "#]],
+                exit 0
+                stdout:
+                test: replica 1 leads, 1 of 1 voters answer
+                 1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
+                AT                        SEQUENCE    EVENT
+                1970-01-01T00:00:05.000Z  3           host p1/a added
+                1970-01-01T00:00:03.000Z  2           pool p1 added
+                1970-01-01T00:00:01.000Z  1           cluster test initialised
+            "#]],
         )
         .await;
 }

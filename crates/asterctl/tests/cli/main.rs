@@ -389,11 +389,12 @@ test!(settings_are_shown_and_changed, 1, |setup| {
         .check(
             "cluster settings",
             expect![[r#"
-        exit 0
-        stdout:
-        BFD budget:  4000 packets/s per host
-        mode:        active
-    "#]],
+                exit 0
+                stdout:
+                BFD budget:   4000 packets/s per host
+                mode:         active
+                auto-extend:  off
+            "#]],
         )
         .await;
     setup

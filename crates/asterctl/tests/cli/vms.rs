@@ -220,14 +220,14 @@ async fn vms_are_listed_and_found() {
         .check(
             "vm list",
             expect![[r#"
-        exit 0
-        stdout:
-        VM   NETWORK  HOST  PORT      MAC
-        100  blue     p1/a  tap100i0  -
-        web  blue     p1/a  vif1.0    0a:00:00:00:00:01
-        stderr:
-        warning: no answer from p1/b: VMs on these hosts are missing
-    "#]],
+                exit 0
+                stdout:
+                VM   NETWORK  HOST  PORT      MAC                ADDRESSES
+                100  blue     p1/a  tap100i0  -                  -
+                web  blue     p1/a  vif1.0    0a:00:00:00:00:01  -
+                stderr:
+                warning: no answer from p1/b: VMs on these hosts are missing
+            "#]],
         )
         .await;
     setup
@@ -249,7 +249,11 @@ async fn vms_are_listed_and_found() {
                       "port": "vif1.0",
                       "mac": "0a:00:00:00:00:01",
                       "interface": "",
-                      "vlan": null
+                      "vlan": null,
+                      "addresses": [],
+                      "mtu": null,
+                      "link": "unknown",
+                      "error": ""
                     }
                   ]
                 }
@@ -263,12 +267,12 @@ async fn vms_are_listed_and_found() {
         .check(
             "vm find nobody",
             expect![[r#"
-        exit 4
-        stdout:
-        VM  NETWORK  HOST  PORT  MAC
-        stderr:
-        asterctl: no VM `nobody` is on a private network
-    "#]],
+                exit 4
+                stdout:
+                VM  NETWORK  HOST  PORT  MAC  ADDRESSES
+                stderr:
+                asterctl: no VM `nobody` is on a private network
+            "#]],
         )
         .await;
 }
@@ -299,11 +303,11 @@ async fn the_path_between_two_vms_is_traced() {
         exit 0
         stdout:
         network blue
-        VM OR HOST  HOST  PORT    MAC
-        web         p1/a  vif1.0  -
-        db          p1/a  vif2.0  -
+        VM OR HOST  HOST  PORT    MAC  LINK     MTU  VLAN
+        web         p1/a  vif1.0  -    unknown  -    -
+        db          p1/a  vif2.0  -    unknown  -    -
         path: p1/a
-        no problem on this path. If the VMs do not reach each other, look at their addresses, firewalls and MTU (at most 1430)
+        no problem on this path. If the VMs do not reach each other, look at their addresses, firewalls and MTU (at most 1430; 1426 with a VLAN tag)
     "#]]).await;
     setup
         .check(
@@ -319,9 +323,9 @@ async fn the_path_between_two_vms_is_traced() {
         exit 9
         stdout:
         network blue
-        VM OR HOST  HOST  PORT    MAC
-        web         p1/a  vif1.0  -
-        log         p1/a  vif6.0  -
+        VM OR HOST  HOST  PORT    MAC  LINK     MTU  VLAN
+        web         p1/a  vif1.0  -    unknown  -    -
+        log         p1/a  vif6.0  -    unknown  -    5
         path: p1/a
         SEVERITY  WHAT
         broken    port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5; give both the same tag: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`
@@ -369,18 +373,18 @@ async fn the_path_between_two_vms_is_traced() {
         .check(
             "trace web db",
             expect![[r#"
-        exit 9
-        stdout:
-        network blue
-        VM OR HOST  HOST  PORT    MAC
-        web         p1/a  vif1.0  -
-        db          p1/a  vif2.0  -
-        path: p1/a
-        SEVERITY  WHAT
-        broken    host p1/a: bridge ast1 forwards nothing; set `fail_mode=standalone`
-        stderr:
-        asterctl: host p1/a: bridge ast1 forwards nothing
-    "#]],
+                exit 9
+                stdout:
+                network blue
+                VM OR HOST  HOST  PORT    MAC  LINK     MTU  VLAN
+                web         p1/a  vif1.0  -    unknown  -    -
+                db          p1/a  vif2.0  -    unknown  -    -
+                path: p1/a
+                SEVERITY  WHAT
+                broken    host p1/a: bridge ast1 forwards nothing; set `fail_mode=standalone`
+                stderr:
+                asterctl: host p1/a: bridge ast1 forwards nothing
+            "#]],
         )
         .await;
     setup
@@ -401,18 +405,23 @@ async fn the_path_between_two_vms_is_traced() {
                         "host": "p1/a",
                         "port": "vif1.0",
                         "mac": "",
-                        "vlan": null
+                        "vlan": null,
+                        "mtu": null,
+                        "link": "unknown"
                       },
                       "to": {
                         "name": "db",
                         "host": "p1/a",
                         "port": "vif2.0",
                         "mac": "",
-                        "vlan": null
+                        "vlan": null,
+                        "mtu": null,
+                        "link": "unknown"
                       },
                       "path": [
                         "p1/a"
                       ],
+                      "tunnels": [],
                       "problems": [
                         {
                           "severity": "broken",

@@ -1,7 +1,7 @@
 //! Derives events of VMs from successive pictures of hosts.
 //!
-//! In a migration, the new port may appear before or after the old one is removed. A second port and a missing
-//! port are therefore reported only after a delay, and as one move if the other half follows.
+//! In a migration, the new port may appear before or after the old one is removed. A second port and a
+//! missing port are therefore reported only after a delay, and as one move if the other half follows.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -196,8 +196,8 @@ impl Interface {
         None
     }
 
-    /// Until when a migration explains several ports. Ports of different VMs get only a short delay, for hosts
-    /// that report late.
+    /// Until when a migration explains several ports. Ports of different VMs get only a short delay, for
+    /// hosts that report late.
     fn migration_end(&self) -> Option<Tick> {
         let second = self.present().nth(1)?;
         let is_one_vm = self.present().all(|place| place.vm == second.vm);

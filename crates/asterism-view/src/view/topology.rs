@@ -85,7 +85,7 @@ pub struct MemberView {
     pub uplinks: String,
     /// The peer through which the host sends toward the root.
     pub active_uplink: Option<String>,
-    /// Its running VMs on this network: the name of each, else its id, else its port. Omitted if there are none.
+    /// Its running VMs on this network: the name of each, else its id, else its port. Omitted if empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub vms: Vec<String>,
 }

@@ -259,7 +259,7 @@ fn all_events_of_26_are_understood_and_counted() {
             events += batch.events.len();
         }
     }
-    expect!["438"].assert_eq(&events.to_string());
+    expect!["444"].assert_eq(&events.to_string());
 }
 
 fn apply(records: &mut Records, events: Vec<asterism_xapi::events::Event>) {

@@ -51,9 +51,9 @@ fn networks() {
         Format::Table,
         &[network()],
         expect![[r#"
-        NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP
-        blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5
-    "#]],
+            NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP  BRIDGE  VMS
+            blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5       ast1    -
+        "#]],
     );
     check_item(
         Format::Table,

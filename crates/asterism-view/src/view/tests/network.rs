@@ -9,6 +9,8 @@ use crate::{output::Format, view::network::NetworkView};
 fn network() -> NetworkView {
     let attachment = v1::PoolAttachment { transport: "storage".into(), preferred_host: Some("a".into()) };
     NetworkView::from(v1::Network {
+        vm_count: None,
+        vm_interfaces: Vec::new(),
         id: 1,
         name: "blue".into(),
         encapsulation: v1::Encapsulation::Vxlan.into(),
@@ -49,9 +51,9 @@ fn networks() {
         Format::Table,
         &[network()],
         expect![[r#"
-        NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP
-        blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5
-    "#]],
+            NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP  BRIDGE  VMS
+            blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5       ast1    -
+        "#]],
     );
     check_item(
         Format::Table,

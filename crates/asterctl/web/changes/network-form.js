@@ -1,0 +1,65 @@
+// The form that edits a network's configuration.
+
+import { h } from "../dom.js";
+import { poolOf } from "../text.js";
+import { note, prose, select } from "../widgets.js";
+import { choice, editing, field, input } from "./form.js";
+
+const NAME = {
+  required: true,
+  pattern: "[A-Za-z0-9][A-Za-z0-9._\\-]*",
+  title: "Letters, digits, dots, underscores and hyphens, starting with a letter or digit",
+};
+const ENCAPSULATIONS = [["vxlan", "VXLAN"], ["gre", "GRE"], ["geneve", "Geneve"]];
+const RESILIENCES = [["dual", "Dual: center and standby"], ["single", "Single: center only"]];
+const DETECTIONS = [["normal", "Normal"], ["fast", "Fast"]];
+const ENCRYPTIONS = [["", "None"], ["keys", "IPsec with keys"], ["certificates", "IPsec with certificates"]];
+
+/** Name, encapsulation and VNI can be chosen only for a new network. */
+export function networkForm(config, status, isNew) {
+  const number = (name, max) => input(config, name, { type: "number", min: 1, max, placeholder: "automatic", required: !isNew });
+  const pools = Object.keys(config.pools).map((pool) => [pool, pool]);
+  return [
+    isNew && field("Name", input(config, "name", NAME)),
+    h("fieldset",
+      h("legend", "Pools, with transport and preferred star-center"),
+      status.pools.length === 0 && note(prose("Add a pool first, with `asterctl pool add`.")),
+      status.pools.map(({ name }) => poolRow(config, name, status.hosts.filter((it) => poolOf(it.name) === name)))),
+    h("div.fields",
+      isNew && field("Encapsulation", choice(config, "encapsulation", ENCAPSULATIONS)),
+      isNew && field("VNI", number("requested_vni", 2 ** 24 - 1)),
+      field("MTU", number("mtu", 2 ** 16 - 1)),
+      field("Resilience", choice(config, "resilience", RESILIENCES)),
+      field("Failure detection", choice(config, "detection", DETECTIONS)),
+      field("Encryption", encryption(config)),
+      field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools]))),
+  ];
+}
+
+function encryption(config) {
+  const onchange = editing(({ value }) => Object.assign(config, { is_encrypted: !!value, authentication: value || "keys" }));
+  return select({ name: "encryption", value: config.is_encrypted ? config.authentication : "", onchange }, ENCRYPTIONS);
+}
+
+function poolRow(config, pool, hosts) {
+  const attachment = Object.hasOwn(config.pools, pool) && config.pools[pool];
+  const transports = new Map(attachment ? [[attachment.transport, attachment.transport]] : []);
+  for (const [name, { label }] of hosts.flatMap((host) => Object.entries(host.transports))) {
+    transports.set(name, label ? `${name}: ${label}` : name);
+  }
+  const options = [...transports].sort();
+  const names = hosts.map((host) => host.name.split("/")[1]).map((name) => [name, name]);
+  const onchange = editing(({ checked }) => {
+    if (checked) config.pools[pool] = { transport: options[0][0] };
+    else delete config.pools[pool];
+    if (!checked && config.preferred_pool === pool) delete config.preferred_pool;
+  });
+  const checkbox = h("input", { type: "checkbox", checked: !!attachment, disabled: options.length === 0, onchange });
+  return h("div.attachment", { key: pool },
+    h("label", checkbox, " ", pool),
+    options.length === 0 && note("has no transport"),
+    attachment && [
+      choice(attachment, "transport", options, { "aria-label": `Transport in ${pool}` }),
+      choice(attachment, "preferred_host", [["", "No preference"], ...names], { "aria-label": `Star-center of ${pool}` }),
+    ]);
+}

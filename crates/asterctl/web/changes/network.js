@@ -1,0 +1,103 @@
+// Creates, edits and deletes a network. dialog.js describes the parts of a change.
+
+import { networkPath, request } from "../api.js";
+import { h } from "../dom.js";
+import { href } from "../route.js";
+import { counted, poolOf } from "../text.js";
+import { facts } from "../widgets.js";
+import { networkForm } from "./network-form.js";
+
+const DEFAULTS = {
+  encapsulation: "vxlan",
+  resilience: "dual",
+  detection: "normal",
+  is_encrypted: false,
+  authentication: "keys",
+  pools: {},
+};
+const FLAGS = {
+  encapsulation: "--encapsulation",
+  requested_vni: "--vni",
+  mtu: "--mtu",
+  resilience: "--resilience",
+  detection: "--detection",
+  authentication: "--authentication",
+  preferred_pool: "--prefer-pool",
+};
+
+export function createNetwork() {
+  const config = structuredClone(DEFAULTS);
+  return {
+    title: "Create a network",
+    verb: "Create",
+    form: (status) => networkForm(config, status, true),
+    request: () => put(config, { "if-none-match": "*" }),
+    conflict: "A network with this name exists already.",
+    command: () => ["network", "create", config.name, ...flags(DEFAULTS, config, ["--encrypted"])],
+    plan: (status) => h("p", `Network ${config.name} is created in ${extent(config, status)}.`),
+    effect: "None. VMs can be attached once the network exists.",
+    progress: (status) => progress(config, status),
+    destination: () => href("networks", config.name),
+  };
+}
+
+export async function editNetwork({ network = "" }) {
+  const { data, etag } = await request({ path: `${networkPath(network)}/config` });
+  const before = { ...DEFAULTS, ...data };
+  const config = structuredClone(before);
+  const encrypted = () => ["--encrypted", config.is_encrypted ? "on" : "off"];
+  return {
+    title: `Edit network ${network}`,
+    verb: "Apply",
+    form: (status) => networkForm(config, status, false),
+    request: () => put(config, { "if-match": etag }),
+    command: () => ["network", "update", network, ...flags(before, config, encrypted())],
+    effect: "No VM is affected.",
+    progress: (status) => progress(config, status),
+  };
+}
+
+export async function deleteNetwork({ network = "" }) {
+  const { data: config, etag } = await request({ path: `${networkPath(network)}/config` });
+  return {
+    title: `Delete network ${network}`,
+    verb: "Delete",
+    request: () => ({ method: "DELETE", path: networkPath(network), headers: { "if-match": etag } }),
+    command: () => ["network", "delete", network],
+    plan: (status) => h("p", `Its tunnels, and its bridges without VMs, are removed from ${extent(config, status)}.`),
+    effect: "No VM is known to use this network.",
+    destination: () => href("networks"),
+  };
+}
+
+function put(config, headers) {
+  return { method: "PUT", path: networkPath(config.name), query: { wait: "verified" }, headers, body: config };
+}
+
+/** The flags that turn `before` into `after`. `create` and `update` differ in those for `encrypted`. */
+function flags(before, after, encrypted) {
+  const attachments = ({ pools }) =>
+    Object.entries(pools).map(([pool, it]) => `${pool}:${it.transport}${it.preferred_host ? `,prefer=${it.preferred_host}` : ""}`);
+  const differs = (name) => after[name] !== before[name];
+  return [
+    attachments(after).filter((it) => !attachments(before).includes(it)).map((it) => ["--pool", it]),
+    Object.keys(before.pools).filter((pool) => !Object.hasOwn(after.pools, pool)).map((pool) => ["--remove-pool", pool]),
+    differs("is_encrypted") ? encrypted : [],
+    Object.entries(FLAGS).filter(([name]) => after[name] && differs(name)).map(([name, flag]) => [flag, after[name]]),
+    before.preferred_pool && !after.preferred_pool ? "--no-prefer-pool" : [],
+    ["--wait", "verified"],
+  ].flat(2);
+}
+
+function extent({ pools }, status) {
+  const hosts = status.hosts.filter((host) => Object.hasOwn(pools, poolOf(host.name)));
+  return `${counted(Object.keys(pools).length, "pool")} with ${counted(hosts.length, "host")}`;
+}
+
+function progress({ name }, { networks }) {
+  const status = networks.find((network) => network.name === name)?.status;
+  return status && facts({
+    "Hosts programmed": `${status.hosts_programmed} of ${status.hosts}`,
+    "Links up": `${status.links_up} of ${status.links}`,
+  });
+}

@@ -1,0 +1,35 @@
+// Shows the result of a dry run: the plan, its effect on VMs, and the equivalent command.
+
+import { h } from "../dom.js";
+import { commandLine } from "../text.js";
+import { facts, listed, prose } from "../widgets.js";
+
+const NAMED_VMS = 20;
+
+export function preview({ change, preview: dryRun, command }, status) {
+  const changes = dryRun?.changes ?? [];
+  const impacts = changes.flatMap((it) => it.impacts);
+  const line = commandLine(command);
+  const copy = () => navigator.clipboard.writeText(line);
+  return [
+    h("section",
+      h("h3", "Plan"),
+      change.plan?.(status),
+      changes.map(({ fields }) => facts(Object.fromEntries(fields.map(difference)))),
+      dryRun?.warnings.map((warning) => h("p.banner.warning", prose(warning)))),
+    h("section", h("h3", "Effect on VMs"), impacts.length > 0 ? impacts.map(impact) : h("p.banner.ok", change.effect)),
+    h("section",
+      h("h3", "Equivalent command"),
+      h("div.actions", h("pre", line), h("button", { type: "button", onclick: copy }, "Copy"))),
+  ];
+}
+
+function difference({ field, before, after }) {
+  return [field, [before && [h("del", before), " → "], after ?? "none"]];
+}
+
+function impact({ text, disconnects, vms }) {
+  return h("p.banner", { class: disconnects ? "critical" : "warning" },
+    prose(text),
+    vms.length > 0 && [": ", listed(vms, (name) => h("bdi", name), NAMED_VMS)]);
+}

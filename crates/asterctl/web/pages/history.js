@@ -1,0 +1,53 @@
+// The events and the audit trail, newest first.
+
+import { h } from "../dom.js";
+import { route } from "../route.js";
+import { isOperator, read, readEvents } from "../store.js";
+import { compareNames, matches, term } from "../text.js";
+import { badge, card, choiceFilter, heading, loaded, note, prose, table, textFilter, time } from "../widgets.js";
+
+const EVENT_COLUMNS = {
+  Time: (it) => time(it.at),
+  Kind: (it) => term(it.event),
+  Event: (it) => h("p", prose(it.text)),
+};
+
+const AUDIT_COLUMNS = {
+  Time: (it) => time(it.at),
+  User: (it) => `${it.user} (${it.role})`,
+  From: (it) => it.from,
+  Change: (it) => h("details", h("summary", `${term(it.operation)} ${it.subject}`), h("pre", it.details)),
+  Result: ({ result, reason }) => [badge([result === "applied" ? "ok" : "warning", term(result)]), reason && note(prose(reason))],
+};
+
+const distinct = (items, value) => [...new Set(items?.map(value))].sort(compareNames);
+const passes = (filter, value) => !filter || filter === value;
+const sequence = (entry) => entry.sequence;
+
+export function eventsPage() {
+  const { q, kind, network } = route().params;
+  const events = readEvents();
+  const isShown = (it) => passes(kind, it.event) && passes(network, it.fields.network) && matches(q, [it.text]);
+  return [
+    heading("Events", null,
+      textFilter("Filter events"),
+      choiceFilter("kind", "All kinds", distinct(events.data, (it) => it.event), term),
+      choiceFilter("network", "All networks", distinct(events.data, (it) => it.fields.network))),
+    card(null, loaded(events, (items) => table("events", items.filter(isShown), EVENT_COLUMNS, sequence))),
+  ];
+}
+
+export function auditPage() {
+  // Polling as a viewer would fill the audit trail with refusals.
+  if (!isOperator()) return [heading("Audit trail"), note("The audit trail requires the role operator.")];
+  const { q, user, result } = route().params;
+  const audit = read("audit", { intervalMs: 5000 });
+  const isShown = (it) => passes(user, it.user) && passes(result, it.result) && matches(q, Object.values(it));
+  return [
+    heading("Audit trail", null,
+      textFilter("Filter changes"),
+      choiceFilter("user", "All users", distinct(audit.data?.items, (it) => it.user)),
+      choiceFilter("result", "All results", ["applied", "refused", "not_permitted"], term)),
+    card(null, loaded(audit, ({ items }) => table("changes", items.filter(isShown).reverse(), AUDIT_COLUMNS, sequence))),
+  ];
+}

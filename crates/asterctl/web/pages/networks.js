@@ -1,0 +1,67 @@
+// The list of networks, and one network with its live topology.
+
+import { networkPath } from "../api.js";
+import { changeButton } from "../changes/dialog.js";
+import { h } from "../dom.js";
+import { alarmsAbout, explanation, readForecast, recentEvents, vmCard } from "../panels.js";
+import { route } from "../route.js";
+import { read, readVms } from "../store.js";
+import { networkState, networkTable } from "../tables.js";
+import { compareNames } from "../text.js";
+import { picture } from "../topology/picture.js";
+import { selectionCard } from "../topology/selection.js";
+import { card, choiceFilter, facts, heading, hostLink, loaded, note, poolLink, prose, textFilter } from "../widgets.js";
+
+export function networksPage({ networks }) {
+  return [
+    heading("Networks", null, textFilter("Filter networks"), changeButton("Create network", "create")),
+    card(null, networkTable(networks, route().params.q)),
+  ];
+}
+
+export function networkPage(status, name) {
+  const network = status.networks.find((it) => it.name === name);
+  const vms = readVms().data?.items.filter((vm) => vm.network === name) ?? [];
+  const button = (label, change) => network && changeButton(label, change, { network: name });
+  return [
+    heading(name, network && networkState(network),
+      button("Move center", "move"), button("Edit", "edit"), button("Delete", "delete")),
+    loaded(read(`${networkPath(name)}/topology`, { intervalMs: 1000 }), (topology) => [
+      h("div.columns",
+        topologyCard(topology, vms),
+        h("div.stack", selectionCard(topology, vms), alarmsAbout(status, `network ${name}`), recentEvents(name))),
+      h("div.columns",
+        h("div.stack", card("Explanation", explanation(networkPath(name))), vmCard((vm) => vm.network === name)),
+        network && settingsCard(network)),
+    ]),
+  ];
+}
+
+function topologyCard(topology, vms) {
+  const { select } = route().params;
+  const forecast = select && readForecast(select).data?.networks.find((it) => it.network === topology.network);
+  const pools = topology.stars.map((star) => star.pool).sort(compareNames);
+  return h("section.card.sky",
+    h("div.heading",
+      h("h2", "Topology"),
+      note("Select a host, pool or link to see the effect of losing it."),
+      h("div.actions", choiceFilter("pool", "All pools", pools))),
+    picture(topology, vms, forecast || null),
+    topology.waiting.map((step) => h("p.banner.note", prose(step))));
+}
+
+function settingsCard(network) {
+  const attachment = ([pool, { transport, bridge, preferred_host }]) =>
+    h("p", poolLink(pool), ` over ${transport}`, bridge && `, bridge ${bridge}`, preferred_host && `, prefers ${preferred_host}`);
+  return card("Settings", facts({
+    Encapsulation: network.encapsulation,
+    VNI: network.vni,
+    MTU: network.mtu,
+    Resilience: network.resilience,
+    Detection: network.detection,
+    Encryption: network.is_encrypted ? `IPsec with ${network.authentication}` : "none",
+    Pools: Object.entries(network.pools).map(attachment),
+    "Preferred pool": poolLink(network.preferred_pool),
+    "Left out": network.left_out?.map(({ host, why }) => h("p", hostLink(host), ": ", prose(why))),
+  }));
+}

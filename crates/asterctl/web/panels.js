@@ -1,0 +1,89 @@
+// Parts that several pages show: alarms, recent events, VMs, explanations and what-if forecasts.
+
+import { h } from "./dom.js";
+import { href, route, withParams } from "./route.js";
+import { read, readEvents, readVms } from "./store.js";
+import { vmTable } from "./tables.js";
+import { counted, duration, term } from "./text.js";
+import { badge, card, findings, hostLink, listed, loaded, networkLink, note, prose, time, vmLink } from "./widgets.js";
+
+const FEW_ALARMS = 5;
+const FEW_EVENTS = 6;
+const FEW_NETWORKS = 3;
+const REMEDIES = { data_plane: "the switches fail over", election: "the leader elects a center" };
+
+export function alarmList(alarms) {
+  if (alarms.length === 0) return null;
+  const shown = route().params.alarms ? alarms : alarms.slice(0, FEW_ALARMS);
+  return h("ul.alarms", { "aria-label": "Alarms" },
+    shown.map(({ severity, about, what, remedy }) =>
+      h("li.banner", { class: severity },
+        h("p", badge([severity, severity]), " ", h("strong", subject(about)), ": ", prose(what)),
+        remedy && h("p", h("strong", "Fix: "), prose(remedy)))),
+    shown.length < alarms.length &&
+      h("li", h("a", { href: withParams({ alarms: "all" }) }, `Show all ${alarms.length} alarms`)));
+}
+
+export const alarmsAbout = (status, about) => alarmList(status.alarms.filter((it) => it.about === about));
+
+/** Links `host p1/a` to its page. */
+function subject(about) {
+  const [, kind, name] = about.match(/^(host|pool|network|replica) ([\w./-]+)$/) ?? [];
+  return kind ? h("a", { href: href(`${kind}s`, kind === "replica" ? "" : name) }, about) : about;
+}
+
+/** The newest events of a network, or of the cluster. */
+export function recentEvents(network) {
+  const line = (it) => h("li", { key: it.sequence }, time(it.at), h("p", prose(it.text)));
+  const isShown = (event) => !network || event.fields.network === network;
+  return card("Recent events",
+    loaded(readEvents(), (events) => h("ul.lines.events", events.filter(isShown).slice(0, FEW_EVENTS).map(line))),
+    h("a", { href: href("events", "", { network }) }, "All events"));
+}
+
+export const vmCard = (isShown) => card("VMs", loaded(readVms(), ({ items }) => vmTable(items.filter(isShown))));
+
+export const explanation = (path) => loaded(read(`${path}/explain`), (data) => findings(data.findings));
+
+/** `part` is written as for `asterctl whatif --kill`. */
+export const readForecast = (part) => read(`whatif?kill=${encodeURIComponent(part)}`, { intervalMs: 5000 });
+
+/** The effect of losing a part. The network named `first` is listed first. */
+export function whatIf(part, first) {
+  return loaded(readForecast(part), ({ networks, untouched, controllers }) => {
+    const weight = (it) => (it.network === first ? 3 : it.cut ? 2 : Math.sign(it.interruptions.length));
+    const items = networks.toSorted((a, b) => weight(b) - weight(a)).map(networkForecast);
+    return [
+      controllers?.voters_left < controllers?.voters && quorumForecast(controllers),
+      h("ul.lines.forecast", items.slice(0, FEW_NETWORKS)),
+      items.length > FEW_NETWORKS && h("details",
+        h("summary", counted(items.length - FEW_NETWORKS, "more network")),
+        h("ul.lines", items.slice(FEW_NETWORKS))),
+      items.length === 0 ? note("No network is affected.") : untouched > 0 && note(`${counted(untouched, "network")} unaffected.`),
+    ];
+  });
+}
+
+function networkForecast({ network, killed, successions, interruptions, cut, pairs }) {
+  const lost = readVms().data?.items.filter((vm) => vm.network === network && killed.includes(vm.host)) ?? [];
+  const longest = Math.max(0, ...interruptions.map((it) => it.heals_within_ms));
+  const healed = longest > 0 ? ["warning", `recovers within ${duration(longest)}`] : ["ok", "other traffic continues"];
+  return h("li", { key: network },
+    h("p", h("strong", networkLink(network)), " ", badge(cut ? ["critical", "stays split"] : healed)),
+    cut && h("p", `${cut.pairs} of ${pairs} host pairs stay disconnected.`),
+    interruptions.map((it) => h("p", `${it.pairs} of ${pairs} host pairs lose traffic until ${REMEDIES[it.remedy]}.`)),
+    successions.map(succession),
+    lost.length > 0 && h("p", "VMs that lose the network: ", listed(lost, vmLink)));
+}
+
+function succession({ subject, pool, to }) {
+  const office = pool ? `${term(subject)} of ${pool}` : term(subject);
+  return to ? h("p", to.includes("/") ? hostLink(to) : to, ` becomes ${office}.`) : h("p", `No ${office} is left.`);
+}
+
+function quorumForecast({ voters, voters_left, has_quorum, leader_within_ms }) {
+  return h("p.banner", { class: has_quorum ? "ok" : "critical" },
+    `${voters_left} of ${voters} voters are left. `,
+    !has_quorum && "Without a quorum nothing can be changed, and failed centers are not replaced.",
+    leader_within_ms && `A new leader takes over within ${duration(leader_within_ms)}.`);
+}

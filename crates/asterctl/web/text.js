@@ -1,0 +1,45 @@
+// Wording that several views share.
+
+const TERMS = {
+  star_center: "star-center",
+  pool_center: "pool-center",
+  root_standby: "root's standby",
+  next_root_standby: "next root's standby",
+  disabled: "drained",
+  vni: "VNI",
+};
+
+/** The term for a value of one of the API's enums. */
+export const term = (value) => TERMS[value] ?? value.replaceAll("_", " ");
+
+export const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
+
+export const duration = (ms) => (ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`);
+
+export const poolOf = (host) => host.split("/")[0];
+
+export const vmName = (vm) => vm.name || vm.vm || vm.port;
+
+/** Sorts h2 before h10. */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+
+/** Shortens in the middle, since host names mostly differ at their end. */
+export function shorten(text, length) {
+  if (text.length <= length) return text;
+  const head = Math.floor(length / 3);
+  return `${text.slice(0, head)}…${text.slice(head + 1 - length)}`;
+}
+
+/** Whether each word of the query occurs in one of the values. MACs match with `-` as with `:`. */
+export function matches(query, values) {
+  if (!query) return true;
+  const normalize = (text) => text.toLowerCase().replaceAll("-", ":");
+  const text = normalize(values.flat(Infinity).join(" "));
+  return normalize(query).split(/\s+/).every((word) => text.includes(word));
+}
+
+/** A command line that is safe to paste into a shell. */
+export function commandLine(words) {
+  const quote = (word) => (/^[\w/:=,.-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+  return ["asterctl", ...words].map(String).map(quote).join(" ");
+}

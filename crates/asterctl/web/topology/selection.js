@@ -1,0 +1,76 @@
+// The details of the host, pool or link that is selected in the topology.
+
+import { hostPath } from "../api.js";
+import { changeButton, drainButton } from "../changes/dialog.js";
+import { h } from "../dom.js";
+import { explanation, whatIf } from "../panels.js";
+import { route, withParams } from "../route.js";
+import { term } from "../text.js";
+import { badge, facts, hostLink, listed, poolLink, time, vmLink } from "../widgets.js";
+import { linkState, memberState } from "./marks.js";
+import { linkId } from "./picture.js";
+
+/** Null if nothing of this topology is selected. */
+export function selectionCard(topology, vms) {
+  const { select } = route().params;
+  const host = topology.stars.flatMap((it) => it.members).find((it) => `host:${it.host}` === select);
+  const star = topology.stars.find((it) => `pool:${it.pool}` === select);
+  const link = topology.links.find((it) => linkId(it) === select);
+  const details = host ? hostDetails(topology, host, vms) : star ? poolDetails(topology, star) : link && linkDetails(link);
+  if (!details) return null;
+  return h("section.card", { key: select },
+    h("div.heading",
+      h("h2", { id: "selection", tabindex: -1 }, details.title),
+      details.state && badge(details.state),
+      h("div.actions", h("a.button", { href: withParams({ select: null }) }, "Close"))),
+    facts(details.facts),
+    h("div.actions", details.actions),
+    h("h3", "What if it fails?"),
+    whatIf(select, topology.network),
+    host && h("details", h("summary", "Explanation"), explanation(hostPath(host.host))));
+}
+
+function hostDetails({ network, links, stars }, member, allVms) {
+  const { host, rank, address, standing, health } = member;
+  const vms = allVms.filter((vm) => vm.host === host);
+  const uplinks = links.filter((link) => link.from === host);
+  const uplink = (link) =>
+    h("p", h("a", { href: withParams({ select: linkId(link) }) }, `to ${link.to}`), " ", badge(linkState(link)));
+  const isCandidate = health === "alive" && standing === "enabled" && !stars.some((it) => it.center?.holder === host);
+  return {
+    title: ["Host ", hostLink(host)],
+    state: memberState(member),
+    facts: {
+      Role: term(rank),
+      Address: address,
+      Uplinks: uplinks.length > 0 && uplinks.map(uplink),
+      VMs: vms.length > 0 && listed(vms, vmLink),
+    },
+    actions: [drainButton(host, standing), isCandidate && changeButton("Make star-center", "move", { network, to: host })],
+  };
+}
+
+function poolDetails({ network, pool_center }, { pool, transport, center, standby }) {
+  return {
+    title: ["Pool ", poolLink(pool)],
+    facts: {
+      "Star-center": hostLink(center?.holder),
+      Since: time(center?.since),
+      Standby: hostLink(standby),
+      Transport: transport,
+    },
+    actions: pool_center?.holder !== pool && changeButton("Make pool-center", "move", { network, to: pool }),
+  };
+}
+
+function linkDetails(link) {
+  return {
+    title: "Link",
+    state: linkState(link),
+    facts: {
+      From: [hostLink(link.from), ` (${link.state_at_from})`],
+      To: [hostLink(link.to), ` (${link.state_at_to})`],
+      BFD: link.interval_ms > 0 && `every ${link.interval_ms} ms`,
+    },
+  };
+}

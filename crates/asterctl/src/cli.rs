@@ -7,7 +7,8 @@ use crate::{
         adopt::Adopt, audit::Audit, check::CheckCluster, cluster, completions::Completions, doctor::Doctor,
         events::Events, explain::Explain, health::Health, host, leader, manual::Manual, member, network, pki,
         plan::Plan, pool, release::Release, secrets, snapshot, status::Status, support_bundle::SupportBundle,
-        top::Top, topology::ShowTopology, trace::Trace, upgrade, verify::Verify, vm, whatif::WhatIf,
+        top::Top, topology::ShowTopology, trace::Trace, upgrade, verify::Verify, vm, web::Web,
+        whatif::WhatIf,
     },
     connection::ConnectionArgs,
     exit,
@@ -21,6 +22,7 @@ Examples:
   asterctl cluster init --member 1=10.0.0.1:7400 --member 2=10.0.0.2:7400 --member 3=10.0.0.3:7400
   asterctl status
   asterctl top
+  asterctl web
   asterctl pool add p1
   asterctl host add p1/a --ovsdb tcp:10.10.1.1 --transport storage=10.20.1.1,mtu=9000
   asterctl pool check --xapi https://10.30.0.1 --trust-on-first-use
@@ -62,6 +64,7 @@ pub struct Cli {
 pub enum Noun {
     Status(Status),
     Top(Top),
+    Web(Web),
     Health(Health),
     Check(CheckCluster),
     Doctor(Doctor),

@@ -18,6 +18,7 @@ mod remarks;
 mod top;
 mod trace;
 mod wait;
+mod web;
 
 use std::process::ExitCode;
 

@@ -30,6 +30,7 @@ pub mod trace;
 pub mod upgrade;
 pub mod verify;
 pub mod vm;
+pub mod web;
 pub mod whatif;
 
 use anyhow::Result;
@@ -57,6 +58,7 @@ pub async fn run(cli: Cli) -> Result<()> {
         }
         Noun::Top(top) => top.run(&connection).await,
         Noun::Status(status) => status.run(&mut Context::connect(&connection)?).await,
+        Noun::Web(web) => web.run(&connection).await,
         Noun::Health(health) => health.run(&mut Context::connect(&connection)?).await,
         Noun::Check(check) => check.run(&mut Context::connect(&connection)?).await,
         Noun::Doctor(doctor) => doctor.run(&mut Context::connect(&connection)?).await,

@@ -87,7 +87,7 @@ async function dryRun(dialog) {
   dialog.command = dialog.change.command();
   const { data } = await request({ ...dialog.request, query: { dry_run: true } });
   if (!data.changed) throw new Error("There is nothing to change.");
-  Object.assign(dialog, { step: "preview", preview: data.preview });
+  Object.assign(dialog, { step: "preview", dryRun: data });
 }
 
 async function apply(dialog) {

@@ -18,10 +18,8 @@ export function drainHost({ host = "" }) {
     verb: "Drain",
     request: () => ({ method: "POST", path: `${hostPath(host)}/drain` }),
     command: () => ["host", "drain", host],
-    plan: (status) => [
+    plan: (status) => 
       h("p", `${host} hands over ${counted(roles(status).length, "role")} and takes no new one until it is undrained.`),
-      roles(status).map(describe),
-    ],
     effect: STAY_CONNECTED,
     progress: (status) => [h("p", `${counted(roles(status).length, "role")} left`), roles(status).map(describe)],
   };

@@ -1,13 +1,13 @@
 // Shows the result of a dry run: the plan, its effect on VMs, and the equivalent command.
 
 import { h } from "../dom.js";
-import { commandLine } from "../text.js";
+import { commandLine, term } from "../text.js";
 import { facts, listed, prose } from "../widgets.js";
 
 const NAMED_VMS = 20;
 
-export function preview({ change, preview: dryRun, command }, status) {
-  const changes = dryRun?.changes ?? [];
+export function preview({ change, dryRun, command }, status) {
+  const { changes, choices, warnings } = dryRun;
   const impacts = changes.flatMap((it) => it.impacts);
   const line = commandLine(command);
   const copy = () => navigator.clipboard.writeText(line);
@@ -16,7 +16,8 @@ export function preview({ change, preview: dryRun, command }, status) {
       h("h3", "Plan"),
       change.plan?.(status),
       changes.map(({ fields }) => facts(Object.fromEntries(fields.map(difference)))),
-      dryRun?.warnings.map((warning) => h("p.banner.warning", prose(warning)))),
+      choices.length > 0 && h("ul.banner.note", { "aria-label": "First steps" }, choices.map(choice)),
+      warnings.map((warning) => h("p.banner.warning", prose(warning)))),
     h("section", h("h3", "Effect on VMs"), impacts.length > 0 ? impacts.map(impact) : h("p.banner.ok", change.effect)),
     h("section",
       h("h3", "Equivalent command"),
@@ -24,8 +25,12 @@ export function preview({ change, preview: dryRun, command }, status) {
   ];
 }
 
-function difference({ field, before, after }) {
-  return [field, [before && [h("del", before), " → "], after ?? "none"]];
+const transition = (before, after) => [before && [h("del", before), " → "], after ?? "none"];
+
+const difference = ({ field, before, after }) => [term(field), transition(before, after)];
+
+function choice({ network, pool, subject, from, to }) {
+  return h("li", network, pool && `, pool ${pool}`, `: ${term(subject)} `, transition(from, to));
 }
 
 function impact({ text, disconnects, vms }) {

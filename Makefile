@@ -10,6 +10,9 @@ endif
 # What makes an emulated machine of Debian's packages.
 EMULATION := mmdebstrap genext2fs
 
+# For the tests of `asterctl web`.
+BROWSER_PACKAGES := chromium chromium-driver curl
+
 # The cargo profile of the programs in packages. PROFILE=dev is quicker, for trying the packages.
 PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
@@ -45,7 +48,7 @@ check: ## lint, and the tests that need no laboratory
 	scripts/test.sh --quick
 
 test: ## all that CI runs: lint, then every test there is
-	@scripts/setup.sh $(EMULATION) dpkg-dev rpm
+	@scripts/setup.sh $(EMULATION) $(BROWSER_PACKAGES) dpkg-dev rpm
 	scripts/test.sh
 
 upgrade-test: setup ## roll from an older version to this one and back, under probing: make upgrade-test FROM=COMMIT
@@ -69,7 +72,7 @@ e2e-kernel: build ## plain and encrypted networks in an emulated machine with a 
 	e2e-kernel/run.sh plain
 	e2e-kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner cost failures moves scale" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner cost failures moves scale web" selects
 	scripts/bench.sh $(ONLY)
 
 cost: setup ## three asterismd beside three etcd: writes, reads, failover, memory (two minutes)

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner cost failures moves scale)
+sections=(planner cost failures moves scale web)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -30,6 +30,10 @@ measure() {
         planner) cargo bench --package asterism-planner --bench scale -- memory leader ;;
         cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
+        web)
+            scripts/setup.sh chromium chromium-driver curl && cargo build --release --workspace --bins &&
+                cargo bench --package asterism-lab --bench web
+            ;;
     esac
 }
 

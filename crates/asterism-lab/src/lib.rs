@@ -34,6 +34,7 @@ pub mod scenario;
 mod tool;
 mod vm;
 pub mod wait;
+mod web;
 mod xapi;
 
 pub use address::{
@@ -60,4 +61,5 @@ pub use operator::Operator;
 pub use pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS};
 pub use tool::{Output, Tool};
 pub use vm::{Cidr, MTU_DEFAULT, Vm, VmSpec};
+pub use web::{Browser, WebServer};
 pub use xapi::{XAPI_PASSWORD, XAPI_USER, XapiPool};

@@ -22,4 +22,5 @@ mod refusals;
 mod silent;
 mod stage;
 mod trace;
+mod web;
 mod xapi;

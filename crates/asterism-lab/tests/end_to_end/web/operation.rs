@@ -1,0 +1,150 @@
+//! An operator works with a network in the browser, from its creation to its deletion.
+
+use asterism_lab::{Browser, HostName, Lab, Result, WebServer};
+use asterism_model::AccessRole;
+
+use super::{ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect};
+use crate::stage::{self, PATIENCE, end_to_end};
+
+#[test]
+fn an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
+    if !browser_is_installed() {
+        return;
+    }
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 3)?;
+        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
+        let browser = Browser::start(&lab)?;
+        browser.open(&server.url()?)?;
+        create(&lab, &browser)?;
+        let hosts = stage::hosts(&lab);
+        stage::add_vms(&mut lab, "blue", &hosts)?;
+        edit(&lab, &browser)?;
+        move_center(&lab, &browser)?;
+        kill_center(&mut lab, &browser)?;
+        drain(&lab, &browser)?;
+        delete(&lab, &browser)?;
+
+        activate(&browser, "nav a", "Audit")?;
+        browser.press("main input", "", "alice delete")?;
+        browser.expect("tbody tr:only-child", "delete network blue")?;
+        inspect(&browser, "audit")
+    });
+}
+
+fn create(lab: &Lab, browser: &Browser) -> Result<()> {
+    activate(browser, "a", "Create network")?;
+    browser.press("[name=name]", "", "blue")?;
+    browser.click("dialog label", "p1")?;
+    browser.click("dialog label", "p2")?;
+    browser.press("[name=mtu]", "", "9999")?;
+    browser.click("button", "Preview")?;
+    browser.expect("dialog [role=alert]", "9999")?;
+    inspect(browser, "create-refused")?;
+
+    set_mtu(browser, 1400)?;
+    let command =
+        "asterctl network create blue --pool p1:storage --pool p2:storage --mtu 1400 --wait verified";
+    browser.expect("dialog pre", command)?;
+    inspect(browser, "create-preview")?;
+    assert!(lab.network("blue").is_err(), "a preview changes nothing");
+    apply(browser, "Create")?;
+    browser.expect("h1", "blue")
+}
+
+/// Running the shown command makes the open form outdated.
+fn edit(lab: &Lab, browser: &Browser) -> Result<()> {
+    activate(browser, "a.button", "Edit")?;
+    set_mtu(browser, 1410)?;
+    browser.expect("dialog pre", "network update")?;
+    lab.asterctl_ok(&browser.text("dialog pre")?.split(' ').skip(1).collect::<Vec<_>>())?;
+    activate(browser, "dialog button", "Apply")?;
+    browser.expect("dialog [role=alert]", "Someone else has changed it")?;
+    close(browser)?;
+
+    activate(browser, "a.button", "Edit")?;
+    set_mtu(browser, 1420)?;
+    browser.expect("dialog dd", "1410 → 1420")?;
+    inspect(browser, "edit-preview")?;
+    apply(browser, "Apply")?;
+    browser.expect("main dd", "1420")
+}
+
+fn move_center(lab: &Lab, browser: &Browser) -> Result<()> {
+    let next = HostName { pool: 2, host: lab.star_centers("blue")?["p2"].host % 3 + 1 };
+    activate(browser, "a.button", "Move center")?;
+    browser.click("dialog option", &next.to_string())?;
+    activate(browser, "dialog button", "Preview")?;
+    browser.expect("dialog pre", &format!("asterctl network move-center blue --to {next}"))?;
+    apply(browser, "Move")?;
+    browser.expect(".events li", &format!("-> h{} (moved)", next.host))
+}
+
+fn kill_center(lab: &mut Lab, browser: &Browser) -> Result<()> {
+    activate(browser, ".topology .pool", "p2")?;
+    browser.expect(".forecast", "VMs that lose the network")?;
+    activate(browser, ".topology .link.trunk.active", "")?;
+    browser.expect("#selection", "Link")?;
+    let center = lab.star_centers("blue")?["p2"];
+    activate(browser, ".topology .host", &center.to_string())?;
+    browser.expect(".forecast", "becomes star-center of p2")?;
+    inspect(browser, "what-if")?;
+    activate(browser, "a.button", "Close")?;
+
+    lab.kill_host(center)?;
+    browser.expect(".topology .host.dead", &format!("{center}: leaf"))?;
+    browser.expect(".events li", &format!("pool p2: star-center h{} ->", center.host))?;
+    let successor = lab.star_centers("blue")?["p2"];
+    browser.expect(".topology .host:has(path.mark:not(.hollow))", &successor.to_string())?;
+    browser.expect(".topology .link.trunk.active", "")?;
+    lab.wait_for_ping("blue-p1h1", &format!("blue-{}", successor.flat()), PATIENCE)?;
+    browser.prefer_colors("dark")?;
+    inspect(browser, "recovered-dark")?;
+    browser.prefer_colors("light")?;
+
+    activate(browser, "nav a", "Overview")?;
+    browser.expect(".alarms li", &format!("Fix: check that {center} is up"))?;
+    inspect(browser, "alarms")
+}
+
+fn drain(lab: &Lab, browser: &Browser) -> Result<()> {
+    let host = lab.star_centers("blue")?["p1"];
+    activate(browser, "nav a", "Hosts")?;
+    browser.expect("tbody tr:first-child", "not answering")?;
+    activate(browser, "td a", &host.to_string())?;
+    activate(browser, "a.button", "Drain")?;
+    browser.expect("dialog pre", &format!("asterctl host drain {host}"))?;
+    inspect(browser, "drain-preview")?;
+    apply(browser, "Drain")?;
+    browser.expect(".heading .badge", "drained")?;
+    assert!(!lab.role_holders("blue")?.contains(&host));
+    activate(browser, "a.button", "Undrain")?;
+    apply(browser, "Undrain")?;
+    browser.expect("a.button", "Drain")
+}
+
+fn delete(lab: &Lab, browser: &Browser) -> Result<()> {
+    go(browser, "/networks/blue?change=delete&network=blue")?;
+    browser.expect("dialog .critical", "blue-p1h1")?;
+    inspect(browser, "delete-preview")?;
+    apply(browser, "Delete")?;
+    browser.expect("main", "No networks.")?;
+    assert!(lab.network("blue").is_err());
+    Ok(())
+}
+
+fn set_mtu(browser: &Browser, mtu: u16) -> Result<()> {
+    browser.press("[name=mtu]", "", &format!("{SELECT_ALL}{mtu}"))?;
+    activate(browser, "dialog button", "Preview")
+}
+
+fn apply(browser: &Browser, verb: &str) -> Result<()> {
+    activate(browser, "dialog button", verb)?;
+    browser.expect("dialog [role=status] .banner", "revision")?;
+    close(browser)
+}
+
+fn close(browser: &Browser) -> Result<()> {
+    browser.press("dialog button", "", ESCAPE)?;
+    browser.expect("body:not(:has(dialog))", "")
+}

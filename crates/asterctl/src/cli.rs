@@ -6,9 +6,9 @@ use crate::{
     commands::{
         adopt::Adopt, audit::Audit, check::CheckCluster, cluster, completions::Completions, doctor::Doctor,
         events::Events, explain::Explain, health::Health, host, leader, manual::Manual, member, network, pki,
-        plan::Plan, pool, release::Release, secrets, snapshot, status::Status, support_bundle::SupportBundle,
-        top::Top, topology::ShowTopology, trace::Trace, upgrade, verify::Verify, vm, web::Web,
-        whatif::WhatIf,
+        plan::Plan, pool, proxy::ServeProxy, release::Release, secrets, snapshot, status::Status,
+        support_bundle::SupportBundle, top::Top, topology::ShowTopology, trace::Trace, upgrade,
+        verify::Verify, vm, web::Web, whatif::WhatIf,
     },
     connection::ConnectionArgs,
     exit,
@@ -112,6 +112,7 @@ pub enum Noun {
     Whatif(WhatIf),
     Events(Events),
     Audit(Audit),
+    Proxy(ServeProxy),
     Completions(Completions),
     Manual(Manual),
 }

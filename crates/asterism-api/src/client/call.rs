@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use tonic::{Request, Response, Status, Streaming, transport::Channel};
+use tonic::{Request, Response, Status, Streaming};
 
+use super::Channel;
 use crate::v1::{self, AdminClient};
 
 /// Extra time for calls that contact a pool's XAPI. The leader gives up earlier, and reports what it waited
@@ -26,6 +27,11 @@ pub trait Unary: Clone {
     type Answer;
 
     fn retry(&self) -> Retry;
+
+    /// Whether a successful answer means that the request id was used.
+    fn uses_request_id(_answer: &Self::Answer) -> bool {
+        true
+    }
 
     /// Extra time that the server needs to wait for pools or other replicas.
     fn work(&self) -> Duration {
@@ -84,7 +90,9 @@ unary! {
     ListVmsRequest => list_vms -> ListVmsResponse, ReadOnly;
     GetTopologyRequest => get_topology -> GetTopologyResponse, ReadOnly;
     GetSettingsRequest => get_settings -> GetSettingsResponse, ReadOnly;
+    ExportConfigurationRequest => export_configuration -> ExportedConfiguration, ReadOnly;
     GetPlanRequest => get_plan -> Plan, ReadOnly;
+    PreviewWriteRequest => preview_write -> WritePreview, ReadOnly;
     ExplainRequest => explain -> Explanation, ReadOnly;
     ListAuditRequest => list_audit -> ListAuditResponse, ReadOnly;
     VerifyRequest => verify -> Verification, ReadOnly;
@@ -140,6 +148,29 @@ impl Unary for v1::AdoptRequest {
         request: Request<Self>,
     ) -> Result<Response<v1::Adoption>, Status> {
         admin.adopt(request).await
+    }
+}
+
+impl Unary for v1::ApplyConfigurationRequest {
+    type Answer = v1::AppliedConfiguration;
+
+    fn retry(&self) -> Retry {
+        if self.dry_run { Retry::ReadOnly } else { of_write(self.request_id) }
+    }
+
+    fn uses_request_id(answer: &Self::Answer) -> bool {
+        answer.is_committed
+    }
+
+    fn work(&self) -> Duration {
+        POOL
+    }
+
+    async fn send(
+        mut admin: AdminClient<Channel>,
+        request: Request<Self>,
+    ) -> Result<Response<Self::Answer>, Status> {
+        admin.apply_configuration(request).await
     }
 }
 

@@ -6,9 +6,11 @@
 
 mod adoption;
 mod audit;
+mod batch;
 mod clock;
 mod host;
 mod host_update;
+mod identity;
 mod inventory;
 mod moves;
 mod network;
@@ -25,6 +27,8 @@ use crate::{
     event::MAX_EVENTS,
     session::{MAX_IDLE_MS, MAX_SESSIONS, Session},
 };
+
+pub use pool::MAX_POOLS;
 
 type Applied = Result<Effect, Refusal>;
 
@@ -117,9 +121,13 @@ impl NetworkState {
             Operation::CreateNetwork(spec) => self.create_network(spec),
             Operation::UpdateNetwork { network, change } => self.update_network(network, change),
             Operation::DeleteNetwork { network } => self.delete_network(network),
+            Operation::Batch(batch) => self.apply_batch(batch),
             Operation::AdoptNetworks { networks } => self.adopt_networks(networks),
             Operation::ReleaseNetwork { network } => self.release_network(network),
             Operation::ForgetNetwork { network, epoch } => self.forget_network(*network, *epoch),
+            Operation::ExtendNetwork { network, pool, transport, epoch } => {
+                self.extend_network(*network, *pool, transport, *epoch)
+            }
             Operation::MoveCenter { network, host } => self.move_center(network, host),
             Operation::MovePoolCenter { network, pool } => self.move_pool_center(network, pool),
             Operation::ChangeMembers(change) => self.change_members(change),
@@ -207,6 +215,9 @@ impl NetworkState {
         }
         if let Some(mode) = change.mode {
             settings.mode = mode;
+        }
+        if let Some(auto_extend) = change.auto_extend {
+            settings.auto_extend = auto_extend;
         }
         if settings != self.settings {
             self.settings = settings;

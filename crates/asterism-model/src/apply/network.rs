@@ -122,6 +122,28 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    /// Does nothing if an operator has changed the setting, the network or the pool in the meantime.
+    pub(super) fn extend_network(
+        &mut self,
+        network: NetworkId,
+        pool: PoolId,
+        transport: &TransportName,
+        epoch: u64,
+    ) -> Applied {
+        self.require_epoch(epoch)?;
+        let network = self.networks.get(&network).filter(|network| !network.pools.contains_key(&pool));
+        let (true, Some(network), Some(pool)) = (self.settings.auto_extend, network, self.pools.get(&pool))
+        else {
+            return Ok(Effect::Done);
+        };
+        let (network, pool) = (network.name.clone(), pool.name.clone());
+        let attachment = PoolAttachmentSpec { transport: transport.clone(), preferred_host: None };
+        let change = NetworkChange { set_pools: [(pool.clone(), attachment)].into(), ..Default::default() };
+        self.update_network(&network, &change)?;
+        self.record(EventKind::NetworkExtended { network, pool });
+        Ok(Effect::Done)
+    }
+
     pub(super) fn delete_network(&mut self, name: &Name) -> Applied {
         let id = self.find_held_network(name)?.id;
         self.bump();
@@ -219,6 +241,7 @@ impl NetworkState {
             return Err(Refusal::NoPools);
         }
         for (pool, attachment) in &network.pools {
+            self.check_not_leaving(*pool)?;
             self.check_xapi_pool(*pool, attachment, network.encapsulation)?;
         }
         match network.preferred_pool {
@@ -229,7 +252,7 @@ impl NetworkState {
         }
     }
 
-    fn check_encryption(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
+    pub(super) fn check_encryption(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
         if !network.is_encrypted {
             return Ok(());
         }
@@ -262,9 +285,6 @@ impl NetworkState {
     ) -> Result<(), Refusal> {
         let Some(xapi) = self.pools.get(&pool).and_then(Pool::xapi) else { return Ok(()) };
         let name = self.pool_name(pool);
-        if xapi.is_leaving {
-            return Err(Refusal::PoolIsLeaving { pool: name });
-        }
         if !encapsulation.is_known_to_xapi() {
             return Err(Refusal::EncapsulationUnknownToXapi { pool: name, encapsulation });
         }
@@ -313,7 +333,7 @@ impl NetworkState {
         self.hosts.values().filter(|host| host.is_member() && network.pools.contains_key(&host.pool))
     }
 
-    fn check_vni(&self, requested: Option<Vni>) -> Result<(), Refusal> {
+    pub(super) fn check_vni(&self, requested: Option<Vni>) -> Result<(), Refusal> {
         let Some(vni) = requested else { return Ok(()) };
         match self.networks.values().find(|network| self.vni_of(network) == Some(vni)) {
             Some(network) => Err(Refusal::VniTaken { vni, network: network.name.clone() }),

@@ -20,6 +20,22 @@ impl v1::Admin for AdminService {
         self.change(request, |caller, request| self.writer.write(caller, request)).await
     }
 
+    async fn export_configuration(
+        &self,
+        request: Request<v1::ExportConfigurationRequest>,
+    ) -> Answer<v1::ExportedConfiguration> {
+        let consistency = request.get_ref().consistency;
+        self.read(request, consistency, |view, _| convert::exported_configuration(&view.state, view.index))
+            .await
+    }
+
+    async fn apply_configuration(
+        &self,
+        request: Request<v1::ApplyConfigurationRequest>,
+    ) -> Answer<v1::AppliedConfiguration> {
+        self.change(request, |caller, request| self.configurator.apply(caller, request)).await
+    }
+
     async fn rotate_keys(&self, request: Request<v1::RotateKeysRequest>) -> Answer<v1::Receipt> {
         self.change(request, |caller, request| self.writer.rotate_tunnel_keys(caller, request)).await
     }
@@ -133,6 +149,14 @@ impl v1::Admin for AdminService {
     ) -> Answer<v1::GetSettingsResponse> {
         let consistency = request.get_ref().consistency;
         self.read(request, consistency, |view, _| Ok(self.reader.settings(view))).await
+    }
+
+    async fn preview_write(&self, request: Request<v1::PreviewWriteRequest>) -> Answer<v1::WritePreview> {
+        self.read(request, LINEARIZABLE, |view, request| {
+            let operation = convert::operation_from_request(&request.write.clone().unwrap_or_default())?;
+            Ok(v1::WritePreview { choices: self.reader.preview(view, operation)? })
+        })
+        .await
     }
 
     async fn get_plan(&self, request: Request<v1::GetPlanRequest>) -> Answer<v1::Plan> {

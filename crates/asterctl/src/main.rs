@@ -17,7 +17,6 @@ mod output;
 mod proxy;
 mod remarks;
 mod top;
-mod trace;
 mod wait;
 mod web;
 

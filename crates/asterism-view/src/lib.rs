@@ -8,5 +8,6 @@
 pub mod health;
 pub mod input;
 pub mod output;
+pub mod trace;
 pub mod view;
 pub mod wait;

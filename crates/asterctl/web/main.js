@@ -42,9 +42,12 @@ function application() {
   return [
     h("button.skip", { onclick: () => focus("h1") }, "Skip to content"),
     header(section, status),
-    h("main", { key: `${path}/${name}` },
+    h(
+      "main",
+      { key: `${path}/${name}` },
       status.data?.stale && h("p.banner.warning", `The data may be outdated: ${status.data.stale}.`),
-      loaded(status, (data) => page(data, name))),
+      loaded(status, (data) => page(data, name)),
+    ),
     status.data && changeDialog(status.data),
     h("p.visually-hidden", { role: "status" }, readEvents().data?.[0]?.text),
   ];
@@ -58,14 +61,19 @@ function signedOut() {
 function header(current, status) {
   const caller = readCaller().data;
   const entry = (it) => h("a", { href: href(it.path), "aria-current": it === current && "page" }, it.title);
-  return h("header",
-    h("a.brand", { href: href("") },
+  return h(
+    "header",
+    h(
+      "a.brand",
+      { href: href("") },
       h("img", { src: "/icon.svg", alt: "Asterism", width: 26, height: 26 }),
-      status.data?.cluster.name),
+      status.data?.cluster.name,
+    ),
     h("nav", SECTIONS.filter((it) => it.isListed?.() ?? true).map(entry)),
     searchField(),
     h("a", { href: href(""), "aria-live": "polite" }, badge(clusterState(status))),
-    caller && note(`${caller.name} (${caller.role})`));
+    caller && note(`${caller.name} (${caller.role})`),
+  );
 }
 
 function clusterState({ data, error }) {
@@ -83,8 +91,11 @@ function searchField() {
   };
   const value = (section === "search" && params.q) || "";
   const label = "Search name, MAC, address";
-  return h("form", { role: "search", onsubmit: (event) => event.preventDefault() },
-    h("input", { id: "search", type: "search", placeholder: label, "aria-label": label, value, oninput }));
+  return h(
+    "form",
+    { role: "search", onsubmit: (event) => event.preventDefault() },
+    h("input", { id: "search", type: "search", placeholder: label, "aria-label": label, value, oninput }),
+  );
 }
 
 const focus = (selector) => document.querySelector(selector)?.focus();

@@ -15,13 +15,20 @@ const REMEDIES = { data_plane: "the switches fail over", election: "the leader e
 export function alarmList(alarms) {
   if (alarms.length === 0) return null;
   const shown = route().params.alarms ? alarms : alarms.slice(0, FEW_ALARMS);
-  return h("ul.alarms", { "aria-label": "Alarms" },
+  return h(
+    "ul.alarms",
+    { "aria-label": "Alarms" },
     shown.map(({ severity, about, what, remedy }) =>
-      h("li.banner", { class: severity },
+      h(
+        "li.banner",
+        { class: severity },
         h("p", badge([severity, severity]), " ", h("strong", subject(about)), ": ", prose(what)),
-        remedy && h("p", h("strong", "Fix: "), prose(remedy)))),
+        remedy && h("p", h("strong", "Fix: "), prose(remedy)),
+      ),
+    ),
     shown.length < alarms.length &&
-      h("li", h("a", { href: withParams({ alarms: "all" }) }, `Show all ${alarms.length} alarms`)));
+      h("li", h("a", { href: withParams({ alarms: "all" }) }, `Show all ${alarms.length} alarms`)),
+  );
 }
 
 export const alarmsAbout = (status, about) => alarmList(status.alarms.filter((it) => it.about === about));
@@ -34,14 +41,24 @@ function subject(about) {
 
 /** The newest events of a network, or of the cluster. */
 export function recentEvents(network) {
-  const line = (it) => h("li", { key: it.sequence }, time(it.at), h("p", prose(it.text)));
   const isShown = (event) => !network || event.fields.network === network;
-  return card("Recent events",
-    loaded(readEvents(), (events) => h("ul.lines.events", events.filter(isShown).slice(0, FEW_EVENTS).map(line))),
-    h("a", { href: href("events", "", { network }) }, "All events"));
+  return card(
+    "Recent events",
+    loaded(readEvents(), (events) => eventList(events.filter(isShown))),
+    h("a", { href: href("events", "", { network }) }, "All events"),
+  );
 }
 
-export const vmCard = (isShown) => card("VMs", loaded(readVms(), ({ items }) => vmTable(items.filter(isShown))));
+export function eventList(events) {
+  const line = (it) => h("li", { key: it.sequence }, time(it.at), h("p", prose(it.text)));
+  return events.length > 0 ? h("ul.lines.events", events.slice(0, FEW_EVENTS).map(line)) : note("No events.");
+}
+
+export const vmCard = (isShown) =>
+  card(
+    "VMs",
+    loaded(readVms(), ({ items }) => vmTable(items.filter(isShown))),
+  );
 
 export const explanation = (path) => loaded(read(`${path}/explain`), (data) => findings(data.findings));
 
@@ -56,10 +73,15 @@ export function whatIf(part, first) {
     return [
       controllers?.voters_left < controllers?.voters && quorumForecast(controllers),
       h("ul.lines.forecast", items.slice(0, FEW_NETWORKS)),
-      items.length > FEW_NETWORKS && h("details",
-        h("summary", counted(items.length - FEW_NETWORKS, "more network")),
-        h("ul.lines", items.slice(FEW_NETWORKS))),
-      items.length === 0 ? note("No network is affected.") : untouched > 0 && note(`${counted(untouched, "network")} unaffected.`),
+      items.length > FEW_NETWORKS &&
+        h(
+          "details",
+          h("summary", counted(items.length - FEW_NETWORKS, "more network")),
+          h("ul.lines", items.slice(FEW_NETWORKS)),
+        ),
+      items.length === 0
+        ? note("No network is affected.")
+        : untouched > 0 && note(`${counted(untouched, "network")} unaffected.`),
     ];
   });
 }
@@ -68,12 +90,15 @@ function networkForecast({ network, killed, successions, interruptions, cut, pai
   const lost = readVms().data?.items.filter((vm) => vm.network === network && killed.includes(vm.host)) ?? [];
   const longest = Math.max(0, ...interruptions.map((it) => it.heals_within_ms));
   const healed = longest > 0 ? ["warning", `recovers within ${duration(longest)}`] : ["ok", "other traffic continues"];
-  return h("li", { key: network },
+  return h(
+    "li",
+    { key: network },
     h("p", h("strong", networkLink(network)), " ", badge(cut ? ["critical", "stays split"] : healed)),
     cut && h("p", `${cut.pairs} of ${pairs} host pairs stay disconnected.`),
     interruptions.map((it) => h("p", `${it.pairs} of ${pairs} host pairs lose traffic until ${REMEDIES[it.remedy]}.`)),
     successions.map(succession),
-    lost.length > 0 && h("p", "VMs that lose the network: ", listed(lost, vmLink)));
+    lost.length > 0 && h("p", "VMs that lose the network: ", listed(lost, vmLink)),
+  );
 }
 
 function succession({ subject, pool, to }) {
@@ -82,8 +107,11 @@ function succession({ subject, pool, to }) {
 }
 
 function quorumForecast({ voters, voters_left, has_quorum, leader_within_ms }) {
-  return h("p.banner", { class: has_quorum ? "ok" : "critical" },
+  return h(
+    "p.banner",
+    { class: has_quorum ? "ok" : "critical" },
     `${voters_left} of ${voters} voters are left. `,
     !has_quorum && "Without a quorum nothing can be changed, and failed centers are not replaced.",
-    leader_within_ms && `A new leader takes over within ${duration(leader_within_ms)}.`);
+    leader_within_ms && `A new leader takes over within ${duration(leader_within_ms)}.`,
+  );
 }

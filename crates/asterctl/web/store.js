@@ -36,6 +36,7 @@ export function read(path, { intervalMs = 2000, load = () => getOrStale(path) } 
 export const readCaller = () => read("whoami", { intervalMs: 60_000, load: () => get("whoami") });
 export const readStatus = () => read("status", { load: () => get("status") });
 export const readVms = () => read("vms", { intervalMs: 5000, load: () => get("vms") });
+export const readVmEvents = () => read("vms/events", { intervalMs: 5000, load: () => get("vms/events") });
 /** Newest first. */
 export const readEvents = () => read("events", { intervalMs: 1000, load: loadEvents });
 export const isOperator = () => ["operator", "admin"].includes(readCaller().data?.role);

@@ -48,15 +48,22 @@ function problemsFirst(items, state) {
 
 export function networkTable(networks, query) {
   const words = ({ name, vni, pools }) => [name, vni, Object.entries(pools).map(([pool, it]) => [pool, it.bridge])];
-  return table("networks", problemsFirst(networks.filter((it) => matches(query, words(it))), networkState), {
-    Network: (it) => networkLink(it.name),
-    State: (it) => badge(networkState(it)),
-    Pools: (it) => listed(Object.keys(it.pools), poolLink, 3),
-    Root: (it) => hostLink(it.root),
-    "Links up": ({ status }) => status && `${status.links_up} of ${status.links}`,
-    Type: (it) => `${it.encapsulation}${it.is_encrypted ? ", encrypted" : ""}`,
-    VNI: (it) => it.vni,
-  });
+  return table(
+    "networks",
+    problemsFirst(
+      networks.filter((it) => matches(query, words(it))),
+      networkState,
+    ),
+    {
+      Network: (it) => networkLink(it.name),
+      State: (it) => badge(networkState(it)),
+      Pools: (it) => listed(Object.keys(it.pools), poolLink, 3),
+      Root: (it) => hostLink(it.root),
+      "Links up": ({ status }) => status && `${status.links_up} of ${status.links}`,
+      Type: (it) => `${it.encapsulation}${it.is_encrypted ? ", encrypted" : ""}`,
+      VNI: (it) => it.vni,
+    },
+  );
 }
 
 export function hostTable(hosts, query) {
@@ -87,14 +94,21 @@ export function poolTable({ pools, hosts }, query) {
 }
 
 export function vmTable(vms, query) {
-  const found = vms.filter((it) => matches(query, [it.name, it.vm, it.mac, it.addresses, it.network, it.host, it.port]));
+  const found = vms.filter((it) =>
+    matches(query, [it.name, it.vm, it.mac, it.addresses, it.network, it.host, it.port]),
+  );
   const columns = {
     VM: vmLink,
     Network: (it) => networkLink(it.network),
     Host: (it) => hostLink(it.host),
     MAC: (it) => it.mac,
-    Addresses: (it) => listed(it.addresses ?? [], String, 3),
+    Addresses: (it) => listed(it.addresses, String, 3),
     Port: (it) => it.port,
   };
-  return table("VMs", found.sort((a, b) => compareNames(vmName(a), vmName(b))), columns, (it) => `${it.host} ${it.port}`);
+  return table(
+    "VMs",
+    found.sort((a, b) => compareNames(vmName(a), vmName(b))),
+    columns,
+    (it) => `${it.host} ${it.port}`,
+  );
 }

@@ -35,7 +35,9 @@ export function matches(query, values) {
   if (!query) return true;
   const normalize = (text) => text.toLowerCase().replaceAll("-", ":");
   const text = normalize(values.flat(Infinity).join(" "));
-  return normalize(query).split(/\s+/).every((word) => text.includes(word));
+  return normalize(query)
+    .split(/\s+/)
+    .every((word) => text.includes(word));
 }
 
 /** A command line that is safe to paste into a shell. */

@@ -43,7 +43,10 @@ export function listed(items, show, limit = 6) {
 /** Labels with values. Empty values are left out. */
 export function facts(values) {
   const rows = Object.entries(values).filter(([, value]) => value || value === 0);
-  return h("dl", rows.map(([label, value]) => [h("dt", label), h("dd", value)]));
+  return h(
+    "dl",
+    rows.map(([label, value]) => [h("dt", label), h("dd", value)]),
+  );
 }
 
 /** Shows a resource of the store: its last data, its error, or that it is loading. */
@@ -62,20 +65,41 @@ export function table(noun, rows, columns, key = (row) => row.name) {
   const cells = (row) => Object.values(columns).map((cell) => h("td", cell(row)));
   const turn = (label, to) => h("a.button", { href: withParams({ [param]: to }) }, label);
   return [
-    h("div.scroll", { tabindex: 0, role: "group", "aria-label": noun },
-      h("table",
-        h("thead", h("tr", Object.keys(columns).map((label) => h("th", { scope: "col" }, label)))),
-        h("tbody", shown.map((row) => h("tr", { key: key(row) }, cells(row)))))),
-    pages > 1 && h("div.actions",
-      note(`${rows.length} ${noun}, page ${page} of ${pages}`),
-      page > 1 && turn("Previous", page - 1),
-      page < pages && turn("Next", page + 1)),
+    h(
+      "div.scroll",
+      { tabindex: 0, role: "group", "aria-label": noun },
+      h(
+        "table",
+        h(
+          "thead",
+          h(
+            "tr",
+            Object.keys(columns).map((label) => h("th", { scope: "col" }, label)),
+          ),
+        ),
+        h(
+          "tbody",
+          shown.map((row) => h("tr", { key: key(row) }, cells(row))),
+        ),
+      ),
+    ),
+    pages > 1 &&
+      h(
+        "div.actions",
+        note(`${rows.length} ${noun}, page ${page} of ${pages}`),
+        page > 1 && turn("Previous", page - 1),
+        page < pages && turn("Next", page + 1),
+      ),
   ];
 }
 
 /** `options` are pairs of value and label. */
 export function select(attributes, options) {
-  return h("select", attributes, options.map(([value, label]) => h("option", { key: value, value }, label)));
+  return h(
+    "select",
+    attributes,
+    options.map(([value, label]) => h("option", { key: value, value }, label)),
+  );
 }
 
 /** A text field for the URL's parameter `q`. */
@@ -97,5 +121,8 @@ export function choiceFilter(name, all, values, label = String) {
 export function findings(items) {
   const item = ({ text, because }) =>
     because.length > 0 ? h("details", h("summary", prose(text)), findings(because)) : prose(text);
-  return h("ul.lines", items.map((finding) => h("li", item(finding))));
+  return h(
+    "ul.lines",
+    items.map((finding) => h("li", item(finding))),
+  );
 }

@@ -111,25 +111,37 @@ function draw(dialog, status) {
     attempt(dialog, step === "form" ? dryRun : apply);
     redraw();
   };
-  return h("dialog", { key: dialog.url, "aria-labelledby": "change-title", onclose },
-    h("form.stack", { onsubmit },
+  return h(
+    "dialog",
+    { key: dialog.url, "aria-labelledby": "change-title", onclose },
+    h(
+      "form.stack",
+      { onsubmit },
       h("h2", { id: "change-title", tabindex: -1 }, change?.title ?? "Change"),
       step === "form" && change.form(status),
       step === "preview" && preview(dialog, status),
       dialog.isBusy && h("progress", { "aria-label": "Working" }),
-      h("section", { role: "status" },
+      h(
+        "section",
+        { role: "status" },
         step === "applying" && [change.progress?.(status), note("The change continues if you close this dialog.")],
-        step === "done" && result(dialog.response)),
+        step === "done" && result(dialog.response),
+      ),
       error && errorMessage(error),
-      buttons(dialog)));
+      buttons(dialog),
+    ),
+  );
 }
 
 /** The status 202 means that the change is committed, and hosts have not followed in time. */
 function result({ status, data }) {
-  return h("p.banner", { class: status === 202 ? "warning" : "ok" },
+  return h(
+    "p.banner",
+    { class: status === 202 ? "warning" : "ok" },
     h("strong", status === 202 ? "Not finished yet: " : "Done: "),
     prose(data.text),
-    ` (${data.stage}, revision ${data.revision})`);
+    ` (${data.stage}, revision ${data.revision})`,
+  );
 }
 
 function buttons(dialog) {
@@ -139,11 +151,15 @@ function buttons(dialog) {
     Object.assign(dialog, { step: "form", error: null });
     redraw();
   };
-  return h("div.actions.buttons",
-    button(step === "applying" || step === "done" ? "Close" : "Cancel", ({ target }) => target.closest("dialog").close()),
+  return h(
+    "div.actions.buttons",
+    button(step === "applying" || step === "done" ? "Close" : "Cancel", ({ target }) =>
+      target.closest("dialog").close(),
+    ),
     step === "form" && h("button.primary", "Preview"),
     step === "preview" && [
       change.form && button("Back", back),
       h("button.primary", { class: dialog.request.method === "DELETE" && "danger" }, change.verb),
-    ]);
+    ],
+  );
 }

@@ -7,10 +7,12 @@ import { select } from "../widgets.js";
 export const field = (label, control) => h("label.field", h("span", label), control);
 
 /** An event handler that passes on the control, and then draws again. */
-export const editing = (edit) => ({ target }) => {
-  edit(target);
-  redraw();
-};
+export const editing =
+  (edit) =>
+  ({ target }) => {
+    edit(target);
+    redraw();
+  };
 
 export function input(object, name, attributes) {
   const parse = attributes.type === "number" ? Number : String;

@@ -18,7 +18,7 @@ export function drainHost({ host = "" }) {
     verb: "Drain",
     request: () => ({ method: "POST", path: `${hostPath(host)}/drain` }),
     command: () => ["host", "drain", host],
-    plan: (status) => 
+    plan: (status) =>
       h("p", `${host} hands over ${counted(roles(status).length, "role")} and takes no new one until it is undrained.`),
     effect: STAY_CONNECTED,
     progress: (status) => [h("p", `${counted(roles(status).length, "role")} left`), roles(status).map(describe)],
@@ -66,7 +66,10 @@ function candidates({ stars, pool_center }) {
   const hosts = stars.flatMap(({ pool, center, members }) =>
     members
       .filter((it) => it.host !== center?.holder && it.health === "alive" && it.standing === "enabled")
-      .map(({ host }) => [host, `${host} as star-center of ${pool}`]));
-  const pools = stars.filter(({ pool }) => pool !== pool_center?.holder).map(({ pool }) => [pool, `${pool} as pool-center`]);
+      .map(({ host }) => [host, `${host} as star-center of ${pool}`]),
+  );
+  const pools = stars
+    .filter(({ pool }) => pool !== pool_center?.holder)
+    .map(({ pool }) => [pool, `${pool} as pool-center`]);
   return [["", "Select a host or pool"], ...pools, ...hosts];
 }

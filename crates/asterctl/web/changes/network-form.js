@@ -10,34 +10,61 @@ const NAME = {
   pattern: "[A-Za-z0-9][A-Za-z0-9._\\-]*",
   title: "Letters, digits, dots, underscores and hyphens, starting with a letter or digit",
 };
-const ENCAPSULATIONS = [["vxlan", "VXLAN"], ["gre", "GRE"], ["geneve", "Geneve"]];
-const RESILIENCES = [["dual", "Dual: center and standby"], ["single", "Single: center only"]];
-const DETECTIONS = [["normal", "Normal"], ["fast", "Fast"]];
-const ENCRYPTIONS = [["", "None"], ["keys", "IPsec with keys"], ["certificates", "IPsec with certificates"]];
+const ENCAPSULATIONS = [
+  ["vxlan", "VXLAN"],
+  ["gre", "GRE"],
+  ["geneve", "Geneve"],
+];
+const RESILIENCES = [
+  ["dual", "Dual: center and standby"],
+  ["single", "Single: center only"],
+];
+const DETECTIONS = [
+  ["normal", "Normal"],
+  ["fast", "Fast"],
+];
+const ENCRYPTIONS = [
+  ["", "None"],
+  ["keys", "IPsec with keys"],
+  ["certificates", "IPsec with certificates"],
+];
 
 /** Name, encapsulation and VNI can be chosen only for a new network. */
 export function networkForm(config, status, isNew) {
-  const number = (name, max) => input(config, name, { type: "number", min: 1, max, placeholder: "automatic", required: !isNew });
+  const number = (name, max) =>
+    input(config, name, { type: "number", min: 1, max, placeholder: "automatic", required: !isNew });
   const pools = Object.keys(config.pools).map((pool) => [pool, pool]);
   return [
     isNew && field("Name", input(config, "name", NAME)),
-    h("fieldset",
+    h(
+      "fieldset",
       h("legend", "Pools, with transport and preferred star-center"),
       status.pools.length === 0 && note(prose("Add a pool first, with `asterctl pool add`.")),
-      status.pools.map(({ name }) => poolRow(config, name, status.hosts.filter((it) => poolOf(it.name) === name)))),
-    h("div.fields",
+      status.pools.map(({ name }) =>
+        poolRow(
+          config,
+          name,
+          status.hosts.filter((it) => poolOf(it.name) === name),
+        ),
+      ),
+    ),
+    h(
+      "div.fields",
       isNew && field("Encapsulation", choice(config, "encapsulation", ENCAPSULATIONS)),
       isNew && field("VNI", number("requested_vni", 2 ** 24 - 1)),
       field("MTU", number("mtu", 2 ** 16 - 1)),
       field("Resilience", choice(config, "resilience", RESILIENCES)),
       field("Failure detection", choice(config, "detection", DETECTIONS)),
       field("Encryption", encryption(config)),
-      field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools]))),
+      field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools])),
+    ),
   ];
 }
 
 function encryption(config) {
-  const onchange = editing(({ value }) => Object.assign(config, { is_encrypted: !!value, authentication: value || "keys" }));
+  const onchange = editing(({ value }) =>
+    Object.assign(config, { is_encrypted: !!value, authentication: value || "keys" }),
+  );
   return select({ name: "encryption", value: config.is_encrypted ? config.authentication : "", onchange }, ENCRYPTIONS);
 }
 
@@ -55,11 +82,16 @@ function poolRow(config, pool, hosts) {
     if (!checked && config.preferred_pool === pool) delete config.preferred_pool;
   });
   const checkbox = h("input", { type: "checkbox", checked: !!attachment, disabled: options.length === 0, onchange });
-  return h("div.attachment", { key: pool },
+  return h(
+    "div.attachment",
+    { key: pool },
     h("label", checkbox, " ", pool),
     options.length === 0 && note("has no transport"),
     attachment && [
       choice(attachment, "transport", options, { "aria-label": `Transport in ${pool}` }),
-      choice(attachment, "preferred_host", [["", "No preference"], ...names], { "aria-label": `Star-center of ${pool}` }),
-    ]);
+      choice(attachment, "preferred_host", [["", "No preference"], ...names], {
+        "aria-label": `Star-center of ${pool}`,
+      }),
+    ],
+  );
 }

@@ -77,13 +77,21 @@ function put(config, headers) {
 /** The flags that turn `before` into `after`. `create` and `update` differ in those for `encrypted`. */
 function flags(before, after, encrypted) {
   const attachments = ({ pools }) =>
-    Object.entries(pools).map(([pool, it]) => `${pool}:${it.transport}${it.preferred_host ? `,prefer=${it.preferred_host}` : ""}`);
+    Object.entries(pools).map(
+      ([pool, it]) => `${pool}:${it.transport}${it.preferred_host ? `,prefer=${it.preferred_host}` : ""}`,
+    );
   const differs = (name) => after[name] !== before[name];
   return [
-    attachments(after).filter((it) => !attachments(before).includes(it)).map((it) => ["--pool", it]),
-    Object.keys(before.pools).filter((pool) => !Object.hasOwn(after.pools, pool)).map((pool) => ["--remove-pool", pool]),
+    attachments(after)
+      .filter((it) => !attachments(before).includes(it))
+      .map((it) => ["--pool", it]),
+    Object.keys(before.pools)
+      .filter((pool) => !Object.hasOwn(after.pools, pool))
+      .map((pool) => ["--remove-pool", pool]),
     differs("is_encrypted") ? encrypted : [],
-    Object.entries(FLAGS).filter(([name]) => after[name] && differs(name)).map(([name, flag]) => [flag, after[name]]),
+    Object.entries(FLAGS)
+      .filter(([name]) => after[name] && differs(name))
+      .map(([name, flag]) => [flag, after[name]]),
     before.preferred_pool && !after.preferred_pool ? "--no-prefer-pool" : [],
     ["--wait", "verified"],
   ].flat(2);
@@ -96,8 +104,11 @@ function extent({ pools }, status) {
 
 function progress({ name }, { networks }) {
   const status = networks.find((network) => network.name === name)?.status;
-  return status && facts({
-    "Hosts programmed": `${status.hosts_programmed} of ${status.hosts}`,
-    "Links up": `${status.links_up} of ${status.links}`,
-  });
+  return (
+    status &&
+    facts({
+      "Hosts programmed": `${status.hosts_programmed} of ${status.hosts}`,
+      "Links up": `${status.links_up} of ${status.links}`,
+    })
+  );
 }

@@ -12,29 +12,39 @@ export function preview({ change, dryRun, command }, status) {
   const line = commandLine(command);
   const copy = () => navigator.clipboard.writeText(line);
   return [
-    h("section",
+    h(
+      "section",
       h("h3", "Plan"),
       change.plan?.(status),
-      changes.map(({ fields }) => facts(Object.fromEntries(fields.map(difference)))),
+      changes.map(settings),
       choices.length > 0 && h("ul.banner.note", { "aria-label": "First steps" }, choices.map(choice)),
-      warnings.map((warning) => h("p.banner.warning", prose(warning)))),
+      warnings.map((warning) => h("p.banner.warning", prose(warning))),
+    ),
     h("section", h("h3", "Effect on VMs"), impacts.length > 0 ? impacts.map(impact) : h("p.banner.ok", change.effect)),
-    h("section",
+    h(
+      "section",
       h("h3", "Equivalent command"),
-      h("div.actions", h("pre", line), h("button", { type: "button", onclick: copy }, "Copy"))),
+      h("div.actions", h("pre", line), h("button", { type: "button", onclick: copy }, "Copy")),
+    ),
   ];
 }
 
 const transition = (before, after) => [before && [h("del", before), " → "], after ?? "none"];
 
-const difference = ({ field, before, after }) => [term(field), transition(before, after)];
+function settings({ action, fields }) {
+  const list = facts(Object.fromEntries(fields.map((it) => [it.field, transition(it.before, it.after)])));
+  return action === "create" ? h("details", h("summary", "Settings"), list) : list;
+}
 
 function choice({ network, pool, subject, from, to }) {
   return h("li", network, pool && `, pool ${pool}`, `: ${term(subject)} `, transition(from, to));
 }
 
 function impact({ text, disconnects, vms }) {
-  return h("p.banner", { class: disconnects ? "critical" : "warning" },
+  return h(
+    "p.banner",
+    { class: disconnects ? "critical" : "warning" },
     prose(text),
-    vms.length > 0 && [": ", listed(vms, (name) => h("bdi", name), NAMED_VMS)]);
+    vms.length > 0 && [": ", listed(vms, (name) => h("bdi", name), NAMED_VMS)],
+  );
 }

@@ -17,7 +17,10 @@ const AUDIT_COLUMNS = {
   User: (it) => `${it.user} (${it.role})`,
   From: (it) => it.from,
   Change: (it) => h("details", h("summary", `${term(it.operation)} ${it.subject}`), h("pre", it.details)),
-  Result: ({ result, reason }) => [badge([result === "applied" ? "ok" : "warning", term(result)]), reason && note(prose(reason))],
+  Result: ({ result, reason }) => [
+    badge([result === "applied" ? "ok" : "warning", term(result)]),
+    reason && note(prose(reason)),
+  ],
 };
 
 const distinct = (items, value) => [...new Set(items?.map(value))].sort(compareNames);
@@ -29,11 +32,26 @@ export function eventsPage() {
   const events = readEvents();
   const isShown = (it) => passes(kind, it.event) && passes(network, it.fields.network) && matches(q, [it.text]);
   return [
-    heading("Events", null,
+    heading(
+      "Events",
+      null,
       textFilter("Filter events"),
-      choiceFilter("kind", "All kinds", distinct(events.data, (it) => it.event), term),
-      choiceFilter("network", "All networks", distinct(events.data, (it) => it.fields.network))),
-    card(null, loaded(events, (items) => table("events", items.filter(isShown), EVENT_COLUMNS, sequence))),
+      choiceFilter(
+        "kind",
+        "All kinds",
+        distinct(events.data, (it) => it.event),
+        term,
+      ),
+      choiceFilter(
+        "network",
+        "All networks",
+        distinct(events.data, (it) => it.fields.network),
+      ),
+    ),
+    card(
+      null,
+      loaded(events, (items) => table("events", items.filter(isShown), EVENT_COLUMNS, sequence)),
+    ),
   ];
 }
 
@@ -44,10 +62,20 @@ export function auditPage() {
   const audit = read("audit", { intervalMs: 5000 });
   const isShown = (it) => passes(user, it.user) && passes(result, it.result) && matches(q, Object.values(it));
   return [
-    heading("Audit trail", null,
+    heading(
+      "Audit trail",
+      null,
       textFilter("Filter changes"),
-      choiceFilter("user", "All users", distinct(audit.data?.items, (it) => it.user)),
-      choiceFilter("result", "All results", ["applied", "refused", "not_permitted"], term)),
-    card(null, loaded(audit, ({ items }) => table("changes", items.filter(isShown).reverse(), AUDIT_COLUMNS, sequence))),
+      choiceFilter(
+        "user",
+        "All users",
+        distinct(audit.data?.items, (it) => it.user),
+      ),
+      choiceFilter("result", "All results", ["applied", "refused", "not_permitted"], term),
+    ),
+    card(
+      null,
+      loaded(audit, ({ items }) => table("changes", items.filter(isShown).reverse(), AUDIT_COLUMNS, sequence)),
+    ),
   ];
 }

@@ -10,7 +10,10 @@ import { poolOf } from "../text.js";
 import { card, facts, heading, listed, poolLink, prose, textFilter, time } from "../widgets.js";
 
 export function hostsPage({ hosts }) {
-  return [heading("Hosts", null, textFilter("Filter by name or address")), card(null, hostTable(hosts, route().params.q))];
+  return [
+    heading("Hosts", null, textFilter("Filter by name or address")),
+    card(null, hostTable(hosts, route().params.q)),
+  ];
 }
 
 export function hostPage(status, name) {
@@ -19,26 +22,36 @@ export function hostPage(status, name) {
   return [
     heading(name, hostState(host), drainButton(name, host.standing)),
     alarmsAbout(status, `host ${name}`),
-    h("div.columns",
-      h("div.stack", detailsCard(host), vmCard((vm) => vm.host === name), card("Explanation", explanation(hostPath(name)))),
-      card("What if it fails?", whatIf(`host:${name}`))),
+    h(
+      "div.columns",
+      h(
+        "div.stack",
+        detailsCard(host),
+        vmCard((vm) => vm.host === name),
+        card("Explanation", explanation(hostPath(name))),
+      ),
+      card("What if it fails?", whatIf(`host:${name}`)),
+    ),
   ];
 }
 
 function detailsCard({ name, offices, ovsdb, transports, status, datapath, xapi, bfd, encryption_obstacle }) {
   const transport = ([id, { address, mtu, label }]) => h("p", `${label ?? id}: ${address}`, mtu && `, MTU ${mtu}`);
-  return card("Details", facts({
-    Pool: poolLink(poolOf(name)),
-    Roles: offices.length > 0 ? listed(offices, role, 20) : "none",
-    Transports: Object.entries(transports).map(transport),
-    OVSDB: ovsdb,
-    Session: status && [`${status.session} since `, time(status.since)],
-    "Last error": status?.last_error,
-    "Waiting for": status?.waiting_for,
-    "Tunnels up": status?.session === "connected" && `${status.tunnels_up} of ${status.tunnels}`,
-    BFD: bfd && `${bfd.packets_per_second} of ${bfd.budget} packets/s`,
-    "Open vSwitch": status?.ovs_version && `${status.ovs_version}, ${datapath} datapath`,
-    Version: xapi?.version,
-    Encryption: prose(encryption_obstacle ? `not available: ${encryption_obstacle}` : "available"),
-  }));
+  return card(
+    "Details",
+    facts({
+      Pool: poolLink(poolOf(name)),
+      Roles: offices.length > 0 ? listed(offices, role, 20) : "none",
+      Transports: Object.entries(transports).map(transport),
+      OVSDB: ovsdb,
+      Session: status && [`${status.session} since `, time(status.since)],
+      "Last error": status?.last_error,
+      "Waiting for": status?.waiting_for,
+      "Tunnels up": status?.session === "connected" && `${status.tunnels_up} of ${status.tunnels}`,
+      BFD: bfd && `${bfd.packets_per_second} of ${bfd.budget} packets/s`,
+      "Open vSwitch": status?.ovs_version && `${status.ovs_version}, ${datapath} datapath`,
+      Version: xapi?.version,
+      Encryption: prose(encryption_obstacle ? `not available: ${encryption_obstacle}` : "available"),
+    }),
+  );
 }

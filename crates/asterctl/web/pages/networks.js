@@ -24,15 +24,28 @@ export function networkPage(status, name) {
   const vms = readVms().data?.items.filter((vm) => vm.network === name) ?? [];
   const button = (label, change) => network && changeButton(label, change, { network: name });
   return [
-    heading(name, network && networkState(network),
-      button("Move center", "move"), button("Edit", "edit"), button("Delete", "delete")),
+    heading(
+      name,
+      network && networkState(network),
+      button("Move center", "move"),
+      button("Edit", "edit"),
+      button("Delete", "delete"),
+    ),
     loaded(read(`${networkPath(name)}/topology`, { intervalMs: 1000 }), (topology) => [
-      h("div.columns",
+      h(
+        "div.columns",
         topologyCard(topology, vms),
-        h("div.stack", selectionCard(topology, vms), alarmsAbout(status, `network ${name}`), recentEvents(name))),
-      h("div.columns",
-        h("div.stack", card("Explanation", explanation(networkPath(name))), vmCard((vm) => vm.network === name)),
-        network && settingsCard(network)),
+        h("div.stack", selectionCard(topology, vms), alarmsAbout(status, `network ${name}`), recentEvents(name)),
+      ),
+      h(
+        "div.columns",
+        h(
+          "div.stack",
+          card("Explanation", explanation(networkPath(name))),
+          vmCard((vm) => vm.network === name),
+        ),
+        network && settingsCard(network),
+      ),
     ]),
   ];
 }
@@ -41,27 +54,40 @@ function topologyCard(topology, vms) {
   const { select } = route().params;
   const forecast = select && readForecast(select).data?.networks.find((it) => it.network === topology.network);
   const pools = topology.stars.map((star) => star.pool).sort(compareNames);
-  return h("section.card.sky",
-    h("div.heading",
+  return h(
+    "section.card.sky",
+    h(
+      "div.heading",
       h("h2", "Topology"),
       note("Select a host, pool or link to see the effect of losing it."),
-      h("div.actions", choiceFilter("pool", "All pools", pools))),
+      h("div.actions", choiceFilter("pool", "All pools", pools)),
+    ),
     picture(topology, vms, forecast || null),
-    topology.waiting.map((step) => h("p.banner.note", prose(step))));
+    topology.waiting.map((step) => h("p.banner.note", prose(step))),
+  );
 }
 
 function settingsCard(network) {
   const attachment = ([pool, { transport, bridge, preferred_host }]) =>
-    h("p", poolLink(pool), ` over ${transport}`, bridge && `, bridge ${bridge}`, preferred_host && `, prefers ${preferred_host}`);
-  return card("Settings", facts({
-    Encapsulation: network.encapsulation,
-    VNI: network.vni,
-    MTU: network.mtu,
-    Resilience: network.resilience,
-    Detection: network.detection,
-    Encryption: network.is_encrypted ? `IPsec with ${network.authentication}` : "none",
-    Pools: Object.entries(network.pools).map(attachment),
-    "Preferred pool": poolLink(network.preferred_pool),
-    "Left out": network.left_out?.map(({ host, why }) => h("p", hostLink(host), ": ", prose(why))),
-  }));
+    h(
+      "p",
+      poolLink(pool),
+      ` over ${transport}`,
+      bridge && `, bridge ${bridge}`,
+      preferred_host && `, prefers ${preferred_host}`,
+    );
+  return card(
+    "Settings",
+    facts({
+      Encapsulation: network.encapsulation,
+      VNI: network.vni,
+      MTU: network.mtu,
+      Resilience: network.resilience,
+      Detection: network.detection,
+      Encryption: network.is_encrypted ? `IPsec with ${network.authentication}` : "none",
+      Pools: Object.entries(network.pools).map(attachment),
+      "Preferred pool": poolLink(network.preferred_pool),
+      "Left out": network.left_out?.map(({ host, why }) => h("p", hostLink(host), ": ", prose(why))),
+    }),
+  );
 }

@@ -14,20 +14,28 @@ export function overviewPage({ alarms, networks, hosts, pools, cluster }) {
     heading("Overview", null, pools.length > 0 && changeButton("Create network", "create")),
     alarmList(alarms) ?? h("p.banner.ok", h("strong", "No alarms."), " All health checks pass."),
     pools.length === 0 && h("p.banner.note", prose(FIRST_STEP)),
-    h("div.tiles",
+    h(
+      "div.tiles",
       tile("Networks", networks.map(networkState)),
       tile("Hosts", hosts.map(hostState)),
-      tile("Pools", pools.map((pool) => poolState(pool, hosts))),
-      tile("Replicas", cluster.replicas.map(replicaState))),
+      tile(
+        "Pools",
+        pools.map((pool) => poolState(pool, hosts)),
+      ),
+      tile("Replicas", cluster.replicas.map(replicaState)),
+    ),
     h("div.columns", card("Networks", networkTable(networks)), recentEvents()),
   ];
 }
 
 function tile(title, states) {
-  return h("a.card", { href: href(title.toLowerCase()) },
+  return h(
+    "a.card",
+    { href: href(title.toLowerCase()) },
     h("span.muted", title),
     h("strong", states.length),
-    states.length > 0 && badge(summary(states)));
+    states.length > 0 && badge(summary(states)),
+  );
 }
 
 function summary(states) {

@@ -8,7 +8,10 @@ import { poolOf } from "../text.js";
 import { card, facts, heading, hostLink, textFilter, time } from "../widgets.js";
 
 export function poolsPage(status) {
-  return [heading("Pools", null, textFilter("Filter by name or address")), card(null, poolTable(status, route().params.q))];
+  return [
+    heading("Pools", null, textFilter("Filter by name or address")),
+    card(null, poolTable(status, route().params.q)),
+  ];
 }
 
 export function poolPage(status, name) {
@@ -17,24 +20,31 @@ export function poolPage(status, name) {
   return [
     heading(name, poolState(pool, status.hosts)),
     alarmsAbout(status, `pool ${name}`),
-    h("div.columns",
-      h("div.stack",
+    h(
+      "div.columns",
+      h(
+        "div.stack",
         pool.xapi && xapiCard(pool.xapi),
         card("Hosts", hostTable(status.hosts.filter((host) => poolOf(host.name) === name))),
-        card("Networks", networkTable(status.networks.filter((network) => pool.networks.includes(network.name))))),
-      card("What if it fails?", whatIf(`pool:${name}`))),
+        card("Networks", networkTable(status.networks.filter((network) => pool.networks.includes(network.name)))),
+      ),
+      card("What if it fails?", whatIf(`pool:${name}`)),
+    ),
   ];
 }
 
 function xapiCard({ master, addresses, uuid, transports, status }) {
-  return card("XAPI", facts({
-    Version: status?.version,
-    Master: hostLink(master),
-    Addresses: addresses.join(", "),
-    UUID: uuid,
-    Session: status && [`${status.session} since `, time(status.since)],
-    "Last error": status?.last_error,
-    "Waiting for": status?.waiting_for.join("; "),
-    Transports: transports.map(({ name, label }) => h("p", `${name}: ${label}`)),
-  }));
+  return card(
+    "XAPI",
+    facts({
+      Version: status?.version,
+      Master: hostLink(master),
+      Addresses: addresses.join(", "),
+      UUID: uuid,
+      Session: status && [`${status.session} since `, time(status.since)],
+      "Last error": status?.last_error,
+      "Waiting for": status?.waiting_for.join("; "),
+      Transports: transports.map(({ name, label }) => h("p", `${name}: ${label}`)),
+    }),
+  );
 }

@@ -24,9 +24,11 @@ export function replicasPage({ cluster, alarms }) {
   return [
     heading("Replicas", cluster.has_quorum ? ["ok", "quorum"] : ["critical", "no quorum"]),
     alarmList(alarms.filter(({ check }) => !["hosts", "pools", "networks"].includes(check))),
-    card(null,
+    card(
+      null,
       table("replicas", cluster.replicas, COLUMNS, (it) => it.node),
-      cluster.invited.map((it) => note(`Replica ${it.node} at ${it.address} is joining: ${it.waiting_for}`))),
+      cluster.invited.map((it) => note(`Replica ${it.node} at ${it.address} is joining: ${it.waiting_for}`)),
+    ),
     lose && card(`What if replica ${lose} fails?`, whatIf(`controller:${lose}`)),
   ];
 }

@@ -13,6 +13,9 @@ export function searchPage(status) {
     card("Networks", networkTable(status.networks, q)),
     card("Pools", poolTable(status, q)),
     card("Hosts", hostTable(status.hosts, q)),
-    card("VMs", loaded(readVms(), ({ items }) => vmTable(items, q))),
+    card(
+      "VMs",
+      loaded(readVms(), ({ items }) => vmTable(items, q)),
+    ),
   ];
 }

@@ -1,19 +1,30 @@
 // The list of VM interfaces, and one VM.
 
 import { h } from "../dom.js";
+import { eventList } from "../panels.js";
 import { href, route } from "../route.js";
-import { readVms } from "../store.js";
+import { readVmEvents, readVms } from "../store.js";
 import { vmTable } from "../tables.js";
-import { counted, vmName } from "../text.js";
+import { counted, matches, vmName } from "../text.js";
 import { card, facts, heading, hostLink, listed, loaded, note, textFilter } from "../widgets.js";
 
 export function vmsPage({ hosts }) {
+  const { q } = route().params;
+  const events = ({ items }) => eventList(items.filter((it) => matches(q, [it.text])).reverse());
   const silent = hosts.filter((host) => host.status?.session !== "connected").map((host) => host.name);
   return [
     heading("VMs", null, textFilter("Filter by name, MAC or address")),
     silent.length > 0 &&
-      h("p.banner.warning", `No answer from ${counted(silent.length, "host")}, whose VMs may be missing: `, listed(silent, hostLink)),
-    card(null, loaded(readVms(), ({ items }) => vmTable(items, route().params.q))),
+      h(
+        "p.banner.warning",
+        `No answer from ${counted(silent.length, "host")}, whose VMs may be missing: `,
+        listed(silent, hostLink),
+      ),
+    card(
+      null,
+      loaded(readVms(), ({ items }) => vmTable(items, q)),
+    ),
+    card("Recent events", loaded(readVmEvents(), events)),
   ];
 }
 
@@ -22,9 +33,11 @@ export function vmPage(_status, host) {
   const { id, port } = route().params;
   return loaded(readVms(), ({ items }) => {
     const interfaces = items.filter((it) => (id ? it.vm === id : it.host === host && it.port === port));
-    if (interfaces.length === 0) return [heading("VM not found"), note("It is not running, or its host does not answer.")];
+    if (interfaces.length === 0)
+      return [heading("VM not found"), note("It is not running, or its host does not answer.")];
     const [vm] = interfaces;
-    const inTopology = (it) => h("a", { href: href("networks", it.network, { select: `host:${it.host}` }) }, it.network);
+    const inTopology = (it) =>
+      h("a", { href: href("networks", it.network, { select: `host:${it.host}` }) }, it.network);
     return [
       heading(vmName(vm)),
       card("Details", facts({ Id: vm.vm, Host: hostLink(vm.host), Topology: listed(interfaces, inTopology) })),

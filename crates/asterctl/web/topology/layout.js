@@ -9,7 +9,7 @@ const FEW_POOLS = 4;
 const FEW_HOSTS = 10;
 const CAPTION_HEIGHT = 44;
 
-/** Returns the pools, the hosts by name, and the SVG's view box. */
+/** Returns the pools, the hosts by name, and the box around them. */
 export function layout(stars, poolCenter, isNarrow) {
   const largest = Math.max(...stars.map((star) => star.members.length));
   const isCrowded = largest > FEW_HOSTS;
@@ -20,7 +20,7 @@ export function layout(stars, poolCenter, isNarrow) {
   const sorted = stars.toSorted((a, b) => compareNames(a.pool, b.pool));
   const pools = placePools(sorted, poolCenter, radius, isNarrow);
   const hosts = new Map(pools.flatMap((pool) => placeHosts(pool, ring)).map((it) => [it.host, it]));
-  return { pools, hosts, radius, isCompact, isCrowded, viewBox: viewBox(pools, radius) };
+  return { pools, hosts, radius, isCompact, isCrowded, box: boundingBox(pools, radius) };
 }
 
 /** A link between two hosts on one ring curves around the star-center. */
@@ -71,14 +71,22 @@ function placeHosts(pool, ring) {
   });
 }
 
-function viewBox(pools, radius) {
+function boundingBox(pools, radius) {
   const extent = (values, before, after) => {
     const start = Math.min(...values) - radius - before;
     return [start, Math.max(...values) + radius + after - start];
   };
-  const [x, width] = extent(pools.map((pool) => pool.x), 12, 12);
-  const [y, height] = extent(pools.map((pool) => pool.y), CAPTION_HEIGHT + 4, 12);
-  return [x, y, width, height].map(Math.round).join(" ");
+  const [x, width] = extent(
+    pools.map((pool) => pool.x),
+    12,
+    12,
+  );
+  const [y, height] = extent(
+    pools.map((pool) => pool.y),
+    CAPTION_HEIGHT + 4,
+    12,
+  );
+  return { x, y, width, height };
 }
 
 export const coordinates = ({ x, y }) => `${x.toFixed(1)} ${y.toFixed(1)}`;

@@ -9,7 +9,9 @@ const STANDBY = starPath(4, 10, 4.4);
 
 function starPath(points, outer, inner) {
   const corner = (_, i) => polar({ x: 0, y: 0 }, Math.PI * (i / points - 0.5), i % 2 ? inner : outer);
-  return `M${Array.from({ length: 2 * points }, corner).map(coordinates).join("L")}Z`;
+  return `M${Array.from({ length: 2 * points }, corner)
+    .map(coordinates)
+    .join("L")}Z`;
 }
 
 export function hostMark(rank, radius = 6) {
@@ -39,12 +41,18 @@ export function legend({ stars, links }) {
   const states = (items, state) => [...new Set(items.map((item) => state(item)[1]))].sort();
   const entry = (label, classes, mark) =>
     h("li", h("svg", { viewBox: "-17 -17 34 34", "aria-hidden": "true" }, h("g", { class: classes }, mark)), label);
-  const hostStates = states(stars.flatMap((star) => star.members), memberState);
-  return h("ul.legend", { "aria-label": "Legend" },
+  const hostStates = states(
+    stars.flatMap((star) => star.members),
+    memberState,
+  );
+  return h(
+    "ul.legend",
+    { "aria-label": "Legend" },
     entry("root", "", hostMark("root")),
     entry("star-center", "", hostMark("star_center")),
     entry("standby", "", hostMark("standby")),
     hostStates.map((state) => entry(state === "alive" ? "host" : state, state, hostMark("leaf", 8))),
     entry("VM", "", vmMark(0, 0)),
-    states(links, linkState).map((state) => entry(`${state} link`, state, h("path.line", { d: "M-17 0H17" }))));
+    states(links, linkState).map((state) => entry(`${state} link`, state, h("path.line", { d: "M-17 0H17" }))),
+  );
 }

@@ -10,6 +10,7 @@ import { hostMark, legend, linkState, memberState, vmMark } from "./marks.js";
 export const narrowScreen = matchMedia("(max-width: 640px)");
 /** A host with more VMs shows only their number. */
 const FEW_VMS = 4;
+const MAX_SCALE = 1.15;
 const COLORS = 6;
 
 export const linkId = (link) => `link:${link.from},${link.to}`;
@@ -27,19 +28,28 @@ export function picture(topology, vms, forecast) {
     successors: new Set(forecast?.successions.map((succession) => succession.to)),
   };
   const pools = scene.pools.map((pool) => drawPool(scene, pool));
+  const { x, y, width, height } = scene.box;
   const attributes = {
     key: zoomed,
-    viewBox: scene.viewBox,
+    viewBox: `${x} ${y} ${width} ${height}`,
+    width: width * MAX_SCALE,
     class: [scene.isCompact && "compact", scene.isCrowded && "crowded"],
     role: "group",
     "aria-label": `Topology of ${topology.network}`,
   };
   return [
-    h("svg.topology", attributes,
+    h(
+      "svg.topology",
+      attributes,
       pools.map((pool) => pool.region),
-      h("g", { "aria-hidden": "true" }, topology.links.map((link) => drawLink(scene, link))),
+      h(
+        "g",
+        { "aria-hidden": "true" },
+        topology.links.map((link) => drawLink(scene, link)),
+      ),
       pools.map((pool) => pool.caption),
-      [...scene.hosts.values()].map((host) => drawHost(scene, host))),
+      [...scene.hosts.values()].map((host) => drawHost(scene, host)),
+    ),
     legend(topology),
   ];
 }
@@ -67,9 +77,13 @@ function drawPool(scene, { star, x, y }) {
   };
   const id = `pool:${star.pool}`;
   const region = selectable(scene, id, { ...options, isTabStop: true }, h("circle", { cx: x, cy: y, r: scene.radius }));
-  const caption = selectable(scene, id, options,
+  const caption = selectable(
+    scene,
+    id,
+    options,
     h("text.pool-name", { x, y: y - scene.radius - 24 }, shorten(star.pool, scene.isCompact ? 14 : 30)),
-    h("text.caption", { x, y: y - scene.radius - 7 }, summary));
+    h("text.caption", { x, y: y - scene.radius - 7 }, summary),
+  );
   return { region, caption: h("g", { "aria-hidden": "true" }, caption) };
 }
 
@@ -84,9 +98,13 @@ function drawLink(scene, link) {
   const d = linkPath(from, to);
   const color = poolOf(link.from) === poolOf(link.to) ? scene.colors.get(poolOf(link.from)) : "trunk";
   const title = `Link ${link.from} to ${link.to}: ${state}`;
-  return selectable(scene, linkId(link), { title, classes: ["link", state, color, isRelated && "related"] },
+  return selectable(
+    scene,
+    linkId(link),
+    { title, classes: ["link", state, color, isRelated && "related"] },
     (color === "trunk" || !scene.isCompact) && h("path.target", { d }),
-    h("path.line", { d }));
+    h("path.line", { d }),
+  );
 }
 
 function drawHost(scene, host) {
@@ -100,12 +118,19 @@ function drawHost(scene, host) {
   };
   const [label, vmMarks] = annotate(scene, host, vms);
   const transform = `translate(${coordinates(host)})`;
-  return h("g.position", { key: host.host, class: scene.colors.get(poolOf(host.host)), transform },
-    selectable(scene, `host:${host.host}`, options,
+  return h(
+    "g.position",
+    { key: host.host, class: scene.colors.get(poolOf(host.host)), transform },
+    selectable(
+      scene,
+      `host:${host.host}`,
+      options,
       h("circle.halo", { r: isSmall ? 7 : host.angle === null ? 20 : 14 }),
       hostMark(host.rank, isSmall ? 4 : 6),
-      label),
-    vmMarks);
+      label,
+    ),
+    vmMarks,
+  );
 }
 
 /** The name of a host and its VMs, as far as there is room. */
@@ -113,7 +138,7 @@ function annotate({ isCompact, isCrowded }, { host, angle }, vms) {
   const name = shorten(host.split("/")[1], isCompact ? 8 : 13);
   if (isCrowded && angle !== null) return isCompact ? [] : [radialLabel(name, angle, vms)];
   const isAbove = angle !== null && Math.sin(angle) < -0.3;
-  const y = angle === null ? 30 : isAbove ? -17 : 26;
+  const y = angle === null ? 33 : isAbove ? -17 : 26;
   const label = h("text", { y }, name);
   return isCompact ? [label] : [label, drawVms(vms, y + (isAbove ? -19 : 11))];
 }
@@ -121,15 +146,22 @@ function annotate({ isCompact, isCrowded }, { host, angle }, vms) {
 function radialLabel(name, angle, vms) {
   const isLeft = Math.cos(angle) < 0;
   const transform = `rotate(${(angle * 180) / Math.PI + (isLeft ? 180 : 0)})`;
-  return h("text", { class: isLeft ? "end" : "start", x: isLeft ? -15 : 15, y: 4, transform },
+  return h(
+    "text",
+    { class: isLeft ? "end" : "start", x: isLeft ? -15 : 15, y: 4, transform },
     name,
-    vms.length > 0 && h("tspan.caption", ` ${counted(vms.length, "VM")}`));
+    vms.length > 0 && h("tspan.caption", ` ${counted(vms.length, "VM")}`),
+  );
 }
 
 function drawVms(vms, y) {
   if (vms.length > FEW_VMS) return h("text.caption", { y: y + 4 }, counted(vms.length, "VM"));
   return vms.map((vm, index) =>
-    h("a", { href: vmHref(vm), tabindex: -1 },
+    h(
+      "a",
+      { href: vmHref(vm), tabindex: -1 },
       h("title", `VM ${vmName(vm)} ${vm.mac}`),
-      vmMark((index - (vms.length - 1) / 2) * 12, y)));
+      vmMark((index - (vms.length - 1) / 2) * 12, y),
+    ),
+  );
 }

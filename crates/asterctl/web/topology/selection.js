@@ -16,18 +16,27 @@ export function selectionCard(topology, vms) {
   const host = topology.stars.flatMap((it) => it.members).find((it) => `host:${it.host}` === select);
   const star = topology.stars.find((it) => `pool:${it.pool}` === select);
   const link = topology.links.find((it) => linkId(it) === select);
-  const details = host ? hostDetails(topology, host, vms) : star ? poolDetails(topology, star) : link && linkDetails(link);
+  const details = host
+    ? hostDetails(topology, host, vms)
+    : star
+      ? poolDetails(topology, star)
+      : link && linkDetails(link);
   if (!details) return null;
-  return h("section.card", { key: select },
-    h("div.heading",
+  return h(
+    "section.card",
+    { key: select },
+    h(
+      "div.heading",
       h("h2", { id: "selection", tabindex: -1 }, details.title),
       details.state && badge(details.state),
-      h("div.actions", h("a.button", { href: withParams({ select: null }) }, "Close"))),
+      h("div.actions", h("a.button", { href: withParams({ select: null }) }, "Close")),
+    ),
     facts(details.facts),
     h("div.actions", details.actions),
     h("h3", "What if it fails?"),
     whatIf(select, topology.network),
-    host && h("details", h("summary", "Explanation"), explanation(hostPath(host.host))));
+    host && h("details", h("summary", "Explanation"), explanation(hostPath(host.host))),
+  );
 }
 
 function hostDetails({ network, links, stars }, member, allVms) {
@@ -46,7 +55,10 @@ function hostDetails({ network, links, stars }, member, allVms) {
       Uplinks: uplinks.length > 0 && uplinks.map(uplink),
       VMs: vms.length > 0 && listed(vms, vmLink),
     },
-    actions: [drainButton(host, standing), isCandidate && changeButton("Make star-center", "move", { network, to: host })],
+    actions: [
+      drainButton(host, standing),
+      isCandidate && changeButton("Make star-center", "move", { network, to: host }),
+    ],
   };
 }
 

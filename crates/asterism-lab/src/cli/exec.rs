@@ -80,7 +80,7 @@ impl Logs {
     }
 }
 
-fn locate(lab: &str, node: String) -> Result<Location> {
+pub(super) fn locate(lab: &str, node: String) -> Result<Location> {
     match wire::ask(lab, &Request::Locate { node })? {
         Answer::Located(location) => Ok(location),
         Answer::Text(_) | Answer::Refused(_) => bail!("the laboratory runs a different version"),
@@ -89,6 +89,11 @@ fn locate(lab: &str, node: String) -> Result<Location> {
 
 /// Replaces this process with the command, inside the node. Returns only on failure.
 fn enter(location: &Location, command: &[OsString]) -> Result<ExitCode> {
+    Err(nsenter(location).args(command).exec()).context("running nsenter (package util-linux)")
+}
+
+/// A command that runs its further arguments inside the node.
+pub(super) fn nsenter(location: &Location) -> Command {
     let mut nsenter = Command::new("nsenter");
     nsenter
         .arg(format!("--target={}", location.init_pid))
@@ -96,9 +101,9 @@ fn enter(location: &Location, command: &[OsString]) -> Result<ExitCode> {
     if !geteuid().is_root() {
         nsenter.args(["--user", "--preserve-credentials"]);
     }
-    nsenter.args(["ip", "netns", "exec", &location.netns]).args(command);
+    nsenter.args(["ip", "netns", "exec", &location.netns]);
     for (key, value) in &location.environment {
         nsenter.env(key, value);
     }
-    Err(nsenter.exec()).context("running nsenter (package util-linux)")
+    nsenter
 }

@@ -2,6 +2,7 @@
 
 use std::{
     ffi::OsString,
+    net::SocketAddr,
     process::{Command, ExitCode},
 };
 
@@ -18,6 +19,8 @@ pub(crate) enum Internal {
     },
     /// Run a scenario file once in a new sandbox and print the results as JSON
     Scenario(super::scenario::Once),
+    /// Connect the socket on standard input with an address
+    Relay { address: SocketAddr },
 }
 
 impl Internal {
@@ -25,6 +28,7 @@ impl Internal {
         let command = match self {
             Self::Sandbox { command } => command,
             Self::Scenario(once) => return once.run(),
+            Self::Relay { address } => return super::web::relay(address),
         };
         sandbox::enter()?;
         let Some((program, args)) = command.split_first() else { bail!("no command after --") };

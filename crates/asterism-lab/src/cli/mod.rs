@@ -10,6 +10,7 @@ mod scenario;
 mod server;
 mod up;
 mod upgrade;
+mod web;
 mod wire;
 
 use std::{
@@ -75,6 +76,8 @@ enum Command {
     Exec(exec::Exec),
     /// Run asterctl against the laboratory's controllers
     Ctl(exec::Ctl),
+    /// Print a URL that shows the laboratory's cluster in your browser, until Ctrl-C
+    Web,
     /// Show the end of a controller's or host's log
     Logs(exec::Logs),
     /// Add or move VMs
@@ -136,6 +139,7 @@ pub(crate) fn run() -> Result<ExitCode> {
         Command::Internal(internal) => return internal.run(),
         Command::Exec(exec) => return exec.run(lab),
         Command::Ctl(ctl) => return ctl.run(lab),
+        Command::Web => return web::run(lab),
         Command::Logs(logs) => return logs.run(lab),
         Command::Status => wire::Request::Status,
         Command::Vm(vm) => vm.request(),

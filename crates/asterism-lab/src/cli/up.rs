@@ -46,6 +46,7 @@ impl Up {
              \x20 asterism-lab{flag} exec p1/h1 -- ovs-vsctl show\n\
              \x20 asterism-lab{flag} ctl -- cluster status\n\
              \x20 asterism-lab{flag} ctl -- network create blue --pool {attachment}\n\
+             \x20 asterism-lab{flag} web\n\
              \x20 asterism-lab --help                       more commands and examples",
             start.elapsed().as_secs_f64()
         );

@@ -42,8 +42,9 @@ impl Browser {
 
     pub fn start(lab: &Lab) -> Result<Self> {
         let netns = lab.operator().netns().clone();
-        let mut command = Command::new("chromedriver");
-        command.arg(format!("--port={PORT}"));
+        // The browser must not delay the switches' BFD.
+        let mut command = Command::new("nice");
+        command.arg("chromedriver").arg(format!("--port={PORT}"));
         command.envs(["HOME", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME"].map(|name| (name, lab.dir())));
         let driver = Daemon::start("chromedriver", command, &netns, &lab.dir().join("chromedriver.log"))?;
         let mut browser = Self { _driver: driver, netns, url: format!("http://127.0.0.1:{PORT}") };

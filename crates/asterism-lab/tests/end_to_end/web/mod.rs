@@ -1,6 +1,7 @@
 //! `asterctl web` in Chromium. Screenshots are stored in `target/tmp/web`.
 
 mod access;
+mod forwarding;
 mod operation;
 mod views;
 
@@ -23,8 +24,10 @@ fn activate(browser: &Browser, selector: &str, content: &str) -> Result<()> {
     browser.press(selector, content, ENTER)
 }
 
+/// Returns when the view is drawn.
 fn go(browser: &Browser, view: &str) -> Result<()> {
-    browser.run("location.hash = arguments[0]", &[view.into()]).map(drop)
+    let script = "location.hash = arguments[0]; dispatchEvent(new HashChangeEvent('hashchange'))";
+    browser.run(script, &[view.into()]).map(drop)
 }
 
 /// Stores a screenshot, and checks what holds for each view: no errors, no horizontal scrolling, and a name

@@ -26,6 +26,7 @@ fn an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
         delete(&lab, &browser)?;
 
         activate(&browser, "nav a", "Audit")?;
+        browser.expect("h1", "Audit trail")?;
         browser.press("main input", "", "alice delete")?;
         browser.expect("tbody tr:only-child", "delete network blue")?;
         inspect(&browser, "audit")
@@ -77,7 +78,8 @@ fn move_center(lab: &Lab, browser: &Browser) -> Result<()> {
     activate(browser, "dialog button", "Preview")?;
     browser.expect("dialog pre", &format!("asterctl network move-center blue --to {next}"))?;
     apply(browser, "Move")?;
-    browser.expect(".events li", &format!("-> h{} (moved)", next.host))
+    browser.expect(".events li", &format!("-> h{} (moved)", next.host))?;
+    browser.expect(".sky:not(:has(.banner, .link:not(.active, .backup)))", "")
 }
 
 fn kill_center(lab: &mut Lab, browser: &Browser) -> Result<()> {
@@ -92,8 +94,8 @@ fn kill_center(lab: &mut Lab, browser: &Browser) -> Result<()> {
     activate(browser, "a.button", "Close")?;
 
     lab.kill_host(center)?;
-    browser.expect(".topology .host.dead", &format!("{center}: leaf"))?;
     browser.expect(".events li", &format!("pool p2: star-center h{} ->", center.host))?;
+    browser.expect(".topology .host.dead", &format!("{center}: leaf"))?;
     let successor = lab.star_centers("blue")?["p2"];
     browser.expect(".topology .host:has(path.mark:not(.hollow))", &successor.to_string())?;
     browser.expect(".topology .link.trunk.active", "")?;

@@ -41,6 +41,9 @@ fn a_viewer_sees_names_as_text_and_no_controls_for_changes() {
         for (class, object) in [("VM", pool.vm(VM)), ("network", transport)] {
             pool.edit(|database| database.set(class, &object, "name_label", Value::text(MARKUP)));
         }
+        // A new session reads the names of VMs again.
+        pool.expire_sessions();
+        pool.reset_connections("h1");
 
         let server = WebServer::start(&lab, "bob", AccessRole::Viewer, None)?;
         let browser = Browser::start(&lab)?;

@@ -4,7 +4,7 @@ mod access;
 mod attachment;
 mod force;
 mod member;
-mod password;
+pub mod password;
 mod transport;
 
 use std::time::Duration;

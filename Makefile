@@ -13,7 +13,7 @@ EMULATION := mmdebstrap genext2fs
 VM_TOOLS := libvirt-daemon libvirt-clients qemu-system-x86 ipxe-qemu dnsmasq-base keepalived busybox
 
 # For the tests of `asterctl web`.
-BROWSER_PACKAGES := chromium chromium-driver curl
+BROWSER_PACKAGES := chromium chromium-driver
 
 # The cargo profile of the programs in packages. PROFILE=dev is quicker, for trying the packages.
 PROFILE := dist

@@ -32,7 +32,7 @@ measure() {
         cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
         web)
-            scripts/setup.sh chromium chromium-driver curl && cargo build --release --workspace --bins &&
+            scripts/setup.sh chromium chromium-driver && cargo build --release --workspace --bins &&
                 cargo bench --package asterism-lab --bench web
             ;;
     esac

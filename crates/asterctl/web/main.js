@@ -102,9 +102,11 @@ const focus = (selector) => document.querySelector(selector)?.focus();
 
 let shown = route();
 
+/** Draws the new view, and moves the focus to what has changed. */
 async function navigate() {
   if (location.hash.startsWith("#token=")) await signIn().then(refresh);
   const before = shown;
+  const selected = document.querySelector(".topology .selected");
   shown = route();
   redraw();
   if (shown.section === "search") return;
@@ -112,8 +114,10 @@ async function navigate() {
     scrollTo(0, 0);
     focus("h1");
   } else if (shown.params.select !== before.params.select && shown.params.pool === before.params.pool) {
-    focus("#selection");
+    (document.getElementById("selection") ?? selected)?.focus();
   }
+  // The focused element may have been removed.
+  if (document.activeElement === document.body) focus("h1");
 }
 
 await signIn();

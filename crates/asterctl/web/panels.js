@@ -88,17 +88,22 @@ export function whatIf(part, first) {
 
 function networkForecast({ network, killed, successions, interruptions, cut, pairs }) {
   const lost = readVms().data?.items.filter((vm) => vm.network === network && killed.includes(vm.host)) ?? [];
-  const longest = Math.max(0, ...interruptions.map((it) => it.heals_within_ms));
-  const healed = longest > 0 ? ["warning", `recovers within ${duration(longest)}`] : ["ok", "other traffic continues"];
   return h(
     "li",
     { key: network },
-    h("p", h("strong", networkLink(network)), " ", badge(cut ? ["critical", "stays split"] : healed)),
+    h("p", h("strong", networkLink(network)), " ", badge(outcome(killed, interruptions, cut))),
     cut && h("p", `${cut.pairs} of ${pairs} host pairs stay disconnected.`),
     interruptions.map((it) => h("p", `${it.pairs} of ${pairs} host pairs lose traffic until ${REMEDIES[it.remedy]}.`)),
     successions.map(succession),
     lost.length > 0 && h("p", "VMs that lose the network: ", listed(lost, vmLink)),
   );
+}
+
+function outcome(killed, interruptions, cut) {
+  if (cut) return ["critical", "stays split"];
+  const longest = Math.max(0, ...interruptions.map((it) => it.heals_within_ms));
+  if (longest > 0) return ["warning", `recovers within ${duration(longest)}`];
+  return killed.length > 0 ? ["note", `loses ${counted(killed.length, "host")}`] : ["ok", "no interruption"];
 }
 
 function succession({ subject, pool, to }) {

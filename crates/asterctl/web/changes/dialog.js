@@ -27,6 +27,11 @@ const CHANGES = new Map([
   ["drain", drainHost],
   ["undrain", undrainHost],
 ]);
+const STAGES = {
+  committed: "The controllers have stored the change",
+  programmed: "All reachable hosts are configured",
+  verified: "All reachable hosts are configured, and their tunnels are up",
+};
 const CONFLICT = "Someone else has changed it in the meantime. Close this dialog and start again.";
 
 /** The open dialog. Its `step` is `loading`, `form`, `preview`, `applying` or `done`. */
@@ -135,13 +140,11 @@ function draw(dialog, status) {
 
 /** The status 202 means that the change is committed, and hosts have not followed in time. */
 function result({ status, data }) {
-  return h(
-    "p.banner",
-    { class: status === 202 ? "warning" : "ok" },
-    h("strong", status === 202 ? "Not finished yet: " : "Done: "),
-    prose(data.text),
-    ` (${data.stage}, revision ${data.revision})`,
-  );
+  const [severity, title] = status === 202 ? ["warning", "Not finished."] : ["ok", "Done."];
+  return [
+    h("p.banner", { class: severity }, h("strong", title), ` ${STAGES[data.stage]} (revision ${data.revision}).`),
+    data.warnings.map((warning) => h("p.banner.warning", prose(warning))),
+  ];
 }
 
 function buttons(dialog) {

@@ -8,8 +8,8 @@ import { badge, card, choiceFilter, heading, loaded, note, prose, table, textFil
 
 const EVENT_COLUMNS = {
   Time: (it) => time(it.at),
-  Kind: (it) => term(it.event),
   Event: (it) => h("p", prose(it.text)),
+  Kind: (it) => term(it.event),
 };
 
 const AUDIT_COLUMNS = {

@@ -89,9 +89,11 @@ fn kill_center(lab: &mut Lab, browser: &Browser) -> Result<()> {
     browser.expect("#selection", "Link")?;
     let center = lab.star_centers("blue")?["p2"];
     activate(browser, ".topology .host", &center.to_string())?;
+    browser.expect("#selection", &center.to_string())?;
     browser.expect(".forecast", "becomes star-center of p2")?;
     inspect(browser, "what-if")?;
     activate(browser, "a.button", "Close")?;
+    browser.expect(".topology .host:focus", &center.to_string())?;
 
     lab.kill_host(center)?;
     browser.expect(".events li", &format!("pool p2: star-center h{} ->", center.host))?;

@@ -83,8 +83,8 @@ fn lose_quorum(lab: &mut Lab, browser: &Browser) -> Result<()> {
         lab.controller_mut(node)?.kill()?;
     }
     browser.expect("main", "The data may be outdated")?;
-    go(browser, "/networks/blue")?;
-    browser.expect(".topology .host", "p1/h1")?;
+    go(browser, "/hosts/p1/h2")?;
+    browser.expect(".forecast", "blue")?;
     inspect(browser, "no-quorum")
 }
 

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost failures moves scale)
+sections=(planner vms cost failures moves scale web)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -31,6 +31,10 @@ measure() {
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
+        web)
+            scripts/setup.sh chromium chromium-driver && cargo build --release --workspace --bins &&
+                cargo bench --package asterism-lab --bench web
+            ;;
     esac
 }
 

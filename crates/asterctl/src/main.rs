@@ -19,6 +19,7 @@ mod proxy;
 mod remarks;
 mod top;
 mod wait;
+mod web;
 
 use std::process::ExitCode;
 

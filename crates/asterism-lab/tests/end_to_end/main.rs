@@ -27,4 +27,5 @@ mod router;
 mod silent;
 mod stage;
 mod trace;
+mod web;
 mod xapi;

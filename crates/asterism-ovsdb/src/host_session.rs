@@ -1,4 +1,4 @@
-//! The crate's front door: one host, one handle.
+//! The crate's entry point: one handle for each host.
 //!
 //! Behind the handle a task (in `host_task`) keeps a session with the host's ovsdb-server up, shows the
 //! latest whole picture of the host, and carries out claims and transactions one at a time. One host's task
@@ -75,38 +75,33 @@ pub enum WaitingFor {
     LateAnswer,
 }
 
-/// Why there is no session.
+/// Why there is no session. The caller adds the host's name, which this crate does not know.
 #[derive(Debug, thiserror::Error)]
 pub enum SessionError {
-    #[error("host {host} cannot be reached")]
+    #[error("OVSDB cannot be reached")]
     Connect {
-        host: HostId,
         #[source]
         source: ConnectError,
     },
-    #[error("the schema of host {host} could not be fetched")]
+    #[error("the OVSDB schema could not be fetched")]
     Fetch {
-        host: HostId,
         #[source]
         source: CallError,
     },
-    #[error("the schema of host {host} is unusable")]
+    #[error("the OVSDB schema is unusable")]
     Schema {
-        host: HostId,
         #[source]
         source: SchemaError,
     },
-    #[error("host {host} cannot be observed")]
+    #[error("OVSDB cannot be observed")]
     Monitor {
-        host: HostId,
         #[source]
         source: MonitorError,
     },
-    #[error("host {host} sent an invalid response to a transaction: {reason}")]
-    Nonsense { host: HostId, reason: String },
-    #[error("the session with host {host} ended")]
+    #[error("OVSDB sent an invalid response to a transaction: {reason}")]
+    Nonsense { reason: String },
+    #[error("the OVSDB session ended")]
     Ended {
-        host: HostId,
         #[source]
         source: Arc<RpcEnd>,
     },
@@ -134,21 +129,20 @@ pub struct Claimed {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClaimError {
     /// Another controller uses the host, or may use it, as the stored fence shows.
-    #[error("host {host} refused the claim")]
+    #[error("the host refused the claim")]
     Refused {
-        host: HostId,
         #[source]
         source: FenceRefusal,
     },
     /// Nothing was sent.
-    #[error("host {host} was not claimed: {reason}")]
-    NotSent { host: HostId, reason: String },
+    #[error("the host was not claimed: {reason}")]
+    NotSent { reason: String },
     /// The claim may have succeeded. Repeating it is harmless.
-    #[error("host {host}: outcome of the claim unknown: {reason}")]
-    Unknown { host: HostId, reason: String },
+    #[error("the outcome of the claim is unknown: {reason}")]
+    Unknown { reason: String },
     /// The server refused for its own reason.
-    #[error("host {host} was not claimed: {reason}")]
-    Rejected { host: HostId, reason: String },
+    #[error("the host was not claimed: {reason}")]
+    Rejected { reason: String },
 }
 
 /// A request of the handle to the task.
@@ -226,10 +220,9 @@ impl HostSession {
         let (answer, answered) = oneshot::channel();
         let command = Command::Claim { root, stamp, deadline: Instant::now() + self.call_deadline, answer };
         if let Err(reason) = self.order(command).await {
-            return Err(ClaimError::NotSent { host: self.host, reason });
+            return Err(ClaimError::NotSent { reason });
         }
-        let gone =
-            |_| Err(ClaimError::Unknown { host: self.host, reason: "the session's task ended".to_owned() });
+        let gone = |_| Err(ClaimError::Unknown { reason: "the session's task ended".to_owned() });
         answered.await.unwrap_or_else(gone)
     }
 
@@ -267,11 +260,9 @@ impl HostSession {
     async fn order(&self, command: Command) -> Result<(), String> {
         self.commands.send_timeout(command, self.call_deadline).await.map_err(|error| match error {
             mpsc::error::SendTimeoutError::Timeout(_) => {
-                format!("host {} accepts no more requests: {QUEUE} are already waiting", self.host)
+                format!("the host accepts no more requests: {QUEUE} are already waiting")
             }
-            mpsc::error::SendTimeoutError::Closed(_) => {
-                format!("the session with host {} is closed", self.host)
-            }
+            mpsc::error::SendTimeoutError::Closed(_) => "the OVSDB session is closed".to_owned(),
         })
     }
 }

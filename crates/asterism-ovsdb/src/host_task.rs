@@ -62,11 +62,11 @@ impl HostTask {
             self.pictures.connecting(failures + 1, last_error.clone());
             let began = Instant::now();
             let dialer = self.dialer.borrow().clone();
-            let connecting = connect(self.host, dialer, self.config.clone(), self.heard.clone());
+            let connecting = connect(dialer, self.config.clone(), self.heard.clone());
             let error = match self.refusing(connecting).await? {
                 Ok(link) => {
                     info!("connected");
-                    let serving = Serving::new(self.host, &self.config, link, &mut self.pictures);
+                    let serving = Serving::new(&self.config, link, &mut self.pictures);
                     let error = serving.run(&mut self.commands).await.ok_or(Dropped)?;
                     warn!(error = chain(&error), "session ended");
                     error
@@ -96,7 +96,7 @@ impl HostTask {
             tokio::select! {
                 done = &mut work => return Ok(done),
                 command = self.commands.recv() => {
-                    command.ok_or(Dropped)?.refuse(self.host, &self.pictures.why_none());
+                    command.ok_or(Dropped)?.refuse(&self.pictures.why_none());
                 }
             }
         }
@@ -104,35 +104,33 @@ impl HostTask {
 }
 
 async fn connect(
-    host: HostId,
     dialer: Dialer,
     config: SessionConfig,
     heard: watch::Sender<Option<Instant>>,
 ) -> Result<Link, SessionError> {
-    let stream = dialer.dial().await.map_err(|source| SessionError::Connect { host, source })?;
-    let (session, notifications) =
-        RpcSession::start(stream, format!("host {host}"), config.liveness, config.limits, heard);
+    let stream = dialer.dial().await.map_err(|source| SessionError::Connect { source })?;
+    let (session, notifications) = RpcSession::start(stream, "OVSDB", config.liveness, config.limits, heard);
     let schema = session
         .call("get_schema", json!([DATABASE]), config.picture_deadline)
         .await
-        .map_err(|source| SessionError::Fetch { host, source })?;
-    let schema = Schema::from_json(&schema).map_err(|source| SessionError::Schema { host, source })?;
+        .map_err(|source| SessionError::Fetch { source })?;
+    let schema = Schema::from_json(&schema).map_err(|source| SessionError::Schema { source })?;
     let monitor = Monitor::start(&session, schema, config.picture_deadline)
         .await
-        .map_err(|source| SessionError::Monitor { host, source })?;
+        .map_err(|source| SessionError::Monitor { source })?;
     Ok(Link::new(session, notifications, monitor))
 }
 
 impl Command {
     /// Answers a request that was not sent.
-    pub(crate) fn refuse(self, host: HostId, reason: &str) {
+    pub(crate) fn refuse(self, reason: &str) {
         // The caller may have stopped waiting.
         match self {
             Self::Claim { answer, .. } => {
-                drop(answer.send(Err(ClaimError::NotSent { host, reason: reason.to_owned() })));
+                drop(answer.send(Err(ClaimError::NotSent { reason: reason.to_owned() })));
             }
             Self::Transact { answer, .. } => {
-                let outcome = Outcome::Rejected(format!("not sent to host {host}: {reason}"));
+                let outcome = Outcome::Rejected(format!("not sent: {reason}"));
                 drop(answer.send(Transacted { outcome, shown_by: 0 }));
             }
         }

@@ -3,7 +3,7 @@
 //! It ends when the connection does, when the copy of the rows becomes inconsistent, or when the handle is
 //! dropped. It never repeats a transaction. The caller decides this, since it sees the next picture.
 
-use asterism_model::{HostId, Outcome, StoredFence, chain};
+use asterism_model::{Outcome, StoredFence, chain};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep_until},
@@ -42,7 +42,6 @@ impl Link {
 }
 
 pub(crate) struct Serving<'a> {
-    host: HostId,
     config: &'a SessionConfig,
     link: Link,
     pictures: &'a mut Pictures,
@@ -69,13 +68,8 @@ struct Running {
 }
 
 impl<'a> Serving<'a> {
-    pub(crate) fn new(
-        host: HostId,
-        config: &'a SessionConfig,
-        link: Link,
-        pictures: &'a mut Pictures,
-    ) -> Self {
-        Self { host, config, link, pictures, work: Work::Idle, stale: true, next_picture: Instant::now() }
+    pub(crate) fn new(config: &'a SessionConfig, link: Link, pictures: &'a mut Pictures) -> Self {
+        Self { config, link, pictures, work: Work::Idle, stale: true, next_picture: Instant::now() }
     }
 
     /// Serves until the session ends, and returns the reason; `None` if the handle was dropped.
@@ -83,7 +77,7 @@ impl<'a> Serving<'a> {
         let end = self.serve(commands).await;
         if let Work::Running(running) = std::mem::replace(&mut self.work, Work::Idle) {
             let reason = end.as_ref().map_or_else(|| "the session was closed".to_owned(), |end| chain(end));
-            running.command.leave_unknown(self.host, reason, self.pictures.next());
+            running.command.leave_unknown(reason, self.pictures.next());
         }
         end
     }
@@ -128,7 +122,7 @@ impl<'a> Serving<'a> {
     fn apply(&mut self, notification: &Notification) -> Result<(), SessionError> {
         self.link.taken += 1;
         let changed = self.link.monitor.apply(notification);
-        self.stale |= changed.map_err(|source| SessionError::Monitor { host: self.host, source })?;
+        self.stale |= changed.map_err(|source| SessionError::Monitor { source })?;
         Ok(())
     }
 
@@ -144,17 +138,17 @@ impl<'a> Serving<'a> {
 
     fn begin(&mut self, command: Command) {
         if matches!(self.work, Work::Late(_)) {
-            return command.refuse(self.host, &self.pictures.why_none());
+            return command.refuse(&self.pictures.why_none());
         }
         if command.deadline() <= Instant::now() {
-            return command.refuse(self.host, "it was not sent within the deadline");
+            return command.refuse("it was not sent within the deadline");
         }
         if self.stale {
             self.show();
         }
         match self.prepare(&command) {
             Ok(transaction) => self.send(command, transaction),
-            Err(answer) => command.answer(self.host, answer, self.pictures.current()),
+            Err(answer) => command.answer(answer, self.pictures.current()),
         }
     }
 
@@ -183,17 +177,16 @@ impl<'a> Serving<'a> {
     fn send(&mut self, command: Command, transaction: Transaction) {
         match self.link.session.send("transact", transaction.params()) {
             Ok(pending) => self.work = Work::Running(Box::new(Running { command, transaction, pending })),
-            Err(error) => command.refuse(self.host, &chain(&error)),
+            Err(error) => command.refuse(&chain(&error)),
         }
     }
 
     /// The caller gets its answer at the deadline, and the request stays in progress.
     fn give_up_waiting(&mut self) {
         if let Work::Running(running) = std::mem::replace(&mut self.work, Work::Idle) {
-            let reason =
-                format!("transact on host {} timed out after {:?}", self.host, self.config.call_deadline);
+            let reason = format!("transact on OVSDB timed out after {:?}", self.config.call_deadline);
             tracing::warn!(reason, "outcome unknown");
-            running.command.leave_unknown(self.host, reason, self.pictures.next());
+            running.command.leave_unknown(reason, self.pictures.next());
             self.work = Work::Late(running.pending);
             self.pictures.waiting(WaitingFor::LateAnswer);
         }
@@ -237,11 +230,11 @@ impl<'a> Serving<'a> {
                 Err(answer) => answer,
             },
             Verdict::Unintelligible(reason) => {
-                command.leave_unknown(self.host, reason.clone(), self.pictures.next());
-                return Err(SessionError::Nonsense { host: self.host, reason });
+                command.leave_unknown(reason.clone(), self.pictures.next());
+                return Err(SessionError::Nonsense { reason });
             }
         };
-        command.answer(self.host, answer, self.pictures.current());
+        command.answer(answer, self.pictures.current());
         Ok(())
     }
 
@@ -254,7 +247,7 @@ impl<'a> Serving<'a> {
     }
 
     async fn ended(&self) -> SessionError {
-        SessionError::Ended { host: self.host, source: self.link.session.ended().await }
+        SessionError::Ended { source: self.link.session.ended().await }
     }
 }
 
@@ -290,12 +283,12 @@ impl Command {
 
     // In both cases the caller may have stopped waiting.
 
-    fn answer(self, host: HostId, result: Answer, shown_by: u64) {
+    fn answer(self, result: Answer, shown_by: u64) {
         match self {
             Self::Claim { answer, .. } => drop(answer.send(match result {
                 Answer::Done => Ok(Claimed { shown_by }),
-                Answer::Fence(source) => Err(ClaimError::Refused { host, source }),
-                Answer::Refused(reason) => Err(ClaimError::Rejected { host, reason }),
+                Answer::Fence(source) => Err(ClaimError::Refused { source }),
+                Answer::Refused(reason) => Err(ClaimError::Rejected { reason }),
             })),
             Self::Transact { answer, .. } => {
                 let outcome = match result {
@@ -313,9 +306,9 @@ impl Command {
         }
     }
 
-    fn leave_unknown(self, host: HostId, reason: String, shown_by: u64) {
+    fn leave_unknown(self, reason: String, shown_by: u64) {
         match self {
-            Self::Claim { answer, .. } => drop(answer.send(Err(ClaimError::Unknown { host, reason }))),
+            Self::Claim { answer, .. } => drop(answer.send(Err(ClaimError::Unknown { reason }))),
             Self::Transact { answer, .. } => {
                 drop(answer.send(Transacted { outcome: Outcome::Unknown(reason), shown_by }));
             }

@@ -7,7 +7,7 @@ use asterism_ovsdb::{ClaimError, FenceRefusal};
 use asterism_testkit::ovsdb_server::Server;
 use tokio::task::JoinSet;
 
-use crate::fixture::{HOST, add_bridge, bridge, claimed, config, fence, open, picture, shown};
+use crate::fixture::{add_bridge, bridge, claimed, config, fence, open, picture, shown};
 
 const ROOT: [&str; 2] = ["open_vswitch", "."];
 
@@ -41,17 +41,17 @@ async fn each_claim_that_must_not_be_is_refused_by_name() {
     let before = server.dump();
     for ours in [fence(4, 9), fence(5, 4)] {
         let source = FenceRefusal::Superseded { stored, ours };
-        assert_eq!(session.claim(ours).await, Err(ClaimError::Refused { host: HOST, source }));
+        assert_eq!(session.claim(ours).await, Err(ClaimError::Refused { source }));
     }
     let ours = Fence { cluster: ClusterId(1), ..fence(9, 9) };
     let source = FenceRefusal::OtherCluster { stored, ours };
-    assert_eq!(session.claim(ours).await, Err(ClaimError::Refused { host: HOST, source }));
+    assert_eq!(session.claim(ours).await, Err(ClaimError::Refused { source }));
     assert_eq!(server.dump(), before);
 
     server.vsctl(&["set", ROOT[0], ROOT[1], "external_ids:asterism-fence=rubbish"]);
     picture(&session, |seen| seen.fence == StoredFence::Malformed("rubbish".into())).await;
     let source = FenceRefusal::Malformed { text: "rubbish".into() };
-    assert_eq!(session.claim(fence(9, 9)).await, Err(ClaimError::Refused { host: HOST, source }));
+    assert_eq!(session.claim(fence(9, 9)).await, Err(ClaimError::Refused { source }));
 }
 
 /// A deposed leader may have seen a host's fence, and find an emptied database without one when it wakes up.

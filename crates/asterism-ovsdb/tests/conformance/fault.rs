@@ -12,8 +12,8 @@ use tokio::{
 
 use crate::{
     fixture::{
-        HOST, add_bridge, bridge, bridge_of, claimed, config, fence, impatient, last_error, no_diff, open,
-        picture, shown, until,
+        add_bridge, bridge, bridge_of, claimed, config, fence, impatient, last_error, no_diff, open, picture,
+        shown, until,
     },
     proxy::Proxy,
 };
@@ -36,7 +36,7 @@ async fn a_transaction_on_a_frozen_host_is_unknown_until_a_later_picture_shows_i
     let session = claimed(server.endpoint(), &hasty()).await;
     server.freeze();
     let done = session.transact(add_bridge(bridge(7, &[2])), fence(1, 1)).await;
-    assert_eq!(unknown(&done.outcome), "transact on host h1 timed out after 300ms");
+    assert_eq!(unknown(&done.outcome), "transact on OVSDB timed out after 300ms");
     // There is nothing to look at, and nothing more is sent, before the fate of this one is known.
     let state = session.state().borrow().clone();
     assert!(matches!(state, SessionState::Waiting(WaitingFor::LateAnswer)), "{state:?}");
@@ -57,8 +57,8 @@ async fn a_claim_on_a_frozen_host_is_unknown_by_name() {
     let server = Server::start();
     let session = claimed(server.endpoint(), &hasty()).await;
     server.freeze();
-    let reason = "transact on host h1 timed out after 300ms".to_owned();
-    assert_eq!(session.claim(fence(2, 0)).await, Err(ClaimError::Unknown { host: HOST, reason }));
+    let reason = "transact on OVSDB timed out after 300ms".to_owned();
+    assert_eq!(session.claim(fence(2, 0)).await, Err(ClaimError::Unknown { reason }));
     server.thaw();
     picture(&session, |seen| seen.fence == StoredFence::Present(fence(2, 0))).await;
 }
@@ -86,7 +86,7 @@ async fn requests_of_a_dead_session_have_an_unknown_outcome() {
     server.freeze();
     let transacting = session.transact(add_bridge(bridge(7, &[2])), fence(1, 1));
     let (done, ()) = tokio::join!(transacting, async { server.kill() });
-    assert!(unknown(&done.outcome).contains("the session with host h1 ended"), "{done:?}");
+    assert!(unknown(&done.outcome).contains("the OVSDB session ended"), "{done:?}");
     server.restart();
     let seen = picture(&session, |seen| seen.picture >= done.shown_by).await;
     assert_eq!(seen.fence, StoredFence::Present(fence(1, 0)));
@@ -99,7 +99,7 @@ async fn a_host_that_accepts_and_is_frozen_from_the_start_times_out_by_name() {
     let config = SessionConfig { picture_deadline: Duration::from_millis(200), ..config() };
     let session = open(server.endpoint(), &config);
     let error = last_error(&session).await;
-    assert!(error.contains("get_schema on host h1 timed out after 200ms"), "{error}");
+    assert!(error.contains("get_schema on OVSDB timed out after 200ms"), "{error}");
     server.thaw();
     picture(&session, |_| true).await;
 }
@@ -112,10 +112,7 @@ async fn a_host_that_is_killed_and_restarted_is_seen_again() {
     let before = shown(&session);
     server.kill();
     let error = last_error(&session).await;
-    assert!(
-        error.contains("the session with host h1 ended") || error.contains("cannot be reached"),
-        "{error}"
-    );
+    assert!(error.contains("the OVSDB session ended") || error.contains("cannot be reached"), "{error}");
     server.restart();
     let after = picture(&session, |_| true).await;
     assert!(after.picture > before.picture);
@@ -158,7 +155,7 @@ async fn a_server_that_accepts_and_never_answers_times_out_by_name() {
     let config = SessionConfig { picture_deadline: Duration::from_millis(100), ..config() };
     let session = open(OvsdbEndpoint::Tcp(listener.local_addr().unwrap()), &config);
     let error = last_error(&session).await;
-    assert!(error.contains("get_schema on host h1 timed out after 100ms"), "{error}");
+    assert!(error.contains("get_schema on OVSDB timed out after 100ms"), "{error}");
     assert_eq!(session.last_heard(), None);
 }
 

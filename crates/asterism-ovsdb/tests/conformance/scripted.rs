@@ -13,7 +13,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
 };
 
-use crate::fixture::{HOST, config, fence, last_error, no_diff, open, picture, shown, until};
+use crate::fixture::{config, fence, last_error, no_diff, open, picture, shown, until};
 
 const ROOT: &str = "00000000-0000-0000-0000-000000000001";
 const OTHER: &str = "00000000-0000-0000-0000-000000000002";
@@ -160,7 +160,7 @@ async fn a_claim_that_was_outrun_by_a_greater_one_is_refused_by_name() {
     let (_script, mut connection, session) = Script::start(&config()).await;
     let (claimed, ()) = tokio::join!(session.claim(fence(5, 0)), connection.outrun(fence(7, 0)));
     let source = FenceRefusal::Superseded { stored: fence(7, 0), ours: fence(5, 0) };
-    assert_eq!(claimed, Err(ClaimError::Refused { host: HOST, source }));
+    assert_eq!(claimed, Err(ClaimError::Refused { source }));
 }
 
 #[tokio::test]

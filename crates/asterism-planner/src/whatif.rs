@@ -126,8 +126,9 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
     let members_after = Participants::of(&trial.state);
     let mut forecast = Forecast::default();
     for network in state.networks().values() {
-        let story = Story { members: &members, targets: &targets, network, before: &before, after: &after };
-        let found = story.tell(&members_after, &trial);
+        let failure =
+            NetworkFailure { members: &members, targets: &targets, network, before: &before, after: &after };
+        let found = failure.forecast(evidence, &members_after, &trial);
         let is_touched = !(found.killed.is_empty()
             && found.successions.is_empty()
             && found.interruptions.is_empty()
@@ -141,7 +142,7 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
     forecast
 }
 
-struct Story<'a> {
+struct NetworkFailure<'a> {
     members: &'a Participants<'a>,
     targets: &'a Targets<'a>,
     network: &'a PrivateNetwork,
@@ -149,8 +150,13 @@ struct Story<'a> {
     after: &'a Damage,
 }
 
-impl Story<'_> {
-    fn tell(&self, members_after: &Participants<'_>, trial: &Trial) -> NetworkForecast {
+impl NetworkFailure<'_> {
+    fn forecast(
+        &self,
+        evidence: Option<&Evidence>,
+        members_after: &Participants<'_>,
+        trial: &Trial,
+    ) -> NetworkForecast {
         let network = self.network;
         let of_network = || self.members.of_network(network).map(|host| host.id);
         let died = |host: &HostId| !self.before.dead.contains(host) && self.after.dead.contains(host);
@@ -158,7 +164,8 @@ impl Story<'_> {
         let fabrics = [Fabric::of(self.members, network), Fabric::of(members_after, network)];
         let [fabric, fabric_after] = [fabrics[0].as_ref(), fabrics[1].as_ref()];
 
-        let before = Reach::of(fabric, self.members, network, self.before, None);
+        let observed = fabric.zip(evidence).map(|(fabric, seen)| Reach::observed(fabric, network.id, seen));
+        let before = Reach::of(fabric, self.members, network, self.before, observed.as_ref());
         let at_once = before.without(self.after);
         let healed = Reach::of(fabric, self.members, network, self.after, Some(&before));
         let elected = Reach::of(fabric_after, members_after, network, self.after, Some(&healed));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{HostId, PrivateNetwork};
+use asterism_model::{HostId, NetworkId, PrivateNetwork};
 
 use super::{EXAMPLES, Kill};
 use crate::{Evidence, HealthTimeouts, Tick, judge, links::Fabric, participants::Participants};
@@ -52,6 +52,14 @@ pub(super) struct Reach {
 }
 
 impl Reach {
+    /// The uplinks that the bonds report as active. A bond stays on its backup after a failure has ended.
+    pub fn observed(fabric: &Fabric<'_>, network: NetworkId, evidence: &Evidence) -> Self {
+        let active = fabric.links().into_iter().filter_map(|(host, uplinks)| {
+            Some((host, uplinks.into_iter().find(|uplink| evidence.sends_by(network, host, *uplink))?))
+        });
+        Self { active: active.collect() }
+    }
+
     /// Each host uses what it used before, if that works, else the first that does.
     pub fn of(
         fabric: Option<&Fabric<'_>>,

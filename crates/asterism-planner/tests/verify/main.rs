@@ -391,3 +391,4 @@ fn one_network_of_several_is_looked_at_alone() {
 
 mod traffic;
 mod vms;
+mod whatif;

@@ -141,6 +141,9 @@ impl Described<'_> {
             Motion::Center { pool: of, to } => {
                 format!("the move of pool {}'s star-center to {}", pool(of), host(to))
             }
+            Motion::Standby { pool: of, from, to } if to == Some(from) => {
+                format!("the return of {} as pool {}'s standby", host(from), pool(of))
+            }
             Motion::Standby { pool: of, from, to } => {
                 let to = to.map_or_else(|| "nobody".to_owned(), host);
                 format!("pool {}'s change of standby from {} to {to}", pool(of), host(from))

@@ -62,7 +62,7 @@ impl Succession<'_> {
         match tunnel_states.is_cut_off(center, self.host(standby?)?) {
             Ok(true) => Some(Failure {
                 cause: Cause::CutOff,
-                evidence: Some("it is alive, and its paths to the root are down".into()),
+                evidence: Some("its paths to the root are down, but not its standby's".into()),
             }),
             Ok(false) => None,
             Err(at) => {

@@ -86,8 +86,9 @@ async fn a_channel_reaches_a_replica_that_left_a_handshake_unanswered() {
     let hung = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = hung.local_addr().unwrap();
     let channel = security(&authority, &authority).endpoint(&address.to_string()).unwrap().connect_lazy();
-    let list_pools =
-        || async { admin(channel.clone()).list_pools(v1::ListPoolsRequest::default()).await.unwrap_err() };
+    let list_pools = || async {
+        admin(super::channel(channel.clone())).list_pools(v1::ListPoolsRequest::default()).await.unwrap_err()
+    };
     let (given_up, _never_closed) = tokio::join!(list_pools(), async {
         let (stream, _) = hung.accept().await.unwrap();
         drop(hung);

@@ -42,8 +42,8 @@ rpm: ## RPM packages with the same files, in target/rpm
 	scripts/rpm.sh --binaries $(PACKAGED)
 
 demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
-	cargo build --release --bin asterismd --bin asterctl --bin asterism-lab
-	$(or $(CARGO_TARGET_DIR),target)/release/asterism-lab demo
+	cargo build --bin asterismd --bin asterctl --bin asterism-lab
+	$(or $(CARGO_TARGET_DIR),target)/debug/asterism-lab demo
 
 check: ## lint, and the tests that need no laboratory
 	@scripts/setup.sh dpkg-dev rpm

@@ -31,15 +31,17 @@ measure() {
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
-        web)
-            scripts/setup.sh chromium chromium-driver && cargo build --release --workspace --bins &&
-                cargo bench --package asterism-lab --bench web
-            ;;
+        web) scripts/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
     esac
 }
 
+# One selection of targets for all sections, so that they share the compiled dependencies.
+build() {
+    cargo build --release --workspace --bins --test end_to_end --bench web
+}
+
 time_vm_queries() {
-    cargo build --release --workspace --bins --test end_to_end || return
+    build || return
     printf '\nasterctl with 200 VMs in the laboratory, longest of three runs\n'
     cargo test --release --workspace --test end_to_end -- inventory:: --nocapture 2>&1 |
         tee $out/vms.log | sed -n 's/.*QUERY //p'
@@ -55,8 +57,8 @@ run_scenarios() {
         esac
         [ $section != "$1" ] || files+=("$file")
     done
-    cargo build --release --workspace --bins &&
-        cargo run --release --bin asterism-lab -- scenario "${files[@]}" --runs 10 --long --out "$out/$1"
+    build &&
+        "${CARGO_TARGET_DIR:-target}/release/asterism-lab" scenario "${files[@]}" --runs 10 --long --out "$out/$1"
 }
 
 # Replaces the lines between the section's marker and the next end marker.

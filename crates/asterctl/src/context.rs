@@ -67,11 +67,11 @@ impl Context {
         goal: Option<Goal>,
         done: String,
     ) -> Result<()> {
-        let outcome = self.wait(args, receipt, goal).await?.pop().unwrap_or(Outcome::Whole);
+        let outcome = self.wait(args, receipt, goal).await?.pop().unwrap_or(Outcome::Complete);
         let (stage, done) = match outcome {
-            Outcome::Whole => (args.wait, done),
-            Outcome::ButFor(what) => (args.wait, format!("{done}; {what}")),
-            Outcome::Vacuous(why) => (Stage::Committed, format!("{done}; {why}")),
+            Outcome::Complete => (args.wait, done),
+            Outcome::Partial(what) => (args.wait, format!("{done}; {what}")),
+            Outcome::NothingToDo(why) => (Stage::Committed, format!("{done}; {why}")),
         };
         let view = ReceiptView::new(receipt, stage.as_str(), done);
         output::data(&output::item(args.output.output, Some(receipt.index), &view)?)

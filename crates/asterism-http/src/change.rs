@@ -160,9 +160,9 @@ impl Writer {
     ) -> Result<(), String> {
         if let Some(goal) = goal {
             match moves::until(&mut self.client, &goal, self.timeout, |now| *step = now).await? {
-                Outcome::Whole => {}
-                Outcome::ButFor(what) => change.warnings.push(what),
-                Outcome::Vacuous(why) => {
+                Outcome::Complete => {}
+                Outcome::Partial(what) => change.warnings.push(what),
+                Outcome::NothingToDo(why) => {
                     change.warnings.push(why);
                     return Ok(());
                 }

@@ -130,7 +130,7 @@ impl Apply {
         changes: &[v1::ResourceChange],
     ) -> Result<()> {
         for outcome in context.wait(&self.write, receipt, changes.iter().filter_map(goal)).await? {
-            if let Outcome::ButFor(what) = outcome {
+            if let Outcome::Partial(what) = outcome {
                 output::notice(&format!("warning: {what}"));
             }
         }

@@ -39,11 +39,11 @@ pub enum Goal {
 /// How a goal was reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    Whole,
+    Complete,
     /// Reached except for this blocked part.
-    ButFor(String),
+    Partial(String),
     /// There is nothing to program or verify yet, for this reason.
-    Vacuous(String),
+    NothingToDo(String),
 }
 
 /// The result of one poll.
@@ -74,12 +74,12 @@ pub async fn until(
     let why = loop {
         match timeout_at(deadline, goal.poll(client)).await {
             Ok(Ok(GoalStatus::Reached)) => {
-                return Ok(Outcome::Whole);
+                return Ok(Outcome::Complete);
             }
             Ok(Ok(GoalStatus::ReachedBut(outcome))) => {
                 let is_sure = match &outcome {
-                    Outcome::Whole | Outcome::Vacuous(_) => true,
-                    Outcome::ButFor(what) => {
+                    Outcome::Complete | Outcome::NothingToDo(_) => true,
+                    Outcome::Partial(what) => {
                         last.clone_from(what);
                         blocked_since.get_or_insert_with(Instant::now).elapsed() >= BLOCKED_AFTER
                     }
@@ -144,7 +144,7 @@ impl Goal {
 fn network_status(networks: &[v1::Network]) -> GoalStatus {
     let status = networks.first().and_then(|network| network.status.as_ref());
     match status.is_some_and(|status| status.hosts == 0) {
-        true => GoalStatus::ReachedBut(Outcome::Vacuous("it has no hosts yet".into())),
+        true => GoalStatus::ReachedBut(Outcome::NothingToDo("it has no hosts yet".into())),
         false => GoalStatus::Reached,
     }
 }

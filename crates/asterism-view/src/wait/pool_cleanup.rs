@@ -87,7 +87,7 @@ fn ended(kept: Vec<String>) -> GoalStatus {
     if kept.is_empty() {
         GoalStatus::Reached
     } else {
-        GoalStatus::ReachedBut(Outcome::ButFor(kept.join("; ")))
+        GoalStatus::ReachedBut(Outcome::Partial(kept.join("; ")))
     }
 }
 
@@ -123,7 +123,7 @@ mod tests {
             (v1::Session::Lost, "pool x1 removes it when its XAPI answers"),
         ] {
             let progress = progress(pool(session, &[(7, "VM web has an interface on it")]));
-            assert_eq!(progress, GoalStatus::ReachedBut(Outcome::ButFor(text.into())));
+            assert_eq!(progress, GoalStatus::ReachedBut(Outcome::Partial(text.into())));
         }
     }
 
@@ -138,7 +138,7 @@ mod tests {
             let pool = pool(v1::Session::Connected, leftovers);
             match leaving("x1", &pool.xapi.unwrap(), &[host(session)]) {
                 GoalStatus::InProgress(what) => format!("under way: {what}"),
-                GoalStatus::ReachedBut(Outcome::ButFor(what)) => what,
+                GoalStatus::ReachedBut(Outcome::Partial(what)) => what,
                 other @ (GoalStatus::Reached | GoalStatus::ReachedBut(_) | GoalStatus::Cancelled(_)) => {
                     panic!("{other:?}")
                 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs everything that CI runs. Nothing is skipped: a test that can't run fails and names what is missing.
+# Runs everything that CI runs. A test that can't run names what is missing, and fails if CI is set.
 # With --quick: only lint and the tests that need no laboratory.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -14,8 +14,9 @@ use asterism_model::{
 use asterism_testkit::model::{self, script};
 use serde_json::Value;
 use stories::{
-    ADOPTED, AUDITED, CERTIFIED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, HISTORY, MEMBERS, MOVES, RAISED,
-    REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES, REFUSED_UPDATES, REFUSED_XAPI, UPDATED, XAPI,
+    ADOPTED, AUDITED, CERTIFIED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, EXTENDED, HISTORY, MEMBERS,
+    MOVES, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES, REFUSED_UPDATES, REFUSED_XAPI,
+    UPDATED, XAPI,
 };
 
 /// A line of script for each kind of operation, each with all of its parts somewhere.
@@ -149,7 +150,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 13] = [
+const STATES: [Kept; 14] = [
+    Kept {
+        file: "state_extended.json",
+        history: || model::World::of(EXTENDED).state,
+        digest: "c1d1db255512ba20761cfc65827298124398f90824c287b1a21eb20064022b49",
+    },
     Kept {
         file: "state_distrusted.json",
         history: distrusted_state,

@@ -264,3 +264,18 @@ pub const UPDATED: &str = "
 
 pub const REFUSED_UPDATES: &[&str] =
     &["host p1/a 10.0.0.8", "change-host p1/a vm=-/9000", "change-host p1/a lan=10.0.0.8 remove=lan"];
+
+/// Only the extension to p2 over `lan` takes effect: the setting is off for the first, and the last is late.
+pub const EXTENDED: &str = "
+    @1000 init lab id=42350
+    claim c1
+    level 3
+    pool p1
+    pool p2
+    pool p3
+    network n1 p1
+    extend 1 pool=3 transport=lan
+    settings auto-extend=true
+    extend 1 pool=2 transport=lan
+    extend 1 pool=2 transport=san
+";

@@ -1,7 +1,7 @@
 //! The network between replicas: every message takes its own time, may be lost, and may come twice.
 //!
-//! Each message has its envelope, which the product's own [`LocalNode`] writes and checks: who may take part is
-//! decided as in production.
+//! Each message has its envelope, which the product's own [`LocalNode`] writes and checks: who may take part
+//! is decided as in production.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -12,10 +12,10 @@ use super::{doctor, host, world};
 
 #[test]
 fn only_the_loss_of_the_active_uplink_interrupts_a_leaf() {
-    for (active, backup) in [("p1/a", "p1/b"), ("p1/b", "p1/a")] {
+    for (active, backup) in [("p1/c", "p1/b"), ("p1/b", "p1/c")] {
         let mut world = world();
         let member = tunnel_name(NetworkId(1), host(&world, active));
-        doctor(&mut world, "p1/c", |picture| {
+        doctor(&mut world, "p1/a", |picture| {
             for port in picture.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut()) {
                 port.active = Some(member.clone());
             }
@@ -24,7 +24,7 @@ fn only_the_loss_of_the_active_uplink_interrupts_a_leaf() {
         let delays = Delays { timeouts: HealthTimeouts::default(), session: Duration::from_secs(3) };
         let interrupted_pairs = |uplink| -> u64 {
             let kill =
-                Kill { links: [[host(&world, uplink), host(&world, "p1/c")]].into(), ..Kill::default() };
+                Kill { links: [[host(&world, uplink), host(&world, "p1/a")]].into(), ..Kill::default() };
             let forecast = whatif(world.state(), Some(&evidence), &delays, &kill);
             forecast.networks.iter().flat_map(|it| &it.interruptions).map(|it| it.pairs.count).sum()
         };

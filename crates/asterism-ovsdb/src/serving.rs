@@ -159,7 +159,7 @@ impl<'a> Serving<'a> {
         let stored = stored_fence(row);
         match command {
             Command::Claim { root: Some(seen), .. } if *seen != root => {
-                Err(Answer::Refused("its database is another one than was seen".into()))
+                Err(Answer::Refused("the database was replaced since it was read".into()))
             }
             Command::Claim { stamp, .. } => match fencing::claim(root, &stored, *stamp) {
                 Ok(Claim::Needed(transaction)) => Ok(transaction),

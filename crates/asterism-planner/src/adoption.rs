@@ -69,7 +69,10 @@ pub struct FoundPool {
 /// Signs of another controller that would take over the hosts.
 pub fn signs(pool: &ObservedPool) -> Vec<String> {
     let dialling = pool.controllers.iter().filter(|it| it.protocol != "pssl").map(|it| {
-        format!("SDN_controller has the hosts dial {} ({}) instead of listening", it.address, it.protocol)
+        format!(
+            "SDN_controller makes the hosts connect to {} ({}) instead of listening",
+            it.address, it.protocol
+        )
     });
     dialling.collect()
 }
@@ -122,7 +125,7 @@ fn free_name(state: &NetworkState, label: &str) -> Name {
         .trim_end_matches('-')
         .parse()
         .or_else(|_| "private".parse())
-        .expect("a word of letters is a name");
+        .expect("letters form a valid name");
     let others = (2..).map(|number| name.numbered(number));
     let mut names = [name.clone()].into_iter().chain(others);
     names.find(|name| state.network_named(name).is_none()).unwrap_or(name)
@@ -175,8 +178,9 @@ impl Finder<'_> {
             let (_, first) = self.parts[0];
             if encapsulation_of(other) != encapsulation_of(first) || other.vni != first.vni {
                 let pool = self.sight.state.pool_label(*pool);
-                let problem =
-                    format!("pool {pool} has another encapsulation or VNI than the first of its pools");
+                let problem = format!(
+                    "pool {pool} uses a different encapsulation or VNI than the network's first pool"
+                );
                 found.problems.push(problem);
             }
         }
@@ -186,7 +190,7 @@ impl Finder<'_> {
         }
         if vni(found.vni.as_deref()).is_none() {
             let text = found.vni.as_deref().unwrap_or("none");
-            found.problems.push(format!("its VNI, {text}, is not one of 1 to 16777215"));
+            found.problems.push(format!("its VNI, {text}, is not between 1 and 16777215"));
         }
     }
 
@@ -201,7 +205,7 @@ impl Finder<'_> {
             match transports.len() {
                 0 => found
                     .problems
-                    .push(format!("pool {label} has no tunnel object for it, and so no transport")),
+                    .push(format!("pool {label} has no tunnel object for it, so its transport is unknown")),
                 1 => {}
                 _ => found.problems.push(format!(
                     "pool {label} has its tunnels on several transports, {}; one is supported",

@@ -63,7 +63,10 @@ fn check_rows(target: &HostTarget, found: &mut Vec<Violation>) {
         }
         for tunnel in ports.flat_map(|port| &port.tunnels) {
             if !tunnels.insert((tunnel.kind.encapsulation(), tunnel.local_ip, tunnel.remote_ip, tunnel.key)) {
-                report(bridge.network, format!("tunnel {} takes another one's packets", tunnel.name));
+                report(
+                    bridge.network,
+                    format!("tunnel {} receives the packets of another tunnel", tunnel.name),
+                );
             }
         }
     }
@@ -137,7 +140,7 @@ fn check_reach(
             }
         }
         if Some(at) != root {
-            report(format!("the way up from {} ends at {at}, which is not the root", host.id));
+            report(format!("the uplink path from {} ends at {at}, which is not the root", host.id));
         }
     }
 }

@@ -159,10 +159,14 @@ impl Described<'_> {
                 format!("for the tunnels between {} and {} to come up", host(*of), self.list(peers))
             }
             Wait::OtherWay { host: over, peers } => {
-                format!("until there is another path than over {} from {}", host(*over), self.list(peers))
+                format!("until a path that avoids {} exists from {}", host(*over), self.list(peers))
             }
             Wait::Opening { host: over, peers } => {
-                format!("until {} also accept what still arrives over {}", self.list(peers), host(*over))
+                format!(
+                    "until {} also accept traffic that still arrives over {}",
+                    self.list(peers),
+                    host(*over)
+                )
             }
             Wait::Leaving { host: over, peers } => {
                 format!("until nothing arrives over {} from {}", host(*over), self.list(peers))

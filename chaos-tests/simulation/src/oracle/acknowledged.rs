@@ -27,7 +27,10 @@ impl Acknowledged {
         if entries.any(|entry| entry.reply == *reply) {
             return Ok(());
         }
-        Err(format!("{}#{} was answered {reply:?}, and no entry of the log says so", id.session, id.sequence))
+        Err(format!(
+            "{}#{} was answered {reply:?}, but no log entry has that result",
+            id.session, id.sequence
+        ))
     }
 
     /// Runs the checks after convergence.
@@ -47,10 +50,10 @@ impl Acknowledged {
                 let is_there = state.networks().values().any(|network| network.name == *name);
                 match (expectation, is_there) {
                     (Expectation::There, false) => {
-                        return Err(format!("network {name} was acknowledged, and is not there"));
+                        return Err(format!("network {name} was acknowledged but does not exist"));
                     }
                     (Expectation::Gone, true) => {
-                        return Err(format!("network {name} was deleted or refused, and is there"));
+                        return Err(format!("network {name} was deleted or refused but exists"));
                     }
                     (Expectation::There, true) | (Expectation::Gone, false) | (Expectation::Either, _) => {}
                 }

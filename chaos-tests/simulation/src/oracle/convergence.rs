@@ -32,7 +32,7 @@ impl World {
         if sound != Some(self.extent()) {
             let found = check(self.consensus.state());
             if !found.is_empty() {
-                return Err(format!("the topology is not sound: {found:?}"));
+                return Err(format!("the topology is invalid: {found:?}"));
             }
             self.hosts_have_their_targets()?;
             self.pools_have_their_targets()?;
@@ -100,7 +100,7 @@ impl World {
         };
         if leader.epoch != self.consensus.state().epoch() {
             return Err(format!(
-                "epoch {} is led, and {} was claimed",
+                "the leader has epoch {}, but the last claimed epoch is {}",
                 leader.epoch,
                 self.consensus.state().epoch()
             ));
@@ -154,7 +154,7 @@ impl World {
         for (_, machine) in others {
             let left = machine.db.rows.bridges.values().filter(|bridge| bridge.network.is_some()).count();
             if left > 0 {
-                return Err(format!("{} has left, and {left} bridges of ours are there", machine.label));
+                return Err(format!("{} was removed but still has {left} Asterism bridges", machine.label));
             }
         }
         Ok(())

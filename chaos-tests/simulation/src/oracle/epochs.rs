@@ -41,7 +41,7 @@ impl Epochs {
     /// The epoch is not this replica's, or was led before.
     pub fn leads(&mut self, replica: usize, epoch: u64) -> Result<(), String> {
         if !self.is_of(epoch, replica) {
-            return Err(format!("c{} leads epoch {epoch}, which is not its own", replica + 1));
+            return Err(format!("c{} leads epoch {epoch}, which it did not claim", replica + 1));
         }
         match self.led.insert(epoch, replica) {
             Some(_) => Err(format!("epoch {epoch} is led twice")),

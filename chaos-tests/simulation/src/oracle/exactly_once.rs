@@ -47,7 +47,7 @@ impl ExactlyOnce {
             return Ok(());
         }
         Err(format!(
-            "{}#{} was answered {first:?}, and {reply:?} when it came again",
+            "{}#{} was answered {first:?}, and {reply:?} when it was retried",
             id.session, id.sequence
         ))
     }

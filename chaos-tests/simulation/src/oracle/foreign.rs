@@ -19,10 +19,7 @@ pub fn untouched(
         let is_foreign = bridge.owner == BridgeOwner::Pool || bridge.network.is_none();
         match after.bridges.get(row) {
             None if bridge.foreign_ports > 0 || bridge.owner == BridgeOwner::Pool => {
-                return Err(format!(
-                    "bridge {} of {label} is gone, with what others have in it",
-                    bridge.name
-                ));
+                return Err(format!("bridge {} of {label} was deleted with its foreign ports", bridge.name));
             }
             Some(there) if there.foreign_ports != bridge.foreign_ports => {
                 return Err(format!("foreign ports in {} of {label} have changed", bridge.name));

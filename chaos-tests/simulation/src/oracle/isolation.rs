@@ -12,7 +12,7 @@ impl World {
             };
             if near.network != far.network {
                 let (from, to) = (&self.machines[one.0].label, &self.machines[other.0].label);
-                return Err(format!("frames of {} on {from} come to {} on {to}", near.network, far.network));
+                return Err(format!("frames of {} on {from} reach {} on {to}", near.network, far.network));
             }
         }
         Ok(())

@@ -53,7 +53,7 @@ impl World {
             if !groups.join((network, one.0), (network, other.0)) && !self.is_any_host_restored(network) {
                 let (from, to) = (&self.machines[one.0].label, &self.machines[other.0].label);
                 return Err(format!(
-                    "a broadcast of {network} comes twice: {from}-{to} closes a loop of links in use"
+                    "a broadcast of {network} arrives twice: {from}-{to} closes a loop of links in use"
                 ));
             }
         }
@@ -109,7 +109,7 @@ impl World {
 /// it.
 fn comes_back(laid: &Laid, first: usize, first_port: RowUuid, place: Place, way: &mut Vec<usize>) -> bool {
     let (machine, _) = place;
-    let before = *way.last().expect("a way has a beginning");
+    let before = *way.last().expect("a path is not empty");
     if machine == first {
         // Returning through the same port is not a loop.
         let port = laid

@@ -55,7 +55,7 @@ impl Orders {
     pub fn acts(&mut self, generation: u64, action: &Action, now: Time) -> Result<(), String> {
         let Some(leadership) = self.leaderships.get_mut(&generation) else { return Ok(()) };
         if leadership.has_ended {
-            return Err(format!("a leader that stepped down says {action:?}"));
+            return Err(format!("a leader that stepped down emitted {action:?}"));
         }
         if let Action::Disconnect { host } | Action::Connect { host, .. } = action {
             // Closing the session ends the wait. The next claim fences off requests still in flight.

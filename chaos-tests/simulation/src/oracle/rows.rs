@@ -88,7 +88,9 @@ pub fn explain(
     match added.first() {
         Some(fact) => {
             let name = &endpoints.first();
-            Err(format!("{name:?} has {fact:?} behind fence {fence}, and no target up to it says so"))
+            Err(format!(
+                "{name:?} has {fact:?} behind fence {fence}, which no target up to that fence contains"
+            ))
         }
         None => Ok(()),
     }

@@ -233,7 +233,7 @@ impl World {
             .collect();
         for id in its {
             if let Some(proposer) = self.consensus.unanswered.remove(&id) {
-                self.answer(proposer, Answer::Unknown("the replica leads no longer"));
+                self.answer(proposer, Answer::Unknown("the replica is no longer the leader"));
             }
         }
     }

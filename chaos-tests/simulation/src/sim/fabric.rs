@@ -256,7 +256,7 @@ impl World {
             let next = self.rng.network.pick(&up);
             if next != known {
                 changed.insert(bond.0);
-                self.tally.count("bonds turned");
+                self.tally.count("bond switchovers");
                 match next {
                     Some(next) => self.fabric.active.insert(bond, next),
                     None => self.fabric.active.remove(&bond),

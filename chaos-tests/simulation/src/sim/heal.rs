@@ -37,7 +37,7 @@ struct Rest {
 
 impl World {
     pub fn heal(&mut self) {
-        self.trace.note(self.now, format_args!("everything is mended"));
+        self.trace.note(self.now, format_args!("all faults are repaired"));
         self.healing = Some(Healing { since: self.now, rests: None, done_at: None, sound: None });
         self.repair_all();
         self.later(EXAMINED_EACH, SimEvent::Examines);

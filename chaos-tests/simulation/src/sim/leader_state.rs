@@ -229,7 +229,7 @@ impl World {
         leading.reconciler.handle(Event::Deposed, now);
         let is_silent =
             leading.reconciler.poll_action().is_none() && leading.reconciler.poll_deadline().is_none();
-        let verdict = if is_silent { Ok(()) } else { Err("a deposed reconciler goes on".into()) };
+        let verdict = if is_silent { Ok(()) } else { Err("a deposed reconciler keeps running".into()) };
         self.judge("orders", verdict);
         self.end_leadership(replica);
         self.rest(replica);

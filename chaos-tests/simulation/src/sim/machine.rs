@@ -169,7 +169,7 @@ impl World {
     fn claim(&mut self, machine: usize, root: RowUuid, stamp: Stamp) -> ClaimOutcome {
         let it = &mut self.machines[machine].db;
         if it.rows.root != root {
-            return ClaimOutcome::Unknown("its database is another one than was seen".into());
+            return ClaimOutcome::Unknown("the database was replaced since it was read".into());
         }
         if self.broken == Some(Breakage::GuardIgnored) {
             it.edit(|rows| rows.fence = StoredFence::Present(stamp.fence));

@@ -164,7 +164,7 @@ impl World {
 
 /// The network that bonds are on.
 fn bond() -> TransportName {
-    "xapi9".parse().expect("that is a name")
+    "xapi9".parse().expect("the name is valid")
 }
 
 /// Moves a host's address to another network's PIF; XAPI recreates the tunnels there. Returns whether `from`

@@ -328,7 +328,7 @@ impl World {
 }
 
 pub fn name(text: &str) -> Name {
-    text.parse().expect("the harness's names are names")
+    text.parse().expect("generated names are valid")
 }
 
 fn create(rng: &mut Rng, name: Name, pools: &[Name]) -> Operation {

@@ -261,7 +261,7 @@ impl World {
         let is_equal = if ours == truth {
             Ok(())
         } else {
-            Err(format!("the snapshot at {index} is not the state there"))
+            Err(format!("the snapshot at {index} differs from the state at that index"))
         };
         self.judge("digests", is_equal);
     }
@@ -292,7 +292,8 @@ impl World {
             let stored = encode_command(&self.consensus.entries[place].command);
             let is_read =
                 decode_command(&stored).is_ok_and(|read| read == self.consensus.entries[place].command);
-            let verdict = if is_read { Ok(()) } else { Err(format!("entry {place} is read as another one")) };
+            let verdict =
+                if is_read { Ok(()) } else { Err(format!("entry {place} decodes to a different entry")) };
             self.judge("digests", verdict);
             self.apply_next(replica);
         }
@@ -327,7 +328,7 @@ impl World {
         }
         it.leads = None;
         let incarnation = it.incarnation;
-        self.trace.note(self.now, format_args!("c{} leads term {term} no longer", replica + 1));
+        self.trace.note(self.now, format_args!("c{} no longer leads term {term}", replica + 1));
         self.drop_unanswered(replica);
         let LeaderState::Leading(leading) = &self.replicas[replica].leader_state else { return };
         let generation = leading.generation;

@@ -127,7 +127,7 @@ impl World {
             session.failures = 0;
             session.is_show_due = true;
             session.was_shown = false;
-            self.tally.count("sessions made");
+            self.tally.count("sessions opened");
             return self.later(delay, SimEvent::Show(id));
         }
         session.failures = (session.failures + 1).min(6);
@@ -158,7 +158,7 @@ impl World {
         let incarnation = self.replicas[replica].incarnation;
         let span = at.since(self.now);
         if !self.twice.is_empty() && self.rng.network.chance(30) {
-            self.tally.count("events told twice");
+            self.tally.count("events delivered twice");
             self.send(span, replica, incarnation, Message::Notify { generation, event: event.clone() });
         }
         self.send(span, replica, incarnation, Message::Notify { generation, event });

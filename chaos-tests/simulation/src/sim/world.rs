@@ -113,7 +113,7 @@ pub enum SimEvent {
 
 /// The transport of all tunnels in every pool.
 pub fn transport() -> TransportName {
-    "lan".parse().expect("that is a transport's name")
+    "lan".parse().expect("the transport name is valid")
 }
 
 impl World {
@@ -207,7 +207,7 @@ impl World {
         let machines: Vec<(usize, &Machine)> = self.machines.iter().enumerate().skip(first).collect();
         let side = XapiSide::new(label.clone(), uuid, &machines);
         let access = XapiAccess {
-            addresses: ["10.0.0.1".parse().expect("that is the address of a XAPI")].into(),
+            addresses: ["10.0.0.1".parse().expect("the XAPI address is valid")].into(),
             user: "root".into(),
             password: SealedSecret { key: "1".into(), sealed: "00".into() },
             trust: XapiTrust::Fingerprints(BTreeSet::new()),
@@ -232,12 +232,13 @@ impl World {
     pub fn run(&mut self) {
         while !self.is_over {
             let Some((at, what)) = self.queue.take() else {
-                return self.judge("convergence", Err("nothing happens any more".into()));
+                return self.judge("convergence", Err("the event queue is empty".into()));
             };
             self.now = self.now.max(at);
             self.events += 1;
             if self.events > MOST_EVENTS {
-                return self.judge("convergence", Err(format!("{MOST_EVENTS} events, and no end")));
+                return self
+                    .judge("convergence", Err(format!("the run did not end within {MOST_EVENTS} events")));
             }
             self.dispatch(what);
         }

@@ -327,7 +327,7 @@ fn bond(site: &mut Site) -> Result<()> {
         })?;
     }
     let found = site.lab.asterctl(&["check", "pools"])?.stdout;
-    assert!(!found.contains("has moved them"), "{found}");
+    assert!(!found.contains("moved the tunnels"), "{found}");
     Ok(())
 }
 

@@ -30,38 +30,39 @@ pub struct PoolDifference {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Obstacle {
     #[error(
-        "the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not this cluster's. If nobody uses that \
-         controller, run `{}`",
+        "the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not \
+         this cluster's. If that controller is no longer used, run `{}`",
         UNINSTALL_AUTHORITY
     )]
     OtherAuthority,
     #[error(
-        "another SDN controller replaces this cluster's CA in the pool again and again, and it is left there for a day. Turn off \
-         `override-certs` of Xen Orchestra's plugin sdn-controller, or give the plugin a certificate of this cluster (`asterctl pki issue \
-         --orchestra`); then run `{}`",
+        "another SDN controller keeps replacing this cluster's CA in the pool, so Asterism stops \
+         reinstalling it for a day. Turn off `override-certs` of Xen Orchestra's plugin sdn-controller, or \
+         give the plugin a certificate of this cluster (`asterctl pki issue --orchestra`); then run `{}`",
         UNINSTALL_AUTHORITY
     )]
     Contested,
     #[error(
-        "the pool does not trust this cluster's CA, but the one that was there before, or that another SDN controller put in its place, \
-         and {} (HOST_OFFLINE): XAPI replaces it only while all hosts are live. Start it, or take it out of the pool with `xe host-forget`",
+        "the pool trusts an earlier CA or that of another SDN controller, and {} (HOST_OFFLINE). XAPI can \
+         install this cluster's CA only while all hosts are live. Start the host, or remove it with `xe \
+         host-forget`",
         hosts_are_down(.down)
     )]
     AuthorityKept { down: Vec<XapiUuid> },
     #[error(
-        "the pool's hosts dial an SDN controller at {address} ({protocol}) instead of listening: forget it with \
-         `xe sdn-controller-forget`"
+        "the pool's hosts connect to an SDN controller at {address} ({protocol}) instead of listening: \
+         forget it with `xe sdn-controller-forget`"
     )]
     OtherController { protocol: String, address: String },
     #[error(
-        "the pool installs this cluster's CA on all of its hosts or on none, and {} (HOST_OFFLINE): until then no host listens to the \
-         cluster. Start it, or take it out of the pool with `xe host-forget`",
+        "this cluster's CA cannot be installed while {} (HOST_OFFLINE), so no host accepts connections from \
+         the cluster. Start the host, or remove it with `xe host-forget`",
         hosts_are_down(.down)
     )]
     NotInstalled { down: Vec<XapiUuid> },
     #[error(
-        "{} may lack this cluster's CA, which the pool copies only while all of its hosts are live, and {} (HOST_OFFLINE): start it, or \
-         take it out of the pool with `xe host-forget`",
+        "{} may lack this cluster's CA, which the pool cannot copy while {} (HOST_OFFLINE). Start the host, \
+         or remove it with `xe host-forget`",
         hosts(.silent),
         hosts_are_down(.down)
     )]
@@ -69,12 +70,13 @@ pub enum Obstacle {
     #[error("network {network}: another network of the pool has bridge {bridge}")]
     BridgeTaken { network: String, bridge: String },
     #[error(
-        "network {network}: the pool's network of that name has bridge {found}, and not {bridge}: once no VM has an interface on it, \
-         `xe network-destroy` has it made anew"
+        "network {network}: the pool's network has bridge {found} instead of {bridge}. Remove its VM \
+         interfaces and run `xe network-destroy`; Asterism then recreates it"
     )]
     OtherBridge { network: String, bridge: String, found: String },
     #[error(
-        "network {network}: the pool's network {uuid}, which was adopted, is gone; see `asterctl network delete`"
+        "network {network}: the adopted network {uuid} no longer exists in the pool; see `asterctl network \
+         delete`"
     )]
     AdoptedGone { network: String, uuid: XapiUuid },
     #[error("network {network}: two networks of the pool carry its key; destroy the one without VMs")]
@@ -88,8 +90,9 @@ pub enum Obstacle {
     #[error("network {network} is deleted, and stays in the pool while {by}")]
     Protected { network: String, by: PoolProtection },
     #[error(
-        "network {network}: {hosts} of {all} hosts carry its tunnels over {to}, where the pool has moved them from {from}, as when NICs \
-         are bonded. Nothing is broken; once all hosts have {to}, `asterctl network update {network} --pool {attachment}` makes it permanent"
+        "network {network}: the pool moved the tunnels of {hosts} of {all} hosts from {from} to {to}, for \
+         example because NICs were bonded. Traffic is not affected. When all hosts have {to}, run `asterctl \
+         network update {network} --pool {attachment}`"
     )]
     Moved {
         network: String,
@@ -100,7 +103,8 @@ pub enum Obstacle {
         attachment: String,
     },
     #[error(
-        "network {network}: its tunnel on host {host} is of another kind, or over another transport, and stays so while {by}"
+        "network {network}: its tunnel on host {host} has the wrong protocol or transport, and cannot be \
+         replaced while {by}"
     )]
     NotReplaced { network: String, host: XapiUuid, by: PoolProtection },
 }

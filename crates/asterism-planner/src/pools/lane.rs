@@ -308,13 +308,13 @@ impl PoolLane {
     pub(crate) fn deadlines(&self) -> impl Iterator<Item = (Tick, &'static str)> {
         let calls = self.calls.values().filter_map(|progress| match progress.state {
             CallState::Due => None,
-            CallState::UnderWay { deadline, .. } => Some((deadline, "answer to a call of a pool")),
-            CallState::Looking { until, .. } => Some((until, "picture of what a pool did")),
+            CallState::UnderWay { deadline, .. } => Some((deadline, "answer to a XAPI call")),
+            CallState::Looking { until, .. } => Some((until, "pool update after a XAPI call")),
             CallState::Pausing { until, .. } => Some((until, "pause after a pool's refusal")),
         });
         let report = self.reported_until.map(|until| (until, "answer to a pool's inventory"));
         let trust = self.trust_reported_until.map(|until| (until, "answer to a report of a pool's trust"));
-        calls.chain(report).chain(trust).chain(self.look_at.map(|at| (at, "look at a pool")))
+        calls.chain(report).chain(trust).chain(self.look_at.map(|at| (at, "next pool check")))
     }
 }
 
@@ -359,7 +359,7 @@ impl Progress {
     fn miss(&mut self, call: &PoolCall, settings: &Settings, now: Tick) {
         if self.unshown > 0 {
             self.failures = self.unshown - 1;
-            let why = format!("the pool says that this is done, and does not show it: {call}");
+            let why = format!("the pool reported success, but its records do not show the change: {call}");
             self.fail(why, false, settings, now);
         } else {
             self.state = CallState::Due;

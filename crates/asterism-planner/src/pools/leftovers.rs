@@ -151,7 +151,8 @@ impl UnservedVms {
                 format!("`asterctl network update {network} --pool {pool}:{transport}` connects them")
             }
             Why::Deleted if self.has_snapshots => {
-                "move these interfaces to another network, or delete them; those of a snapshot go with it"
+                "move these interfaces to another network, or delete them; for those of a snapshot, delete \
+                 the snapshot"
                     .to_owned()
             }
             Why::Deleted => "move these interfaces to another network, or delete them".to_owned(),

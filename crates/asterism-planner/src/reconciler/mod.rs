@@ -226,7 +226,7 @@ impl Reconciler {
                 }
                 lane.access = access.clone();
                 self.outbox.push(Action::Disconnect { host: host.id });
-                self.lose_session(host.id, "it has another address or certificate".into(), now);
+                self.lose_session(host.id, "its address or certificate changed".into(), now);
             } else {
                 self.lanes.insert(host.id, Lane::new(access.clone(), now));
             }

@@ -35,7 +35,7 @@ impl Phase {
             Self::Unclaimed { not_before } => Some((*not_before, "pause before a claim")),
             Self::Claiming { deadline, .. } => Some((*deadline, "answer to a claim")),
             Self::InFlight { deadline, .. } => Some((*deadline, "answer to a transaction")),
-            Self::Looking { deadline, .. } => Some((*deadline, "picture of what was applied")),
+            Self::Looking { deadline, .. } => Some((*deadline, "host update after a transaction")),
             Self::BackingOff { until, .. } => Some((*until, "pause after a refusal")),
         }
     }

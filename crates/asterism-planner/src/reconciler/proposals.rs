@@ -177,7 +177,7 @@ impl Proposals {
             Reported::Proposed { deadline } => (*deadline, "answer to a report of a host"),
             Reported::Pausing { until } => (*until, "pause before a proposal"),
         });
-        let question = self.question.as_ref().map(|it| (it.deadline, "answer to whether we still lead"));
+        let question = self.question.as_ref().map(|it| (it.deadline, "leadership confirmation"));
         topology.into_iter().chain(reports).chain(question)
     }
 }

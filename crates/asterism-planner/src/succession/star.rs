@@ -62,7 +62,7 @@ impl Succession<'_> {
         match tunnel_states.is_cut_off(center, self.host(standby?)?) {
             Ok(true) => Some(Failure {
                 cause: Cause::CutOff,
-                evidence: Some("its paths to the root are down, but not its standby's".into()),
+                evidence: Some("its paths to the root are down, while its standby's are not".into()),
             }),
             Ok(false) => None,
             Err(at) => {

@@ -52,7 +52,8 @@ impl Inspector<'_> {
                     self.report(Severity::Degraded, Kind::NotEncrypting, place, text);
                 }
                 LeftOut::NoAddress(transport) => {
-                    let remedy = format!("give it an address on {transport}: it joins the network by itself");
+                    let remedy =
+                        format!("give it an address on {transport}: it joins the network automatically");
                     self.report_with(Severity::Note, Kind::LeftOut, place, text, remedy);
                 }
             }

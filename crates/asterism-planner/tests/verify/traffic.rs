@@ -131,7 +131,7 @@ fn a_host_without_an_address_on_the_transport_is_left_out() {
     let view = View { evidence: &evidence, timeouts: &timeouts, now: Tick(0), lanes: &[], findings: &[] };
     let found = verify(&state, view, None);
     let note = found.problems.last().unwrap();
-    expect!["Note LeftOut: network n: x1/b is left out: it has no address on xenbr1; give it an address on xenbr1: it joins the network by itself"]
+    expect!["Note LeftOut: network n: x1/b is left out: it has no address on xenbr1; give it an address on xenbr1: it joins the network automatically"]
         .assert_eq(&format!("{:?} {:?}: {}; {}", note.severity, note.kind, note.text, note.remedy));
 }
 

@@ -413,7 +413,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
     }
     let is_moved = |xapi: &v1::XapiPool| {
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
-        waits.into_iter().any(|text| text.contains("2 of 2 hosts carry its tunnels over"))
+        waits.into_iter().any(|text| text.contains("moved the tunnels of 2 of 2 hosts from"))
     };
     replica.pool_where("xcp", "the move is told", is_moved).await;
     until("all hosts have the network on the bond", is_whole).await;

@@ -55,7 +55,7 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
     override_certificates(&pool, &theirs);
     let is_told = |xapi: &v1::XapiPool| {
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
-        waits.into_iter().any(|text| text.contains("again and again") && text.contains("override-certs"))
+        waits.into_iter().any(|text| text.contains("keeps replacing") && text.contains("override-certs"))
     };
     replica.pool_where("xcp", "the way out is told", is_told).await;
     assert_ne!(trusted(&pool), Some(ours));

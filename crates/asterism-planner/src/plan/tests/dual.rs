@@ -94,7 +94,7 @@ fn a_center_that_lives_and_has_lost_the_root_is_followed_by_a_standby_that_has_n
         2000,
         expect![[r#"
             n1 vni=1 p1=h1+h2 (first) p2=h5+h6 (cut off) p3=h7+h8 (first) center=p1 (first)
-              p2: its paths to the root are down, but not its standby's
+              p2: its paths to the root are down, while its standby's are not
         "#]],
     );
 }

@@ -130,7 +130,7 @@ fn a_host_that_is_not_live_is_called_for_nothing() {
     story.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().is_live = false;
     story.check(expect![[r#"
         create network n with bridge ast1
-        ! the pool installs this cluster's CA on all of its hosts or on none, and host 00000000-0000-0000-0000-000000000001 is down (HOST_OFFLINE): until then no host listens to the cluster. Start it, or take it out of the pool with `xe host-forget`
+        ! this cluster's CA cannot be installed while host 00000000-0000-0000-0000-000000000001 is down (HOST_OFFLINE), so no host accepts connections from the cluster. Start the host, or remove it with `xe host-forget`
         3 calls in all
     "#]]);
 }
@@ -221,7 +221,7 @@ fn as_many_vms_are_named_as_fit_in_a_sentence() {
     expect![[r#"
         network n is deleted, and 1 VM has an interface on it: move these interfaces to another network, or delete them
         network n is deleted, and 3 VMs have interfaces on it: move these interfaces to another network, or delete them
-        network n is deleted, and VM web, snapshot nightly have interfaces on it: move these interfaces to another network, or delete them; those of a snapshot go with it
+        network n is deleted, and VM web, snapshot nightly have interfaces on it: move these interfaces to another network, or delete them; for those of a snapshot, delete the snapshot
         network n is deleted, and VM a, VM b, VM c, VM d, VM e and 3 more have interfaces on it: move these interfaces to another network, or delete them
     "#]].assert_eq(&all.concat());
 }
@@ -307,8 +307,8 @@ fn obstacles_are_reported() {
     shows.hosts.get_mut(&XapiUuid(2)).unwrap().transports.clear();
     story.check(expect![[r#"
         create network m with bridge ast2
-        ! the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not this cluster's. If nobody uses that controller, run `xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem`
-        ! the pool's hosts dial an SDN controller at 10.9.9.9 (ssl) instead of listening: forget it with `xe sdn-controller-forget`
+        ! the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not this cluster's. If that controller is no longer used, run `xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem`
+        ! the pool's hosts connect to an SDN controller at 10.9.9.9 (ssl) instead of listening: forget it with `xe sdn-controller-forget`
         ! network n: another network of the pool has bridge ast1
         3 calls in all
     "#]]);
@@ -348,7 +348,7 @@ fn tunnels_stay_where_the_pool_has_moved_them() {
     // XAPI has not come to it yet.
     story.move_address(2, "xenbr1", "xapi0", false);
     story.check(expect![[r#"
-        ! network n: 2 of 2 hosts carry its tunnels over xapi0, where the pool has moved them from xenbr1, as when NICs are bonded. Nothing is broken; once all hosts have xapi0, `asterctl network update n --pool x1:xapi0` makes it permanent
+        ! network n: the pool moved the tunnels of 2 of 2 hosts from xenbr1 to xapi0, for example because NICs were bonded. Traffic is not affected. When all hosts have xapi0, run `asterctl network update n --pool x1:xapi0`
         0 calls in all
     "#]]);
 
@@ -361,7 +361,7 @@ fn tunnels_stay_where_the_pool_has_moved_them() {
     story.network().tunnels.remove(&XapiUuid(2));
     story.check(expect![[r#"
         create a tunnel on host 00000000-0000-0000-0000-000000000002
-        ! network n: 2 of 2 hosts carry its tunnels over xapi0, where the pool has moved them from xenbr1, as when NICs are bonded. Nothing is broken; once all hosts have xapi0, `asterctl network update n --pool x1:xapi0,prefer=a` makes it permanent
+        ! network n: the pool moved the tunnels of 2 of 2 hosts from xenbr1 to xapi0, for example because NICs were bonded. Traffic is not affected. When all hosts have xapi0, run `asterctl network update n --pool x1:xapi0`
         2 calls in all
     "#]]);
 }
@@ -382,7 +382,7 @@ fn a_move_is_permanent_once_the_network_has_the_new_transport() {
     let mut story = Story::settled(CARRYING);
     story.state = state(&format!("{bonded}{UNBONDED}"));
     story.check(expect![[r#"
-        ! network n: 2 of 2 hosts carry its tunnels over xenbr1, where the pool has moved them from xapi0, as when NICs are bonded. Nothing is broken; once all hosts have xenbr1, `asterctl network update n --pool x1:xenbr1` makes it permanent
+        ! network n: the pool moved the tunnels of 2 of 2 hosts from xapi0 to xenbr1, for example because NICs were bonded. Traffic is not affected. When all hosts have xenbr1, run `asterctl network update n --pool x1:xenbr1`
         0 calls in all
     "#]]);
 }
@@ -416,7 +416,7 @@ fn tunnels_stay_while_the_pool_is_protected() {
     story.network().tunnels.get_mut(&XapiUuid(1)).unwrap().protocol =
         Some(asterism_model::Encapsulation::Gre);
     story.check(expect![[r#"
-        ! network n: its tunnel on host 00000000-0000-0000-0000-000000000001 is of another kind, or over another transport, and stays so while the redo log is enabled there (REDO_LOG_IS_ENABLED; see `xe pool-disable-redo-log`)
+        ! network n: its tunnel on host 00000000-0000-0000-0000-000000000001 has the wrong protocol or transport, and cannot be replaced while the redo log is enabled there (REDO_LOG_IS_ENABLED; see `xe pool-disable-redo-log`)
         0 calls in all
     "#]]);
 }

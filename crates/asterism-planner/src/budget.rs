@@ -156,8 +156,8 @@ impl Count {
     }
 }
 
-/// What networks of a pool with the same hosts have in common: the transport, and for encrypted networks how
-/// their hosts authenticate.
+/// The key of a pool's networks that span the same hosts: the transport, and for encrypted networks how their
+/// hosts authenticate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Ground<'a> {
     pool: PoolId,
@@ -166,7 +166,7 @@ struct Ground<'a> {
 }
 
 impl<'a> Ground<'a> {
-    /// All grounds that a host belongs to.
+    /// All groups that a host belongs to.
     fn under(host: &'a Host) -> impl Iterator<Item = Self> {
         let encrypting = host.authentication().map(Some);
         host.transports.keys().flat_map(move |transport| {
@@ -176,7 +176,7 @@ impl<'a> Ground<'a> {
     }
 }
 
-/// The number of tunnels that every leaf on one ground has.
+/// The number of tunnels that every leaf of one group has.
 #[derive(Default)]
 struct Leaves {
     /// For hosts with active-backup bonds.
@@ -187,7 +187,7 @@ struct Leaves {
 
 struct Census<'a> {
     members: &'a Participants<'a>,
-    /// The number of hosts on each ground, with and without bonds.
+    /// The number of hosts in each group, with and without bonds.
     sizes: BTreeMap<Ground<'a>, (i64, i64)>,
     leaves: BTreeMap<Ground<'a>, Leaves>,
     /// The additional tunnels of centers and standbys.

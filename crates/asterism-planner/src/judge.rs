@@ -210,7 +210,7 @@ impl Judge<'_> {
         })
     }
 
-    /// Records what a way says about one of its ends.
+    /// Records what a path shows about one of its ends.
     fn record(&mut self, host: HostId, peer: HostId, way: &Way) {
         let of_peer = self.evidence.hosts.get(&peer).filter(|its| its.answers());
         let is_news = match (way, self.evidence.hosts.get(&host).map(|seen| &seen.session)) {

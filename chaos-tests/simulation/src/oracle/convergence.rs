@@ -88,8 +88,7 @@ impl World {
         Ok(())
     }
 
-    /// A leader that has not seen a host since it came back may have something to do there, and on its
-    /// neighbours.
+    /// A leader that has not seen a host since its return may still have to change it and its peers.
     fn one_leads_and_rests(&self) -> Result<(), String> {
         let mut leading = self.replicas.iter().filter_map(|replica| match &replica.leader_state {
             LeaderState::Leading(leading) => Some(leading),
@@ -106,7 +105,7 @@ impl World {
             ));
         }
         let lanes = leader.reconciler.lanes();
-        // A pool that never had a network may not have its hosts listen.
+        // The hosts of a pool that never had a network may not be listening.
         let listens = |host| {
             let host = self.consensus.state().hosts().get(&host);
             host.and_then(|host| self.machine_at(&host.ovsdb)).is_some_and(|machine| self.listens(machine))

@@ -22,8 +22,7 @@ pub struct Judged {
     restored: Vec<bool>,
 }
 
-/// How frames may go from tunnel to tunnel in one network: by machine and interface, the port and the other
-/// end.
+/// The forwarding graph of one network: the port and the other end of each tunnel, by machine and interface.
 type Laid = BTreeMap<usize, Vec<(RowUuid, Place)>>;
 
 impl World {

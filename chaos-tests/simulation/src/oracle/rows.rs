@@ -21,8 +21,8 @@ enum Fact {
         kind: String,
         options: BTreeMap<String, String>,
     },
-    /// Whether a tunnel's port is an uplink. Apart from the tunnel, since a late write may change the port of
-    /// one that somebody has edited meanwhile.
+    /// Whether a tunnel's port is an uplink. A separate fact, since a late write may change the port of a
+    /// tunnel that was edited meanwhile.
     Role {
         network: NetworkId,
         tunnel: String,

@@ -73,7 +73,7 @@ pub enum Proposer {
         operator: usize,
         attempt: u64,
     },
-    /// Looks at the state again, whatever the answer.
+    /// The clock correction, which reads the state again after any answer.
     Timekeeping,
 }
 

@@ -18,7 +18,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// By how much a clock jumps, in milliseconds: a minute to four weeks, forth or back.
+    /// By how much a clock jumps, in milliseconds: a minute to four weeks, in either direction.
     pub fn clock_jump(&self) -> i64 {
         const MINUTE: i64 = 60_000;
         const HOUR: i64 = 60 * MINUTE;

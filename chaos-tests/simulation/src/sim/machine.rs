@@ -68,7 +68,7 @@ impl Machine {
         let id = u32::try_from(number + 1).unwrap_or(u32::MAX);
         let mut db = FakeHost::new(HostId(id));
         db.rows.foreign_names.extend(["xenbr0".to_owned(), "eth0".to_owned()]);
-        // Sessions here take their own pictures, and lag by themselves.
+        // Simulated sessions take their own pictures, each with its own lag.
         db.lag = 0;
         Self {
             label,

@@ -319,7 +319,7 @@ impl World {
         }
     }
 
-    /// The replica hears of a later term.
+    /// The replica learns of a later term.
     fn notice_deposition(&mut self, replica: usize, term: u64) {
         let it = &mut self.replicas[replica];
         it.knows_term = it.knows_term.max(term + 1);

@@ -1,4 +1,4 @@
-//! One host's death in the largest network: from the evidence to the diffs of all who are affected.
+//! Measures a host failure in the largest network, from the evidence to the diffs of all affected hosts.
 
 use std::collections::BTreeSet;
 
@@ -63,7 +63,7 @@ pub fn report(resilience: Resilience) {
     );
 }
 
-/// Who has other peers than before.
+/// The hosts whose peers changed.
 fn affected(before: &NetworkState, after: &NetworkState, networks: &BTreeSet<NetworkId>) -> Vec<HostId> {
     let (earlier, later) = (Targets::of(before), Targets::of(after));
     let differs = |host: &&asterism_model::Host| {

@@ -18,7 +18,7 @@ use asterism_testkit::host::FakeHost;
 
 use crate::{ms, setup};
 
-/// Nothing that is due later than this is waited for.
+/// The benchmark ignores deadlines later than this.
 const HORIZON: Duration = Duration::from_secs(20);
 
 pub fn report(sizes: &[(usize, usize)], resilience: Resilience) {
@@ -99,7 +99,7 @@ impl Play {
         }
     }
 
-    /// Its session ends, and all who have a tunnel to it see that one down.
+    /// The host's session ends, and its peers report their tunnels to it as down.
     fn kill(&mut self, dead: HostId) {
         self.dead = Some(dead);
         self.mail.push_back(Event::SessionLost { host: dead, why: "no answer".into() });
@@ -177,7 +177,7 @@ impl Play {
         self.hosts.get_mut(&host).expect("the state's hosts are all there")
     }
 
-    /// As a session does: what is as it was is one with what was shown before.
+    /// Share unchanged rows with the previous picture, as a session does.
     fn show(&mut self, host: HostId) {
         if self.dead != Some(host) {
             let mut picture = with_bfd(&self.hosts[&host].rows, self.dead);
@@ -200,7 +200,7 @@ fn hosts_at_target(state: &NetworkState) -> BTreeMap<HostId, FakeHost> {
         it.claim(fence);
         let all: HostDiff = diff(&targets.host(*host), &it.rows).diff;
         it.transact(Fence { revision: 2, ..fence }, &all);
-        // What it showed before is of no use here, and heavy.
+        // The history of pictures is large and not needed here.
         it.earlier.clear();
         (*host, it)
     };

@@ -1,11 +1,11 @@
-//! How planning grows with networks and hosts, what one host's death costs, and what the state weighs.
+//! How planning grows with networks and hosts, what one host's death costs, and how large the state is.
 //!
-//! Prints tables; medians over several runs, the machine's other work among them. Judges nothing: what is too
-//! slow is for the reader to say. Every network spans all 16 pools, which is the worst case.
+//! Prints tables of medians over several runs, and asserts nothing. Every network spans all 16 pools, which
+//! is the worst case.
 //!
-//! `-- leader dual` has one table alone: words name the tables and the resiliences that are wanted.
+//! Arguments select tables and resiliences: `-- leader dual` prints one table.
 
-// What a benchmark finds is its output.
+// A benchmark prints its results.
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
 mod death;
@@ -27,7 +27,7 @@ fn main() {
         of_them.peek().is_none() || of_them.any(|word| word == name)
     };
     let has_table = |name: &str| is_wanted(name, &["memory", "plans", "death", "leader", "vms"]);
-    // First, while the process has nothing that was freed before.
+    // Runs first, before the allocator has freed memory to reuse.
     if has_table("memory") {
         memory::report();
     }
@@ -49,7 +49,7 @@ fn main() {
     }
 }
 
-/// The median of some runs, and what the last of them gave.
+/// The median time of several runs, and the result of the last.
 fn median<T>(runs: usize, mut run: impl FnMut() -> T) -> (Duration, T) {
     let mut times = Vec::new();
     loop {
@@ -63,7 +63,7 @@ fn median<T>(runs: usize, mut run: impl FnMut() -> T) -> (Duration, T) {
     }
 }
 
-/// Enough runs for a median, few enough for an end.
+/// Enough runs for a median within a reasonable time.
 fn runs(networks: usize) -> usize {
     match networks {
         0..=10 => 15,

@@ -1,4 +1,4 @@
-//! What the replicated state weighs, stored and in memory.
+//! Measures the size of the replicated state, stored and in memory.
 
 use asterism_model::{NetworkState, Resilience, decode_state, encode_state};
 use asterism_planner::{HealthTimeouts, plan};
@@ -8,8 +8,7 @@ use crate::setup;
 const NETWORKS: usize = 1000;
 const HOSTS: usize = 512;
 
-/// The resident size is that of so many copies: what the allocator had left over from before fills up with
-/// the first.
+/// The resident size is measured over this many copies, since the first ones reuse freed memory.
 const COPIES: usize = 16;
 
 pub fn report() {

@@ -1,4 +1,4 @@
-//! The whole way for all hosts: choices from nothing, all targets, all diffs against empty hosts.
+//! Measures planning from scratch: all choices, all targets, and all diffs against empty hosts.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ fn derive(state: &NetworkState) -> usize {
     state.hosts().keys().map(|host| targets.host(*host).bridges.len()).sum()
 }
 
-/// One host after the other, as the reconciler does: all targets at once would not be held anywhere.
+/// One host at a time, like the reconciler, which never holds all targets at once.
 fn derive_and_compare(state: &NetworkState) -> usize {
     let targets = Targets::of(state);
     let empty = host::empty();

@@ -90,7 +90,7 @@ pub fn all_able(state: &NetworkState) -> Evidence {
     Evidence { hosts: hosts.collect(), ..Evidence::default() }
 }
 
-/// The host in the middle of the most stars.
+/// The host that is the center of the most stars.
 pub fn busiest(state: &NetworkState) -> HostId {
     let mut stars: BTreeMap<HostId, usize> = BTreeMap::new();
     for star in state.topologies().values().flat_map(|topology| topology.stars.values()) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{Host, HostId, PoolId, Shape};
 
-/// The middle of a star, or of a star of stars.
+/// The centers of a star, or of a star of stars.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Middle {
     pub root: HostId,
@@ -13,17 +13,17 @@ pub(super) struct Middle {
     pub centers: BTreeMap<PoolId, HostId>,
 }
 
-/// Why there is no middle.
+/// Why no centers were found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Stars {
     /// There are no hosts.
     Empty,
-    /// These links form none.
+    /// These links do not form a star.
     None(Vec<(HostId, HostId)>),
 }
 
-/// The middle of what joins these hosts. `tunnels` are ends: from a host to a peer; a link needs both, and
-/// one end alone carries nothing. Where several hosts would do, it is the preferred one, else the first.
+/// Finds the centers of these hosts. `tunnels` are tunnel ends, from a host to a peer; a link needs both
+/// ends. If several hosts qualify, the preferred one is chosen, else the first.
 pub(super) fn middle(
     hosts: &[&Host],
     tunnels: &BTreeSet<(HostId, HostId)>,

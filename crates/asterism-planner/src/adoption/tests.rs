@@ -103,7 +103,7 @@ impl Place {
             ports,
         };
         ObservedHost {
-            // The row's number is the network's, by which what is handed back is known again.
+            // The row has the network's number, which identifies it after a release.
             pool_bridges: BTreeMap::from([(RowUuid(UUID + u128::from(host.pool.0)), bridge)]),
             ..empty()
         }

@@ -78,8 +78,8 @@ fn hosts_with_certificates_get_their_peers_names() {
     let certified = |name: &str| Protection::Certified(name.parse().unwrap());
     assert_eq!(protection(1), [(3, certified("hv-c"))]);
     assert_eq!(protection(3), [(1, certified("hv-a"))]);
-    // It has no certificate, and is alone in the network whose hosts have keys: others take none beside their
-    // certificates.
+    // The host has no certificate. It is alone in the network with pre-shared keys, since hosts with
+    // certificates accept no such keys.
     assert_eq!(protection(2), []);
     let obstacles = [1, 2].map(|network| {
         let network = &world.networks()[&NetworkId(network)];
@@ -201,7 +201,7 @@ fn libreswans_hosts_turn_their_keys_a_pair_at_a_time() {
     };
     world.deliver_all();
     assert_eq!(turned(&world), [[true; 2], [false; 2], [false; 2]]);
-    // While they have not met, nobody else begins.
+    // No other pair starts until these two have reconnected.
     world.set_link_cut(HostId(1), HostId(2), true);
     watch(&mut world, 30);
     assert_eq!(turned(&world), [[true; 2], [false; 2], [false; 2]]);
@@ -210,7 +210,7 @@ fn libreswans_hosts_turn_their_keys_a_pair_at_a_time() {
     assert_eq!(turned(&world), [[true; 2], [false; 2], [false; 2]]);
     watch(&mut world, 2);
     assert_eq!(turned(&world), [[true; 2], [true; 2], [false; 2]]);
-    // These are never seen apart.
+    // These two are never seen disconnected.
     watch(&mut world, 18);
     assert_eq!(turned(&world), [[true; 2], [true; 2], [false; 2]]);
     watch(&mut world, 3);
@@ -236,8 +236,7 @@ fn a_way_that_others_have_encrypted_gets_no_second_secret() {
     world.check_healed();
 }
 
-/// What becomes of the carriers between h1 and h2, and between h1 and h3, second by second: a line where that
-/// changes.
+/// The state of the carriers from h1 to h2 and h3, checked every second; one line per change.
 fn watch(world: &mut World, seconds: u64) -> Vec<String> {
     let mut story = Vec::new();
     for second in 1..=seconds {
@@ -268,7 +267,7 @@ fn the_carriers_of_a_dead_path_are_recreated() {
             "333 s: h1 [2, 3], h2 [3], h3 [1, 2]",
         ]
     );
-    // They have met.
+    // The hosts have reconnected.
     world.set_link_cut(HostId(1), HostId(2), false);
     world.deliver_all();
     assert_eq!(watch(&mut world, 300).len(), 1);
@@ -281,7 +280,7 @@ fn a_way_that_was_not_needed_for_a_while_is_not_taken_for_a_silent_one() {
     world.set_link_cut(HostId(1), HostId(2), true);
     world.deliver_all();
     assert_eq!(watch(&mut world, 60).len(), 1);
-    // Its tunnels go, and come back when the old silence would have lasted too long.
+    // The tunnels are removed, and return after the old outage would have timed out.
     world.operate("update n resilience=single encrypted=no");
     assert_eq!(watch(&mut world, 20).last().unwrap(), "1 s: h1 [], h2 [], h3 []");
     world.operate("update n encrypted=yes");

@@ -36,14 +36,14 @@ impl Differ<'_> {
         }
     }
 
-    /// Whether the host has not all of its tunnels yet.
+    /// Whether the host still lacks some of its tunnels.
     fn is_waiting(&self, bridge: &ObservedBridge, target: &TargetBridge) -> bool {
         let Some(adoption) = &target.adoption else { return false };
         let shown: usize = bridge.ports.values().map(|port| port.interfaces.len()).sum();
         shown < adoption.tunnels.len()
     }
 
-    /// A bridge that the target wants and that is not there as ours: marked, with what it needs, in one step.
+    /// Marks a wanted bridge that is not ours yet, and adds what it lacks, in one step.
     pub(super) fn claim_bridge(&mut self, target: &TargetBridge) {
         let Some(adoption) = &target.adoption else { return };
         let mut bridges = self.observed.pool_bridges.iter();
@@ -82,7 +82,7 @@ impl Differ<'_> {
         self.claim_ports(*uuid, &bridge, target);
     }
 
-    /// Compares ports, those that the plugin has for us taken over first.
+    /// Takes over the plugin's matching ports, then compares all ports.
     fn claim_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let mut rest = target.clone();
         for (name, port) in &target.ports {

@@ -26,7 +26,7 @@ impl<'a> Matches<'a> {
         let ours = || bridge.ports.iter().filter(|(_, port)| port.network == Some(target.network));
         let mut pairs: BTreeMap<RowUuid, &'a TargetPort> = BTreeMap::new();
 
-        // Most members first; of as many, the one with the member that is preferred.
+        // Most members first; on a tie, the port with the preferred member.
         let shared = |port: &ObservedPort| {
             let is_member = |name: &String| port.interfaces.values().any(|it| it.name == *name);
             let mut found = uplink?.tunnels.iter().enumerate().filter(|(_, tunnel)| is_member(&tunnel.name));

@@ -1,4 +1,4 @@
-//! Every rule of judging, with evidence written in a few words.
+//! Tests each rule for judging hosts.
 
 use expect_test::{Expect, expect};
 
@@ -152,7 +152,8 @@ fn a_host_without_tunnel_reports_is_dead_after_the_silence_timeout() {
 
 #[test]
 fn a_new_leader_gives_itself_the_time_to_reach_everybody() {
-    // h2 is the first to be reached, and its transport is broken: it says what a dead center's leaf would.
+    // h2 is the first to be reached, and its transport is broken: its report looks like that of a dead
+    // center's leaf.
     let beginning = "
         h1 awaited 0
         h2 up 40: h1 down 40
@@ -206,7 +207,7 @@ fn a_center_whose_transport_is_cut_is_dead_and_its_leaves_are_excused() {
     );
 }
 
-/// When h1 is given up, whose transport was cut at that many milliseconds.
+/// The time at which h1 is judged dead, if its transport is cut at that many milliseconds.
 fn cut_at(at: u64, before: impl Fn(&mut BTreeMap<HostId, HostEvidence>)) -> Option<Tick> {
     let mut evidence = evidence(&format!(
         "h1 up 0: h2 down {at}, h3 down {at}
@@ -371,7 +372,7 @@ fn a_leaf_that_alone_lost_the_center_is_the_one_in_doubt() {
 
 #[test]
 fn a_peer_that_is_dead_itself_is_no_witness() {
-    // h3 is dead: that h1 lost it is no word on h1.
+    // h3 is dead, so the lost tunnel is no evidence against h1.
     let dead_leaf = "
         h1 up 0: h3 down 4300
         h3 lost 4000: h1 up 100";

@@ -46,7 +46,7 @@ fn check_ports(ledger: &Ledger, host: u32, ports: &[&[u32]], wants: &[(u32, Want
 
 #[test]
 fn a_center_that_moves_takes_its_leaves_over_at_once() {
-    // 2 takes over from 1; 3 still points to 1 and is told later.
+    // 2 takes over from 1; 3 still points to 1 and is changed later.
     let ledger = ledger(&[(1, &[2, 3]), (2, &[1]), (3, &[1])]);
     check(&ledger, 2, &[(1, Want::Keep), (3, Want::Link)], &[]);
     check(&ledger, 3, &[(2, Want::Link)], &[]);
@@ -86,7 +86,7 @@ fn an_unknown_host_may_be_linked_to_every_host_with_a_port_to_it() {
 
 #[test]
 fn two_hosts_of_which_nothing_is_known_may_be_linked_to_one_another() {
-    // 5 is wanted by 3 and 4, whose own ways lead to 8 and 9.
+    // 5 is wanted by 3 and 4, whose own uplinks lead to 8 and 9.
     let ledger = ledger(&[(3, &[8, 5]), (4, &[9, 5]), (5, &[])]);
     check(&ledger, 5, &[(3, Want::Link), (4, Want::Link)], &[4]);
 }
@@ -102,7 +102,7 @@ fn a_working_tunnel_is_never_withheld() {
 
 #[test]
 fn a_port_to_a_dead_host_makes_room_for_a_link_between_living_ones() {
-    // The root 9 and the center 8 died together; 1 and 2 are their heirs, and 1 was a leaf of 8, 2 of 9.
+    // The root 9 and the center 8 died together; 1 and 2 are their successors, and 1 was a leaf of 8, 2 of 9.
     let ledger = ledger(&[(8, &[9, 1]), (9, &[8, 2]), (1, &[8, 2]), (2, &[9])]);
     check(&ledger, 2, &[(9, Want::Spare), (1, Want::Link)], &[9]);
 }
@@ -146,8 +146,8 @@ fn learning_returns_the_affected_networks() {
     assert!(ledger.within(N).may_have(h(1), h(2)));
 }
 
-/// Found by the simulation: 3 has an earlier database again, in which it was center, and 1 does not answer
-/// since it was.
+/// Found by the simulation: 3 is restored to a database in which it was center, and the former center 1 does
+/// not answer.
 #[test]
 fn a_loop_that_no_leader_created_is_opened() {
     let mut ledger = ledger(&[(1, &[2, 3]), (2, &[1, 3]), (3, &[1, 2]), (4, &[3])]);
@@ -201,7 +201,7 @@ fn a_network_at_rest_may_be_given_again_as_it_is() {
 fn the_standby_waits_for_the_old_center_to_turn_its_port() {
     let swapped = [&[1, 2][..], &[3], &[5]];
     check_ports(&dual(|_| {}), 4, &swapped, &keep(&[1, 2, 3, 5]), &[3]);
-    // The old center is not in anyone's way: two of its ports become one.
+    // The old center blocks no tunnel: two of its ports are merged.
     check_ports(&dual(|_| {}), 3, &[&[4, 1, 2], &[5]], &keep(&[1, 2, 4, 5]), &[]);
     let turned = dual(|ledger| {
         ledger.learn(h(3), Certainty::Switch, [&layouts(&[&[4, 1, 2], &[5]])]);

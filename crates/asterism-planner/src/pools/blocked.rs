@@ -9,7 +9,7 @@ pub enum Blocked {
     /// Hosts that don't listen to us yet.
     Silent,
     Host(XapiUuid),
-    /// All hosts, from the network of that name.
+    /// All hosts, in the network of that name.
     Network(String),
 }
 

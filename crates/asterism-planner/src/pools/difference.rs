@@ -26,7 +26,7 @@ pub struct PoolDifference {
     pub obstacles: Vec<Obstacle>,
 }
 
-/// Why something of the target can't be there yet.
+/// Why a part of the target can't be created yet.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Obstacle {
     #[error(
@@ -230,7 +230,7 @@ impl Differ<'_> {
             let network = wanted.label.clone();
             return self.found.obstacles.push(Obstacle::OtherBridge { network, bridge, found });
         }
-        // Those who use the pool know its own network by the label that it has.
+        // Users know the pool's own network by its current label.
         let label = if wanted.adoption.is_some() { &network.label } else { &wanted.label };
         if network.label != *label || network.mtu != i64::from(wanted.mtu) {
             let (network, label, mtu) = (reference.clone(), label.clone(), wanted.mtu);

@@ -1,4 +1,4 @@
-//! One pool's lane: its session, what it shows, and what became of each call.
+//! One pool's lane: its session, its picture, and the progress of each call.
 //!
 //! A failed call blocks no other call. It is retried after its own backoff, or as soon as the conditions for
 //! XAPI's refusal change. A host runs one call at a time, and gets none during the backoff if it did not
@@ -21,11 +21,11 @@ use crate::{Tick, reconciler::Settings};
 
 /// How long to wait for a picture that shows a call's effect before retrying.
 const SHOWN_WITHIN: Duration = Duration::from_secs(5);
-/// The shell gives a call two minutes, a plug's; this fires only if the shell is wedged.
+/// `asterismd` allows a call up to two minutes, for a plug. This deadline applies only if `asterismd` hangs.
 const ANSWER: Duration = Duration::from_secs(150);
 /// This many consecutive failures count as persistent: their backoffs add up to about ten seconds.
 const LASTING: u32 = 3;
-/// How many calls that no single host works for are made at once.
+/// The most concurrent calls that are not bound to a host.
 const TOGETHER: usize = 8;
 
 /// The delay from creating an object to saving the pool's database. Related objects are created in this time.
@@ -52,7 +52,7 @@ pub struct PoolLane {
     calls: BTreeMap<PoolCall, Progress>,
     last_ticket: u64,
     pub obstacles: Vec<Obstacle>,
-    /// An inventory or an extension was proposed, or refused: not again before this.
+    /// An inventory or an extension was proposed or refused; the next one waits until this time.
     pub(crate) reported_until: Option<Tick>,
     /// Since when the pool has shown our CA.
     pub(crate) authority_since: Option<Tick>,
@@ -64,21 +64,21 @@ pub struct PoolLane {
     pub(crate) is_refusal_due: bool,
     /// A trust report was proposed or refused; the next one waits until this time.
     pub(crate) trust_reported_until: Option<Tick>,
-    /// Hosts to which the pool's certificates were copied for our sake, since they last answered.
+    /// Hosts to which we had the pool copy its certificates since they last answered.
     pub(crate) synced: BTreeSet<HostId>,
-    /// When its database is to be written to disk, after something was made.
+    /// When to save the pool's database, after an object was created.
     save_at: Option<Tick>,
     /// When it was written last.
     saved: Option<Tick>,
-    /// When the pool is to be looked at again though nothing comes from it.
+    /// When to compare the pool again without a new picture.
     look_at: Option<Tick>,
 }
 
-/// What became of a call that is asked for.
+/// The progress of a necessary call.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct Progress {
     state: CallState,
-    /// Refusals and silences in a row.
+    /// Consecutive refusals and timeouts.
     failures: u32,
     /// How often the pool reported success without showing the effect.
     unshown: u32,
@@ -93,7 +93,8 @@ enum CallState {
         ticket: u64,
         deadline: Tick,
     },
-    /// Done, as of that picture: a later one shows it. The next one may have been begun before, and lack it.
+    /// The call succeeded after that picture. The next picture may predate the call; later ones show its
+    /// effect.
     Looking {
         picture: u64,
         until: Tick,
@@ -135,12 +136,12 @@ impl PoolLane {
         self.access.is_same_way(access) && (is_up || self.access.trust == access.trust)
     }
 
-    /// Something of its hosts has changed.
+    /// Schedules a comparison after a change of the pool's hosts.
     pub(crate) fn look_by(&mut self, at: Tick) {
         self.look_at = Some(self.look_at.map_or(at, |known| known.min(at)));
     }
 
-    /// What the last failures were, by the host that had to do something; for operators.
+    /// The last failures by host, for operators.
     pub fn troubles(&self) -> impl Iterator<Item = (Option<XapiUuid>, &str)> {
         let failed =
             self.calls.iter().filter_map(|(call, it)| Some((call.host(), it.last_error.as_deref()?)));
@@ -158,7 +159,7 @@ impl PoolLane {
             .collect()
     }
 
-    /// What keeps hosts from their networks, and not for a moment only; for operators.
+    /// The persistent problems that keep hosts from their networks, for operators.
     pub fn problems(&self) -> impl Iterator<Item = String> {
         let obstacles = self.obstacles.iter().filter(|it| it.is_awaited_by_hosts()).map(ToString::to_string);
         let failing = self
@@ -194,7 +195,7 @@ impl PoolLane {
             PoolSession::Up { .. } => self.session = PoolSession::Down { since: now, why },
             PoolSession::Down { why: known, .. } => *known = why,
         }
-        // Nothing is called upon what may be an old picture.
+        // Make no calls based on a possibly outdated picture.
         self.picture = None;
         self.save_at = None;
     }
@@ -280,7 +281,7 @@ impl PoolLane {
         self.look_by(at);
     }
 
-    /// Ends what has waited too long; whether there was any.
+    /// Times out overdue calls. Returns whether there were any.
     pub(crate) fn expire(&mut self, settings: &Settings, now: Tick) -> bool {
         let is_due = |at: &mut Tick| *at <= now;
         let mut any = self.reported_until.take_if(is_due).is_some();
@@ -318,7 +319,7 @@ impl PoolLane {
     }
 }
 
-/// Whether XAPI would refuse for the same reasons, as far as these are no matter of one object.
+/// Whether the pool-wide conditions for XAPI's refusals are unchanged.
 fn has_like_conditions(before: &ObservedPool, now: &ObservedPool) -> bool {
     let hosts = |pool: &ObservedPool| {
         let hosts = pool.hosts.iter().map(|(uuid, host)| (*uuid, host.is_live, host.is_enabled));
@@ -346,7 +347,7 @@ impl Progress {
             CallState::Looking { picture, .. } if shown > picture + 1 && self.unshown == 0 => {
                 (self.state, self.unshown) = (CallState::Due, 1);
             }
-            // A failure is over when its call is asked for no more.
+            // A failure ends when its call is no longer needed.
             CallState::Pausing { .. } if !is_asked => self.last_error = None,
             CallState::Due
             | CallState::UnderWay { .. }

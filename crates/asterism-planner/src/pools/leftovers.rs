@@ -31,15 +31,15 @@ pub struct Leftover<'a> {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RemovalBlocker {
     Vms(UnservedVms),
-    /// It is down, and has a tunnel.
+    /// A host that is down has a tunnel.
     Host(XapiUuid),
     Protection(PoolProtection),
 }
 
-/// VMs with interfaces on a network that is not there for them.
+/// VMs with interfaces on a network that does not connect them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UnservedVms {
-    /// As operators call it.
+    /// The name that operators use.
     network: String,
     pool: String,
     why: Why,
@@ -49,11 +49,11 @@ pub struct UnservedVms {
     has_snapshots: bool,
 }
 
-/// Why a network is not there for a pool's VMs.
+/// Why a network does not connect a pool's VMs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Why {
     Deleted,
-    /// It could come over this transport, if one is likely.
+    /// The network does not span the pool. Holds the likely transport, if any.
     NotSpanned(Option<TransportName>),
     PoolRemoved,
 }
@@ -80,7 +80,7 @@ impl Leftover<'_> {
         !self.network.is_new && !self.has_vms()
     }
 
-    /// Without those who need no more than the network's record.
+    /// Excludes VMs that need only the network's record.
     fn has_vms(&self) -> bool {
         let mut vms = self.network.vms.values();
         if self.is_pool_removed() { vms.any(|vm| vm.is_plugged) } else { vms.next().is_some() }
@@ -95,7 +95,7 @@ impl Leftover<'_> {
         pool.is_none_or(|xapi: &XapiPool| xapi.is_leaving)
     }
 
-    /// What keeps it, for as long as that lasts.
+    /// What currently prevents the removal.
     pub fn kept_by(&self, observed: &ObservedPool) -> Vec<RemovalBlocker> {
         if self.has_vms() {
             return vec![RemovalBlocker::Vms(self.unserved(observed))];
@@ -124,8 +124,8 @@ impl Leftover<'_> {
     }
 }
 
-/// The transport over which an operator would most likely have a network in a pool: that of the pool's other
-/// networks, else that of the network elsewhere, where the pool has it too.
+/// The transport that an operator would most likely choose: that of the pool's other networks, else the
+/// network's transport in other pools, if this pool has it.
 pub(super) fn likely_transport(
     state: &NetworkState,
     pool: PoolId,

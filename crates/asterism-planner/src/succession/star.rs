@@ -91,7 +91,7 @@ impl Succession<'_> {
                 (Cause::Dead, Some(why)) => format!("dead: {why}"),
                 (_, why) => why.unwrap_or_else(|| failure.cause.to_string()),
             };
-            // Removing a center that can't be replaced helps nobody.
+            // Removing a center that can't be replaced gains nothing.
             step.findings.push(Finding::CenterKept { network: self.network.id, pool, host: old, why });
             let is_member = |host: &HostId| self.host(*host).is_some_and(|host| host.pool == pool);
             let standby = star.standby.filter(is_member);
@@ -222,7 +222,7 @@ impl Succession<'_> {
                 .or_else(|| {
                     self.election.best(self.members.of_star(self.network, pool), Some(star.center.holder))
                 })
-                // Removing a dead standby that can't be replaced helps nobody, and it may return.
+                // Removing a dead standby that can't be replaced gains nothing, and it may return.
                 .or(star.standby.filter(|standby| self.host(*standby).is_some_and(Host::is_eligible))),
         }
     }

@@ -5,7 +5,7 @@ use asterism_model::{BfdState, HostId, PrivateNetwork};
 use super::{Inspector, Kind, Place, Severity};
 use crate::{SessionEvidence, Tick};
 
-/// What one end of a tunnel says.
+/// What one end of a tunnel reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum End {
     Up,

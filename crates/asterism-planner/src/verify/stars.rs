@@ -1,4 +1,4 @@
-//! Whether each pool of a network has its star, and who of its hosts is not in it.
+//! Whether each pool of a network has its star, and which hosts are left out.
 
 use asterism_model::{Host, LeftOut, PrivateNetwork, Resilience};
 

@@ -11,7 +11,7 @@ use crate::{Evidence, HealthTimeouts, Tick, judge, links::Fabric, participants::
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Damage {
     pub dead: BTreeSet<HostId>,
-    /// Ways between two hosts, the lower id first.
+    /// Paths between two hosts, the lower id first.
     pub lost: BTreeSet<[HostId; 2]>,
 }
 

@@ -1,4 +1,4 @@
-//! What would come of failures of a network of three pools.
+//! Tests forecasts for a network of three pools.
 
 use expect_test::{Expect, expect};
 

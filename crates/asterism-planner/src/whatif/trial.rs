@@ -51,7 +51,7 @@ impl Trial {
         let scene = |state: &NetworkState, peers: &Peers, kill: Option<&Kill>, now: Tick| {
             Scene { peers, known, before, kill, delays, now }.evidence(state)
         };
-        // What would have been chosen anyway is no consequence.
+        // A choice that would be made anyway is not a consequence of the failure.
         let well = scene(&trial.state, &peers(&trial.state), None, FAILURE);
         for _ in 0..MAX_PLANS {
             let planned = plan(&trial.state, &well, timeouts, FAILURE);
@@ -187,7 +187,7 @@ impl Scene<'_> {
         if self.before.dead.contains(&peer) || self.before.lost.contains(&way(host, peer)) {
             Path::Down { since }
         } else if is_hit && !self.is_killed(host) && self.now >= noticed {
-            // A new leader knows of nothing that was before it.
+            // A new leader has no evidence from before its election.
             Path::Down { since: self.new_leader().map_or(noticed, |begun| begun.max(noticed)) }
         } else {
             // This is also the last report of a failed host.
@@ -195,7 +195,7 @@ impl Scene<'_> {
         }
     }
 
-    /// Since when another leads, where the leader is among the killed.
+    /// When the next leader takes over, if the leader is killed.
     fn new_leader(&self) -> Option<Tick> {
         let leaderless = self.kill?.leaderless;
         (!leaderless.is_zero()).then_some(FAILURE + leaderless)

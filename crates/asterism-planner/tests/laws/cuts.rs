@@ -1,8 +1,7 @@
 //! P11: the loop argument and what elections add to it, over every subset of cut links and dead hosts of
 //! small networks.
 //!
-//! What is cut here are ways between two hosts, both of which live and answer: neither is dead, and BFD alone
-//! tells.
+//! The cuts separate two live hosts that both answer, so only BFD detects them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,7 +48,7 @@ fn living(world: &World) -> BTreeSet<HostId> {
     world.hosts.iter().filter(|(_, host)| host.is_alive).map(|(id, _)| *id).collect()
 }
 
-/// What the switches do by themselves. Returns how many parts the living hosts are in.
+/// Lets the switches fail over without a controller. Returns the number of partitions of live hosts.
 fn check_data_plane(world: &World) -> usize {
     let living = living(world);
     let mut groups = Groups::default();
@@ -68,7 +67,7 @@ fn check_data_plane(world: &World) -> usize {
             }
         }
     }
-    // In use on their own account, hosts close no loop by what others send them.
+    // The uplinks that hosts choose independently form no loop.
     let carried = links(world).into_iter().filter(|[one, other]| world.carries(NETWORK, *one, *other));
     assert_eq!(carried.count() + on_their_own, living.len(), "frames pass over what nobody uses");
     on_their_own
@@ -95,7 +94,7 @@ fn links_in_use_are_a_forest_and_a_tree_where_all_but_one_have_a_way_up() {
     assert!(parts[&1] > 1000 && parts[&5] == 1, "{parts:?}");
 }
 
-/// With controllers: no center keeps a role that its standby could fill, and what is repaired is whole
+/// With controllers: no center keeps a role that its standby could fill, and a repaired network is connected
 /// again.
 #[test]
 fn no_center_without_a_way_up_stays_where_its_standby_has_one() {
@@ -129,6 +128,6 @@ fn no_center_without_a_way_up_stays_where_its_standby_has_one() {
         world.settle();
         world.check_healed();
     }
-    // Some of them lived, some were given up for dead: nobody had a word of them.
+    // Some of these hosts were alive but judged dead, since no peer reported on them.
     assert!(causes[&Cause::CutOff] > 5 && causes[&Cause::Dead] > 5, "{causes:?}");
 }

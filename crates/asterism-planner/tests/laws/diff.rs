@@ -1,4 +1,4 @@
-//! P5 and P6: whatever stands on a host, one transaction brings it to its target (a bond is opened by one or
+//! P5 and P6: whatever rows a host has, one transaction brings it to its target (a bond is opened by one or
 //! two more), and foreign rows are not touched.
 
 use std::collections::BTreeSet;
@@ -28,7 +28,7 @@ proptest! {
         let found = diff(&wanted, &rows);
         let after = carry_out(&rows, &found.diff);
         let rest = diff(&wanted, &after);
-        // A bond is made ready before it is opened, and is there before that.
+        // A bond is first created, then prepared, then opened.
         let is_expected = |change: &PortChange| {
             let rest = PortChange { mode: None, ..change.clone() };
             rest == PortChange::none(change.port, &change.name, change.network)
@@ -108,7 +108,7 @@ proptest! {
             take(&mut rest.change_ports, &found.diff.change_ports);
             take(&mut rest.change_interfaces, &found.diff.change_interfaces);
         }
-        // What belongs to no network is in the whole alone.
+        // Rows without a network appear only in the complete comparison.
         let foreign = |removal: &asterism_model::PortRemoval| rows.bridges[&removal.bridge].network.is_none();
         prop_assert!(rest.remove_ports.iter().all(foreign));
         rest.remove_ports.clear();

@@ -1,7 +1,7 @@
 //! P7 and P10: real reconcilers, several of them, and hosts that answer in any order, late or never.
 //!
-//! [`World`] judges every action and every write: a fence on each, one in flight per host, silence after the
-//! end, and never a loop of live links.
+//! [`World`] checks every action and write: each has a fence, a host has one in flight, none follows a
+//! step-down, and live links never form a loop.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use asterism_model::{
 use asterism_testkit::World;
 use proptest::{collection, prelude::*};
 
-/// Something that happens; places are counted round over what is there.
+/// A random event. Indexes wrap around.
 #[derive(Debug, Clone)]
 enum Step {
     Deliver(usize),
@@ -35,7 +35,7 @@ enum Step {
     Operate(Verb, usize, usize),
     Elect,
     Depose,
-    /// Choices that no plan would make: whatever is chosen, no loop comes of it.
+    /// Arbitrary choices that no plan would make. They must not cause a loop either.
     Choose(Vec<u8>),
 }
 
@@ -121,7 +121,7 @@ fn world(pools: &[usize], resilience: Resilience) -> World {
     let all: String = (0..pools.len()).map(|pool| format!(" p{pool}")).collect();
     script.push_str(&format!("network n0{all} resilience={resilience}\n"));
     let mut world = World::of(&script);
-    // What a switch does is not what its rows say at once: that it has caught up comes in any order too.
+    // Switches apply their rows with a delay, in any order.
     world.hosts.values_mut().for_each(|host| host.is_slow = true);
     world.elect();
     world
@@ -193,7 +193,7 @@ impl Step {
     }
 }
 
-/// Adopts for each network whatever the dice say.
+/// Adopts random choices for each network.
 fn choose(world: &mut World, dice: &[u8]) {
     let state = world.state().clone();
     let mut dice = dice.iter().copied().map(usize::from).cycle();
@@ -236,7 +236,7 @@ fn choose(world: &mut World, dice: &[u8]) {
     world.commit(Operation::AdoptTopology { epoch, based_on, changes });
 }
 
-/// The oldest leader that does not know it yet is told.
+/// Notifies the oldest deposed leader that still believes it leads.
 fn depose_old(world: &mut World) {
     let last = world.leaders.len() - 1;
     if let Some(old) = (0..last).find(|leader| !world.leaders[*leader].is_silent) {
@@ -245,7 +245,7 @@ fn depose_old(world: &mut World) {
 }
 
 impl Verb {
-    /// The operator's command, as far as there is something that it can be about.
+    /// The operator's command, if its object exists.
     fn line(self, world: &World, one: usize, other: usize) -> Option<String> {
         let state = world.state();
         let host = pick(state.hosts().keys().copied().collect(), one).map(|host| state.host_label(host));
@@ -267,7 +267,7 @@ impl Verb {
                 format!("update {} prefer={pool}", network?)
             }
             Self::Add => format!("host {}/x{other} 10.1.{}.{}", pool?, one % 250, other % 250 + 1),
-            // Few, so that hosts get what others had.
+            // Few addresses, so that hosts reuse those of others.
             Self::Readdress => format!("change-host {} 10.2.0.{}", host?, other % 6 + 1),
             Self::Remove => format!("remove {}", host?),
             Self::Forget => format!("remove {} force", host?),
@@ -302,7 +302,7 @@ proptest! {
         heal(&mut world);
     }
 
-    /// [`World`] holds each write against what its host remembers.
+    /// [`World`] checks each write against the state version on its host.
     #[test]
     fn hosts_that_remember_lost_changes_are_left_alone_until_the_loss_is_accepted_and_made_whole_then(
         pools in pools(),
@@ -363,9 +363,9 @@ fn a_switch_that_stalled_under_an_earlier_leader_keeps_no_other_hosts_apart() {
     }
 }
 
-/// Everything is repaired, and has to be as it should be.
+/// Repairs all faults and checks convergence.
 fn heal(world: &mut World) {
-    // Old leaders are told; what they sent may still arrive. Who does not answer is dead for a while.
+    // Old leaders are notified, but their orders may still arrive. Silent hosts are dead for a while.
     for _ in 0..world.leaders.len() {
         depose_old(world);
     }
@@ -382,7 +382,7 @@ fn heal(world: &mut World) {
     }
     world.settle();
     world.check_links_of_those_who_answer();
-    // And comes back.
+    // Then they return.
     for host in &hosts {
         world.set_alive(*host, true);
         world.set_reachable(*host, true);

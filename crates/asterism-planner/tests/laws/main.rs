@@ -1,7 +1,6 @@
-//! What holds of the planner in every state, whatever happens: the laws P1 to P7, P10 and P11 of the test
-//! pyramid.
+//! Property tests of the planner: P1 to P7, P10 and P11.
 //!
-//! `PROPTEST_CASES` says how many stories are tried; what once failed is tried first.
+//! `PROPTEST_CASES` sets the number of cases. Earlier failures run first.
 
 #![allow(clippy::unwrap_used)]
 

@@ -20,7 +20,7 @@ use asterism_testkit::{
 };
 use proptest::{collection, prelude::*};
 
-/// When it is planned; long enough after the beginning for every grace to be over, or not.
+/// The time of the plan, late enough that timeouts may have expired.
 const NOW: Tick = Tick(60_000);
 
 /// A state, and what a leader may know of its hosts.
@@ -44,7 +44,7 @@ fn state_and_evidence() -> impl Strategy<Value = (NetworkState, Evidence)> {
     })
 }
 
-/// What BFD says on a host's tunnels, counted round. Planned moves wait for all of them.
+/// The BFD states of a host's tunnels, repeated cyclically. Planned moves wait for all of them.
 fn tunnels() -> impl Strategy<Value = Vec<BfdState>> {
     let state = prop_oneof![
         1 => Just(BfdState::Unknown),
@@ -55,7 +55,7 @@ fn tunnels() -> impl Strategy<Value = Vec<BfdState>> {
     collection::vec(state, 1..8)
 }
 
-/// A host that has what the state wants of it.
+/// The picture of a host that matches its target.
 fn picture(state: &NetworkState, host: HostId, tunnels: &[BfdState]) -> ObservedHost {
     let mut it = FakeHost::new(host);
     let fence = Fence { cluster: ClusterId(1), epoch: 1, revision: 1 };
@@ -179,7 +179,7 @@ proptest! {
             is_eligible && !has_failed(host, network)
         };
         for (id, changed) in plan_now(&after, &evidence).changes {
-            // What is on its way to another one arrives there.
+            // A move in progress may complete.
             let at_rest = before.topologies()[&id].stars.iter().filter(|(_, star)| star.next.is_none());
             for (pool, Star { center, .. }) in at_rest {
                 let moved = changed.stars.get(pool).map(|star| star.center) != Some(center.holder);
@@ -196,7 +196,7 @@ proptest! {
 
     #[test]
     fn the_order_in_which_pools_are_filled_is_no_matter(order in Just(filling()).prop_shuffle()) {
-        // Within a pool the order stands: the lowest id wins a draw.
+        // The order within a pool is kept, since the lowest id wins a tie.
         let mut counters = [0; POOLS];
         let script: String = order.iter().map(|pool| {
             counters[*pool] += 1;

@@ -1,4 +1,4 @@
-//! What a scenario shows: for eyes, and only what changed.
+//! Renders the changes in a scenario as text.
 //!
 //! ```text
 //! n1: vni=1 p1=a+b p2=d+e pool-center=p1    first choices, + before standbys; `p1: a -> b (dead)` is a change with its
@@ -50,7 +50,7 @@ struct Tunnel {
     interface: RowUuid,
     leads_up: bool,
     is_drained: bool,
-    /// How often what was learned on its port was forgotten.
+    /// How often the addresses learned on its port were cleared.
     forgotten: usize,
     /// All the rest that may be changed in place.
     rest: String,
@@ -130,8 +130,8 @@ pub fn lines(stage: &Stage, before: &Sight, deeds: &Deeds, start: Tick) -> Vec<S
     lines
 }
 
-/// What no transcript can make right: a choice that breaks an invariant, or a host that is taken for finished
-/// and is not.
+/// Checks what no transcript may accept: choices that break an invariant, and hosts wrongly reported as
+/// converged.
 pub fn assert_sound(stage: &Stage) {
     let (world, state) = (&stage.world, stage.world.state());
     assert_eq!(check(state), Vec::new());
@@ -141,7 +141,7 @@ pub fn assert_sound(stage: &Stage) {
             let Some(bridge) = wanted.bridges.get_mut(network) else { continue };
             bridge.ports.retain(|_, port| port.tunnels.iter().all(|tunnel| !peers.contains(&tunnel.peer)));
         }
-        // Carriers that wait keep the key that they have, and tunnels to who does not answer their addresses.
+        // Waiting carriers keep their keys, and tunnels to silent hosts keep their addresses.
         let keeps = lane.withheld.keys().any(|network| is_carrier_network(*network));
         if lane.settled_at.is_some() && !keeps && lane.readdressing.is_empty() {
             let left = diff(&wanted, &world.hosts[&lane.host].rows).diff;
@@ -275,7 +275,7 @@ fn changes(stage: &Stage, host: HostId, before: &Rows, after: &Rows) -> Vec<Stri
     changes
 }
 
-/// Who forwards over another uplink than before.
+/// The hosts that changed their active uplink.
 fn switches(stage: &Stage, before: &Sight, after: &Sight) -> Vec<String> {
     let others = after.active.iter().filter_map(|((host, network), to)| {
         let from = before.active.get(&(*host, *network)).filter(|from| *from != to)?;
@@ -317,7 +317,7 @@ fn motion(stage: &Stage, network: &str, topology: &Topology) -> Option<String> {
     Some(out)
 }
 
-/// A host's name as its neighbours in the pool say it, and with the pool for others.
+/// A host's name, with its pool unless the peer is in the same pool.
 fn near(stage: &Stage, from: HostId, host: HostId) -> &str {
     let pool = |host: HostId| stage.labels[&host].split_once('/').unwrap();
     let (its_pool, name) = pool(host);

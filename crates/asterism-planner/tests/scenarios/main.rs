@@ -1,8 +1,8 @@
-//! Stories told to a real reconciler over fake hosts, kept with what came of them: `scenarios/*.txt`.
+//! Runs `scenarios/*.txt` with a real reconciler and fake hosts, and compares the output.
 //!
-//! A scenario is blocks of verbs, `----`, and what was seen, up to an empty line; lines before that begin
-//! with `#` are its description. See [`stage`] for the verbs and [`draw`] for how to read what they show. Run
-//! with `UPDATE_EXPECT=1` to write what was seen into the files, and then read every line of the difference.
+//! A scenario consists of blocks: verbs, `----`, and the expected output up to an empty line. Leading lines
+//! with `#` describe it. See [`stage`] for the verbs and [`draw`] for the output. `UPDATE_EXPECT=1` writes
+//! the actual output into the files; review every changed line.
 
 #![allow(clippy::unwrap_used)]
 
@@ -30,7 +30,7 @@ fn plays_as_written(path: &Path) -> datatest_stable::Result<()> {
     Err(difference(&expected, &played).into())
 }
 
-/// The scenario with what is seen now.
+/// Returns the scenario with its actual output.
 fn play(script: &str) -> String {
     let mut stage = Stage::default();
     let mut out = String::new();

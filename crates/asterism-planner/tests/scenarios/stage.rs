@@ -36,26 +36,26 @@ use crate::draw;
 
 /// How long a session outlives its host where nothing closes it: the client's probe and the probe's deadline.
 const PROBE: Duration = Duration::from_secs(10);
-/// Nothing that is due later than this is waited for.
+/// The benchmark ignores deadlines later than this.
 const HORIZON: Duration = Duration::from_secs(30);
-/// A stage that does not come to rest says so after this.
+/// The time limit for convergence.
 const LONGEST: Duration = Duration::from_secs(300);
 
-/// A world, and what was seen in it since that was last asked.
+/// A world and its pending output.
 pub struct Stage {
     pub world: World,
-    /// `pool/host`, of those too that the state has forgotten.
+    /// `pool/host` of all hosts, including removed ones.
     pub labels: BTreeMap<HostId, String>,
-    /// Hosts that say nothing though no connection to them ends, and since when.
+    /// Hosts that are silent while their connections stay open, and since when.
     silent: BTreeMap<HostId, Tick>,
     /// The last event of the state that was drawn.
     pub drawn_event: u64,
-    /// How many entries of the log stand on disks that are kept.
+    /// The number of log entries on the saved disks.
     kept: usize,
     seen: Vec<String>,
 }
 
-/// What was done while the stage was run.
+/// The activity during one run of the stage.
 #[derive(Debug, Default)]
 pub struct Deeds {
     pub transactions: usize,
@@ -234,7 +234,7 @@ impl Stage {
         });
     }
 
-    /// Runs the stage and draws what came of it.
+    /// Runs the stage and renders the result.
     fn run(&mut self, time: Option<Duration>) {
         let before = draw::Sight::of(self);
         let start = self.world.now;
@@ -340,7 +340,7 @@ impl Stage {
         }
     }
 
-    /// A probe was not answered: what was sent will never be.
+    /// A probe timed out, so pending orders get no answer.
     fn lose_sessions(&mut self, host: HostId) {
         let is_for = |mail: &Mail| matches!(mail, Mail::Order { host: to, .. } if *to == host);
         while let Some(place) = self.world.mail.iter().position(is_for) {

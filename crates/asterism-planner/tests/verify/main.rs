@@ -239,7 +239,7 @@ fn a_tunnel_that_was_just_made_is_coming_up_until_its_grace_is_over() {
 fn what_is_about_to_be_made_is_coming_up() {
     let mut world = world();
     world.operate("network m p1");
-    // The choices are made, and nobody has written yet.
+    // The choices are made, but no host is changed yet.
     while world.state().topologies().len() < 2 {
         let next = world.deliverable().first().copied();
         world.deliver(next.unwrap());

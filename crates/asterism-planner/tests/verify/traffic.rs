@@ -1,4 +1,4 @@
-//! What keeps frames from VMs though tunnels are up, and what a change waits for because of it.
+//! Tests frame loss while tunnels are up, and how it delays the verification of a change.
 
 use asterism_model::{ForeignTunnel, ObservedGuest, Vni};
 
@@ -135,7 +135,7 @@ fn a_host_without_an_address_on_the_transport_is_left_out() {
         .assert_eq(&format!("{:?} {:?}: {}; {}", note.severity, note.kind, note.text, note.remedy));
 }
 
-/// What a change waits for that was made at this revision.
+/// The problems that a change at this revision waits for.
 fn waits(world: &World, revision: u64) -> Vec<String> {
     let reconciler = &world.leader().reconciler;
     let (evidence, lanes, timeouts) = (reconciler.evidence(), reconciler.lanes(), HealthTimeouts::default());
@@ -157,10 +157,10 @@ fn a_change_is_verified_when_nothing_of_its_own_is_broken() {
     let changed = world.state().networks()[&NetworkId(2)].revision;
     assert_ne!(waits(&world, changed), Vec::<String>::new(), "nothing is written yet");
     world.settle();
-    // What is wrong elsewhere was wrong before.
+    // Problems elsewhere predate the change.
     assert_eq!(waits(&world, changed), Vec::<String>::new());
     assert_eq!(waits(&world, world.state().revision() + 1), Vec::<String>::new());
-    // Of a host that does not answer nothing can be told.
+    // The state of a silent host is unknown.
     world.set_alive(host(&world, "p2/f"), false);
     world.settle();
     assert_eq!(waits(&world, changed), Vec::<String>::new());

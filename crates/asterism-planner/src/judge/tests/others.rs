@@ -1,4 +1,4 @@
-//! What counts besides sessions and tunnels: a pool's word, and that a host was given up before.
+//! Tests other evidence: a pool's report, and an earlier verdict of death.
 
 use expect_test::expect;
 

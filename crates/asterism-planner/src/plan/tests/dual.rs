@@ -69,7 +69,7 @@ fn where_center_and_standby_are_dead_the_best_other_is_center() {
     );
 }
 
-/// h4 lives, its leaves reach it, and both of its ways to the root are down; h5's are up.
+/// h4 lives, its leaves reach it, and both of its paths to the root are down; h5's are up.
 const CUT_OFF: &str = "
     h1 up 0: h3 up 100, h4 down 1000, h5 up 100
     h2 up 0: h3 up 100, h4 down 1000, h5 up 100

@@ -1,4 +1,4 @@
-//! Each kind of difference of a pool, and that calling what is asked for ends with nothing to ask for.
+//! Tests each kind of pool difference, and that the resulting calls remove it.
 
 use asterism_model::{HostId, ObservedAuthority, ObservedVm, PluginNetwork, PoolId, TunnelStatus, VmKind};
 use asterism_testkit::pool::FakePool;
@@ -31,7 +31,7 @@ impl Story {
         Self { state, pool }
     }
 
-    /// After all that was asked for was done.
+    /// The pool after all calls.
     fn settled(script: &str) -> Self {
         let mut story = Self::of(script);
         story.settle();
@@ -44,7 +44,7 @@ impl Story {
         difference(&self.state, &target, &self.pool.shows)
     }
 
-    /// Does what is asked for, one call at a time, until nothing is.
+    /// Executes one call at a time until none is left.
     fn settle(&mut self) {
         for _ in 0..100 {
             let Some(call) = self.difference().calls.into_iter().next() else { return };
@@ -162,8 +162,8 @@ fn a_deleted_network_goes_with_its_tunnels() {
     "#]]);
 }
 
-/// Found by the simulation: a pool's database was put back to one without a controller, and its last network
-/// deleted before that was made good. Its hosts listened to nobody, and kept their tunnels.
+/// Found by the simulation: a pool's database was restored to one without a controller, and its last network
+/// was deleted before the repair. Its hosts accepted no controller and kept their tunnels.
 #[test]
 fn hosts_listen_after_the_last_network_too() {
     Story::of(&format!("\nlevel 2{CARRYING}\ndelete n")).check(expect![[r#"
@@ -234,7 +234,7 @@ fn vms(names: &[&str], is_plugged: bool) -> BTreeMap<ObjectRef, ObservedVm> {
     names.iter().map(vm).collect()
 }
 
-/// As a VM that is imported into a pool brings it: without tunnels, and before the VM's interface.
+/// A network as a VM import creates it: without tunnels, and before the VM's interface.
 #[test]
 fn a_network_that_an_import_has_made_stays_for_its_vm_and_is_taken_over() {
     const ELSEWHERE: &str = "
@@ -345,14 +345,14 @@ fn tunnels_stay_where_the_pool_has_moved_them() {
     let mut story = Story::settled(CARRYING);
     story.state = state(&format!("{POOL}{CARRYING}{BONDED}"));
     story.move_address(1, "xenbr1", "xapi0", true);
-    // XAPI has not come to it yet.
+    // XAPI has not moved the tunnel yet.
     story.move_address(2, "xenbr1", "xapi0", false);
     story.check(expect![[r#"
         ! network n: the pool moved the tunnels of 2 of 2 hosts from xenbr1 to xapi0, for example because NICs were bonded. Traffic is not affected. When all hosts have xapi0, run `asterctl network update n --pool x1:xapi0`
         0 calls in all
     "#]]);
 
-    // One that lacks its tunnel gets it there too.
+    // A host without a tunnel gets it on the new transport too.
     let mut story = Story::settled(CARRYING);
     story.state = state(&format!("{POOL}{CARRYING}{BONDED}\nupdate n host=x1:a"));
     for host in [1, 2] {
@@ -404,7 +404,7 @@ fn tunnels_stay_while_the_pool_is_protected() {
     let mut story = Story::settled(CARRYING);
     story.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
     story.pool.shows.protection = Some(asterism_model::PoolProtection::HighAvailability);
-    // XAPI minds those alone that are on their hosts.
+    // XAPI protects only plugged tunnels.
     story.network().tunnels.get_mut(&XapiUuid(2)).unwrap().is_attached = false;
     story.check(expect![[r#"
         destroy a tunnel on host 00000000-0000-0000-0000-000000000002

@@ -9,7 +9,7 @@ use asterism_model::{
 
 use super::{Differ, Obstacle};
 
-/// What keeps XAPI from taking a tunnel away.
+/// Why XAPI refuses to remove a tunnel.
 pub fn protection(observed: &ObservedPool, tunnel: &ObservedTunnel) -> Option<PoolProtection> {
     observed.protection.filter(|_| tunnel.is_attached)
 }
@@ -133,7 +133,7 @@ impl<'a> Differ<'a> {
             }
             return;
         }
-        // One that starts plugs its own PIFs first, and is enabled when it has.
+        // A starting host plugs its own PIFs, and is enabled afterwards.
         if !tunnel.is_attached && host.is_live && host.is_enabled {
             self.found.calls.push(PoolCall::Plug { host: uuid, pif: tunnel.access_pif.clone() });
         }

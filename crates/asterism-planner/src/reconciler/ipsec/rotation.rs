@@ -25,7 +25,7 @@ use crate::{
 /// How long the turn of two hosts lasts if their tunnels are never seen down. Daemons on a slow machine start
 /// late.
 const UNSEEN: Duration = Duration::from_secs(20);
-/// The same for two hosts without tunnels, whose state is unknown and matters to nobody.
+/// The same for two hosts without tunnels, whose state is unknown and affects no traffic.
 const WITHOUT_TUNNELS: Duration = Duration::from_secs(5);
 /// How long their tunnels must be up again before the turn ends, since tunnels of another type may go down
 /// last.

@@ -1,4 +1,4 @@
-//! One lane by itself: what it asks of its host, and what each answer leads to.
+//! Tests one lane: its orders, and its reaction to each answer.
 
 use asterism_model::{ClusterId, HostDiff, HostTarget};
 use asterism_testkit::FakeHost;
@@ -26,7 +26,7 @@ fn connected() -> (Lane, FakeHost) {
     (lane, host)
 }
 
-/// A lane that was claimed and has looked.
+/// A lane that has claimed its host and has a picture.
 fn ready() -> (Lane, FakeHost) {
     let (mut lane, mut host) = connected();
     let sent = lane.claim(US, 10, NOW);
@@ -94,7 +94,7 @@ fn no_two_writes_share_a_fence() {
     assert_eq!(sent, fence(5, 11));
     take_outcome(&mut lane, sent, Outcome::Unknown("lost".into()));
     assert_eq!(lane.claim(US, 10, NOW), fence(5, 12));
-    // A state that has gone on further is above that anyway.
+    // A later state has a higher revision anyway.
     assert_eq!(lane.claim(US, 40, NOW), fence(5, 40));
 }
 
@@ -220,7 +220,7 @@ fn an_emptied_host_may_hold_anything_and_waits_for_the_log() {
     assert!(lane.wants_confirmation());
     lane.confirm(NOW);
     assert!(!lane.wants_confirmation());
-    // Emptied once more: what the log said is older than that.
+    // The host is emptied again, so the log's confirmation is outdated.
     lane.lose_session("reset".into(), NOW);
     lane.confirm(NOW);
     observe(&mut lane, &host);

@@ -26,7 +26,7 @@ struct Story {
     reconciler: Reconciler,
     pool: FakePool,
     now: Tick,
-    /// What came out that is not done here.
+    /// Actions that this test does not execute.
     said: Vec<String>,
     /// Calls that were made and are not answered.
     calls: Vec<(u64, PoolCall)>,
@@ -92,7 +92,7 @@ impl Story {
         self.handle(Event::State(Arc::new(self.state.clone())));
     }
 
-    /// The pool shows what it has; its inventory is the one in the state unless another is given.
+    /// Sends the pool's picture, by default with the inventory from the state.
     fn show(&mut self, inventory: Option<PoolInventory>) {
         let known = self.state.pools()[&POOL].xapi().unwrap().inventory.clone();
         let inventory = Arc::new(inventory.or(known).unwrap());
@@ -100,14 +100,14 @@ impl Story {
         self.handle(Event::PoolPicture { pool: POOL, inventory, picture });
     }
 
-    /// What a line of script would have the pool list.
+    /// The inventory that a script line describes.
     fn listing(&self, line: &str) -> PoolInventory {
         let operation = script::parse(&format!("inventory x1 {line}"), &self.state).operation;
         let Operation::RecordInventory { inventory, .. } = operation else { panic!("{operation:?}") };
         inventory
     }
 
-    /// All calls are answered, and shown, until none comes.
+    /// Answers calls and sends pictures until no call is left.
     fn settle(&mut self) {
         self.show(None);
         while !self.calls.is_empty() {
@@ -127,7 +127,7 @@ impl Story {
         assert_eq!(self.pool.done.last().unwrap(), SAVE);
     }
 
-    /// The ticket of a call that waits for its answer; it is this test's to answer from now on.
+    /// Takes the ticket of a pending call, which the test then has to answer.
     fn take(&mut self, call: &PoolCall) -> Option<u64> {
         let place = self.calls.iter().position(|(_, made)| made == call)?;
         Some(self.calls.remove(place).0)
@@ -191,7 +191,7 @@ fn hosts_that_stay_deaf_are_given_our_ca_once() {
     story.wait(DEAF * 2);
     story.settle();
     assert_eq!(story.pool.done.len(), 1);
-    // One that joins has not got what was installed before.
+    // A joining host lacks the CA that was installed earlier.
     let more = story.listing("a#1@10.0.0.1 b#2@10.0.0.2 c#3@10.0.0.3");
     story.show(Some(more));
     story.wait(NEWCOMER);
@@ -343,7 +343,7 @@ fn another_access_makes_another_session_and_certificates_that_the_pool_reports_d
     story.said();
     let told = story.listing("a#1@10.0.0.1,xenbr1=10.1.0.1,cert=ab b#2@10.0.0.2,xenbr1=10.1.0.2,cert=ac");
     story.show(Some(told));
-    // The hosts' own doors have another lock now.
+    // The hosts' OVSDB endpoints now have another certificate.
     let hosts =
         ["disconnect h1", "disconnect h2", "connect h1 ssl:10.0.0.1:6640", "connect h2 ssl:10.0.0.2:6640"];
     let mut said = story.said();
@@ -393,7 +393,7 @@ fn in_read_only_mode_nothing_is_called_and_nothing_reported() {
     assert_eq!((story.calls.len(), story.state.hosts().len()), (0, 2));
 }
 
-/// XAPI does so every five minutes only, and a master that loses its power before has lost what was made.
+/// XAPI saves only every five minutes. A master that loses power earlier loses the new objects.
 #[test]
 fn the_pools_database_is_written_to_disk_once_for_what_is_made_together() {
     let mut story = Story::of(&format!("{CARRYING}\nnetwork m x1:xenbr1"));

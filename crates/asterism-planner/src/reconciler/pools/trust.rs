@@ -79,7 +79,7 @@ fn xapi_of(state: &NetworkState, pool: PoolId) -> Option<&XapiPool> {
     state.pools().get(&pool)?.xapi()
 }
 
-/// What the log does not know yet.
+/// The report that the log still lacks.
 fn news(known: &XapiPool, lane: &PoolLane) -> Option<PoolReport> {
     if lane.is_refusal_due {
         return Some(PoolReport::RefusesAccount);
@@ -91,7 +91,7 @@ fn news(known: &XapiPool, lane: &PoolLane) -> Option<PoolReport> {
     let (own, authority) = (picture.own_authority?, known.authority.as_ref());
     match picture.authority {
         ObservedAuthority::Installed => {
-            // A version that does not report which one it has may have the one before.
+            // A XAPI version that does not report its CA may still have the previous one.
             let is_certain = picture.installed_authority.is_some()
                 || lane.given_authority == Some(own)
                 || authority.is_none();

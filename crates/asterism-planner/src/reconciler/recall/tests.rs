@@ -47,7 +47,7 @@ fn tunnels_are_as_they_were_until_the_switch_had_time_to_report() {
     assert!(is_up(&world, LEAF, CENTER) && is_up(&world, LEAF, STANDBY));
 }
 
-/// Each restart has a time of its own, and a session that ends takes the time along.
+/// Each restart has its own deadline, which ends with the session.
 #[test]
 fn a_second_restart_is_waited_for_as_long() {
     let mut world = world();
@@ -60,7 +60,7 @@ fn a_second_restart_is_waited_for_as_long() {
     assert!(is_up(&world, LEAF, CENTER));
 }
 
-/// A switch that reports anything has said that there is no session on the others.
+/// Once a switch reports any state, tunnels without a state have no BFD session.
 #[test]
 fn what_the_switch_has_reported_is_not_put_right() {
     let world = world();

@@ -28,7 +28,7 @@ fn wanted() -> HostTarget {
 }
 
 proptest! {
-    /// What a comparison finds in the networks that are not named, it found before.
+    /// The differences in all other networks are unchanged.
     #[test]
     fn what_is_not_named_compares_as_before(before in observed(wanted()), after in observed(wanted())) {
         // Rows that are alike in both are the same rows, as the uuids are counted up.
@@ -80,7 +80,7 @@ fn a_name_that_may_be_in_our_way_is_a_reason_to_look_at_everything() {
     assert_ne!(diff(&wanted(), &before).conflicts, diff(&wanted(), &after).conflicts);
 }
 
-/// What a way is after a picture with that state, given what it was.
+/// The state of a path after a picture with that BFD state.
 fn way(state: BfdState, before: Option<Option<Path>>) -> Path {
     let mut rows = ObservedHost { root: RowUuid(1), ..empty() };
     let target = wanted();
@@ -104,7 +104,7 @@ fn a_way_remembers_since_when_it_is_what_it_is() {
     // Never up since it was made.
     assert_eq!(way(BfdState::Down, Some(None)), Path::Pending { since: Tick(9) });
     assert_eq!(way(BfdState::Down, known(Path::Pending { since })), Path::Pending { since });
-    // Its database server was restarted, and has not heard from it for too long.
+    // The database server restarted, and the switch did not reconnect in time.
     assert_eq!(way(BfdState::Unreported, known(Path::Up { since })), Path::Pending { since: Tick(9) });
     assert_eq!(way(BfdState::Unreported, known(Path::Pending { since })), Path::Pending { since });
     // The switch was restarted.

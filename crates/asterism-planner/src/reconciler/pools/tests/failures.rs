@@ -1,4 +1,4 @@
-//! Calls of a pool that fail, and whom that keeps from what.
+//! Tests failing pool calls, and which hosts and networks they block.
 
 use super::*;
 
@@ -8,7 +8,7 @@ fn a_call_without_visible_effect_is_repeated_and_then_fails() {
     let call = PoolCall::InstallAuthority;
     story.show(None);
     for is_failure in [false, true] {
-        // Done, as it says, and never shown.
+        // The pool reports success but never shows the effect.
         let ticket = story.take(&call).unwrap();
         story.answer(ticket, CallOutcome::Done);
         story.show(None);

@@ -1,4 +1,4 @@
-//! Pools that trust the cluster no longer: their hosts another CA, or their XAPI another account.
+//! Tests pools whose hosts no longer trust the cluster's CA, or whose XAPI refuses its account.
 
 use asterism_model::{CertificateFingerprint, ObservedAuthority};
 

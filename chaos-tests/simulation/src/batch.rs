@@ -67,12 +67,12 @@ pub fn run_all(order: &Order, options: &Options, mut notify: impl FnMut(&Batch))
             });
         }
         drop(sender.into_inner());
-        let mut told = Instant::now();
+        let mut last_notified = Instant::now();
         for report in reports {
             batch.add(report);
             is_enough.fetch_or(batch.failed.len() >= order.most_failures, Ordering::Relaxed);
-            if told.elapsed() >= Duration::from_secs(30) {
-                told = Instant::now();
+            if last_notified.elapsed() >= Duration::from_secs(30) {
+                last_notified = Instant::now();
                 batch.took = began.elapsed();
                 notify(&batch);
             }

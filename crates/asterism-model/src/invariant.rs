@@ -54,13 +54,15 @@ impl NetworkState {
             }
             for (pool, attachment) in &network.pools {
                 let Some(preferred) = attachment.preferred_host else { continue };
-                if !self.hosts.get(&preferred).is_some_and(|host| host.pool == *pool && host.is_member()) {
+                if !self.hosts.get(&preferred).is_some_and(|host| host.pool == *pool && host.is_participant())
+                {
                     found.push(format!("network {} prefers {preferred}, no member of {pool}", network.id));
                 }
             }
             // What a pool lists of its hosts is a fact, fit or not.
             let is_operators = |host: &&Host| host.xapi.is_none();
-            if let Err(refusal) = self.check_fit(network, self.members_of(network).filter(is_operators)) {
+            if let Err(refusal) = self.check_fit(network, self.participants_of(network).filter(is_operators))
+            {
                 found.push(refusal.to_string());
             }
         }

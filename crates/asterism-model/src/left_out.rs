@@ -17,7 +17,7 @@ pub enum LeftOut {
 impl PrivateNetwork {
     /// Why the host is excluded from the network. `None` if it takes part, is leaving, or is in another pool.
     pub fn left_out(&self, host: &Host) -> Option<LeftOut> {
-        let attachment = self.pools.get(&host.pool).filter(|_| host.is_member())?;
+        let attachment = self.pools.get(&host.pool).filter(|_| host.is_participant())?;
         if !host.transports.contains_key(&attachment.transport) {
             return Some(LeftOut::NoAddress(attachment.transport.clone()));
         }

@@ -48,7 +48,7 @@ impl PrivateNetwork {
     /// not leaving, and can encrypt if the network is encrypted. A host of a static pool is refused without
     /// that transport; a pool's XAPI may list hosts that lack it.
     pub fn spans(&self, host: &Host) -> bool {
-        host.is_member() && self.transport_of(host).is_some() && self.obstacle_on(host).is_none()
+        host.is_participant() && self.transport_of(host).is_some() && self.obstacle_on(host).is_none()
     }
 
     /// Bytes between a VM's IP packet and the packet that leaves by a transport of that IP version.

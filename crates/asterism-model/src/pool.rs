@@ -75,14 +75,14 @@ impl Host {
     }
 
     /// Whether the host takes part in its pool's networks.
-    pub fn is_member(&self) -> bool {
+    pub fn is_participant(&self) -> bool {
         self.standing != Standing::Leaving
     }
 
     /// Whether the host is removed from the state once it has no row of ours: it is leaving, or its pool no
     /// longer lists it.
     pub fn may_be_forgotten(&self) -> bool {
-        !self.is_member() || self.xapi.as_ref().is_some_and(|xapi| !xapi.is_listed)
+        !self.is_participant() || self.xapi.as_ref().is_some_and(|xapi| !xapi.is_listed)
     }
 }
 

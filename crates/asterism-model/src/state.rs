@@ -169,7 +169,7 @@ impl NetworkState {
     }
 
     /// The hosts that a network spans, leaving ones left out.
-    pub fn members_of<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
+    pub fn participants_of<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
         self.hosts.values().filter(|host| network.spans(host))
     }
 

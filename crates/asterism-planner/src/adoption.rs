@@ -13,10 +13,10 @@ use asterism_model::{
 };
 
 use crate::{Targets, diff::diff_within, drift::lines, scope::Scope};
-use star::{Middle, Stars};
+use star::{Centers, Stars};
 
 /// What is known, and what the operator asked for.
-pub struct Sight<'a> {
+pub struct AdoptionInput<'a> {
     pub state: &'a NetworkState,
     /// Pools whose XAPI answers.
     pub pools: BTreeMap<PoolId, &'a ObservedPool>,
@@ -84,25 +84,25 @@ pub fn count(pool: &ObservedPool) -> usize {
 
 /// Finds the requested networks, in the order of the plugin's uuids. Earlier ones get their name and VNI
 /// first.
-pub fn find(sight: &Sight<'_>) -> Vec<Found> {
+pub fn find(input: &AdoptionInput<'_>) -> Vec<Found> {
     let mut parts: BTreeMap<XapiUuid, Vec<(PoolId, &PluginNetwork)>> = BTreeMap::new();
-    for (pool, seen) in &sight.pools {
+    for (pool, seen) in &input.pools {
         for network in seen.plugin_networks.values().filter(|network| !network.has_our_key) {
-            if !is_adopted(sight.state, *pool, network.uuid) {
+            if !is_adopted(input.state, *pool, network.uuid) {
                 parts.entry(network.plugin).or_default().push((*pool, network));
             }
         }
     }
-    let mut after = sight.state.clone();
+    let mut after = input.state.clone();
     let mut found = Vec::new();
     for (plugin, parts) in parts {
         let Some((_, first)) = parts.first() else { continue };
-        let name = sight.names.get(&plugin).cloned().unwrap_or_else(|| free_name(&after, &first.label));
-        let is_asked = parts.iter().any(|(pool, _)| sight.asked.contains(pool));
+        let name = input.names.get(&plugin).cloned().unwrap_or_else(|| free_name(&after, &first.label));
+        let is_asked = parts.iter().any(|(pool, _)| input.asked.contains(pool));
         let keys = [first.label.clone(), name.to_string(), plugin.to_string()];
-        let is_meant = sight.only.is_empty() || keys.iter().any(|key| sight.only.contains(key));
+        let is_meant = input.only.is_empty() || keys.iter().any(|key| input.only.contains(key));
         if is_asked && is_meant {
-            found.push(Finder { sight, name, plugin, parts: &parts }.find(&mut after));
+            found.push(Finder { input, name, plugin, parts: &parts }.find(&mut after));
         }
     }
     found
@@ -133,7 +133,7 @@ fn free_name(state: &NetworkState, label: &str) -> Name {
 
 /// Examines one network.
 struct Finder<'a> {
-    sight: &'a Sight<'a>,
+    input: &'a AdoptionInput<'a>,
     name: Name,
     plugin: XapiUuid,
     parts: &'a [(PoolId, &'a PluginNetwork)],
@@ -166,7 +166,7 @@ impl Finder<'_> {
         self.check_keys(&mut found);
         self.check_parts(&mut found);
         let Some(spec) = self.spec(&mut found) else { return found };
-        self.foretell(after, spec, &mut found);
+        self.predict(after, spec, &mut found);
         found
     }
 
@@ -177,7 +177,7 @@ impl Finder<'_> {
         for (pool, other) in self.parts {
             let (_, first) = self.parts[0];
             if encapsulation_of(other) != encapsulation_of(first) || other.vni != first.vni {
-                let pool = self.sight.state.pool_label(*pool);
+                let pool = self.input.state.pool_label(*pool);
                 let problem = format!(
                     "pool {pool} uses a different encapsulation or VNI than the network's first pool"
                 );
@@ -196,8 +196,8 @@ impl Finder<'_> {
 
     fn check_parts(&self, found: &mut Found) {
         for (pool, network) in self.parts {
-            let label = self.sight.state.pool_label(*pool);
-            if !self.sight.asked.contains(pool) {
+            let label = self.input.state.pool_label(*pool);
+            if !self.input.asked.contains(pool) {
                 let problem = format!("it spans pool {label}, too: add --pool {label}");
                 found.problems.push(problem);
             }
@@ -213,15 +213,19 @@ impl Finder<'_> {
                 )),
             }
         }
-        for host in self.hosts().filter(|host| !self.sight.hosts.contains_key(&host.id)) {
-            let host = self.sight.state.host_label(host.id);
+        for host in self.hosts().filter(|host| !self.input.hosts.contains_key(&host.id)) {
+            let host = self.input.state.host_label(host.id);
             found.problems.push(format!("host {host} does not answer, so its tunnels are unknown"));
         }
     }
 
     /// The hosts that the network spans.
     fn hosts(&self) -> impl Iterator<Item = &Host> {
-        self.sight.state.hosts().values().filter(|host| host.is_member() && self.transport(host).is_some())
+        self.input
+            .state
+            .hosts()
+            .values()
+            .filter(|host| host.is_participant() && self.transport(host).is_some())
     }
 
     fn transport<'a>(&self, host: &'a Host) -> Option<&'a asterism_model::Transport> {
@@ -237,7 +241,7 @@ impl Finder<'_> {
     /// The plugin's tunnels on a host.
     fn ports(&self, host: &Host) -> Vec<&PluginPort> {
         let network = self.parts.iter().find(|(pool, _)| *pool == host.pool).map(|(_, network)| network);
-        let bridges = self.sight.hosts.get(&host.id).map(|picture| picture.pool_bridges.values());
+        let bridges = self.input.hosts.get(&host.id).map(|picture| picture.pool_bridges.values());
         let is_its = |name: &str, networks: &[XapiUuid]| {
             network.is_some_and(|network| network.bridge == name && networks.contains(&network.uuid))
         };
@@ -262,7 +266,7 @@ impl Finder<'_> {
                 None => found.problems.push(format!(
                     "port {} of host {} leads to {}, which is not a known host: add its pool first, or remove the port",
                     port.name,
-                    self.sight.state.host_label(host.id),
+                    self.input.state.host_label(host.id),
                     option("remote_ip"),
                 )),
             }
@@ -276,14 +280,14 @@ impl Finder<'_> {
         for host in &hosts {
             tunnels.extend(self.peers(host, found).into_iter().map(|peer| (host.id, peer)));
         }
-        let Middle { root, shape, centers } = match star::middle(&hosts, &tunnels, found.preferred_center) {
+        let Centers { root, shape, centers } = match star::middle(&hosts, &tunnels, found.preferred_center) {
             Ok(middle) => middle,
             Err(Stars::Empty) => {
                 found.problems.push("no host of its pools has its transport".into());
                 return None;
             }
             Err(Stars::None(links)) => {
-                let label = |host: &HostId| self.sight.state.host_label(*host);
+                let label = |host: &HostId| self.input.state.host_label(*host);
                 let links: Vec<String> =
                     links.iter().map(|(one, other)| format!("{} - {}", label(one), label(other))).collect();
                 found.problems.push(format!("its tunnels do not form a star: {}", links.join(", ")));
@@ -299,7 +303,7 @@ impl Finder<'_> {
         let encapsulation = encapsulation(&found.encapsulation)?;
         let mut pools = BTreeMap::new();
         for part in &found.pools {
-            let center = self.sight.state.hosts().get(centers.get(&part.pool)?)?;
+            let center = self.input.state.hosts().get(centers.get(&part.pool)?)?;
             let spec = AdoptedPoolSpec {
                 network: AdoptedNetwork { uuid: part.uuid, bridge: part.bridge.clone() },
                 transport: part.transport.clone()?,
@@ -307,7 +311,7 @@ impl Finder<'_> {
             };
             pools.insert(self.pool_name(part.pool)?, spec);
         }
-        let root = self.sight.state.hosts().get(&root)?;
+        let root = self.input.state.hosts().get(&root)?;
         Some(AdoptionSpec {
             name: self.name.clone(),
             plugin: self.plugin,
@@ -321,7 +325,7 @@ impl Finder<'_> {
     }
 
     fn pool_name(&self, pool: PoolId) -> Option<Name> {
-        self.sight.state.pools().get(&pool).map(|pool| pool.name.clone())
+        self.input.state.pools().get(&pool).map(|pool| pool.name.clone())
     }
 
     /// The network's MTU, limited to what its transports can carry.
@@ -342,7 +346,7 @@ impl Finder<'_> {
     }
 
     /// Applies the adoption to a copy of the state, and compares the hosts with their new targets.
-    fn foretell(&self, after: &mut NetworkState, spec: AdoptionSpec, found: &mut Found) {
+    fn predict(&self, after: &mut NetworkState, spec: AdoptionSpec, found: &mut Found) {
         let operation = Operation::AdoptNetworks { networks: vec![spec.clone()] };
         let mut tried = after.clone();
         let command = Command { caller: None, request: None, at: tried.clock(), operation };
@@ -353,15 +357,15 @@ impl Finder<'_> {
         let targets = Targets::of(&tried);
         let scope = Scope::Networks([network.id].into());
         for host in self.hosts() {
-            let Some(picture) = self.sight.hosts.get(&host.id) else { continue };
+            let Some(picture) = self.input.hosts.get(&host.id) else { continue };
             let target = targets.part(host.id, [network].into_iter());
             let difference = diff_within(&scope, &target, picture);
-            let mut told = lines(&difference.diff);
-            told.extend(difference.conflicts.iter().map(ToString::to_string));
-            told.extend(self.strays(host, &target).map(|name| {
+            let mut descriptions = lines(&difference.diff);
+            descriptions.extend(difference.conflicts.iter().map(ToString::to_string));
+            descriptions.extend(self.strays(host, &target).map(|name| {
                 format!("- port {name}: it is not part of the network's star, and is removed once the star is complete")
             }));
-            found.hosts.push((host.id, told));
+            found.hosts.push((host.id, descriptions));
         }
         found.spec = Some(spec);
         *after = tried;

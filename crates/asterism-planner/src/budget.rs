@@ -159,13 +159,13 @@ impl Count {
 /// The key of a pool's networks that span the same hosts: the transport, and for encrypted networks how their
 /// hosts authenticate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Ground<'a> {
+struct HostGroup<'a> {
     pool: PoolId,
     transport: &'a TransportName,
     ipsec: Option<Authentication>,
 }
 
-impl<'a> Ground<'a> {
+impl<'a> HostGroup<'a> {
     /// All groups that a host belongs to.
     fn under(host: &'a Host) -> impl Iterator<Item = Self> {
         let encrypting = host.authentication().map(Some);
@@ -188,18 +188,18 @@ struct Leaves {
 struct Census<'a> {
     members: &'a Participants<'a>,
     /// The number of hosts in each group, with and without bonds.
-    sizes: BTreeMap<Ground<'a>, (i64, i64)>,
-    leaves: BTreeMap<Ground<'a>, Leaves>,
+    sizes: BTreeMap<HostGroup<'a>, (i64, i64)>,
+    leaves: BTreeMap<HostGroup<'a>, Leaves>,
     /// The additional tunnels of centers and standbys.
     heads: BTreeMap<HostId, Count>,
 }
 
 impl<'a> Census<'a> {
     fn of(members: &'a Participants<'a>) -> Self {
-        let mut sizes: BTreeMap<Ground<'_>, (i64, i64)> = BTreeMap::new();
+        let mut sizes: BTreeMap<HostGroup<'_>, (i64, i64)> = BTreeMap::new();
         for host in members.all() {
-            for ground in Ground::under(host) {
-                let (several, one) = sizes.entry(ground).or_default();
+            for group in HostGroup::under(host) {
+                let (several, one) = sizes.entry(group).or_default();
                 match host.uplinks {
                     Uplinks::Several => *several += 1,
                     Uplinks::One => *one += 1,
@@ -224,7 +224,7 @@ impl<'a> Census<'a> {
         }
         for (pool, star) in &topology.stars {
             let Some(attachment) = network.pools.get(pool) else { continue };
-            let ground = Ground { pool: *pool, transport: &attachment.transport, ipsec: network.ipsec() };
+            let group = HostGroup { pool: *pool, transport: &attachment.transport, ipsec: network.ipsec() };
             let takes_part =
                 |host: HostId| members.get(host).filter(|host| host.pool == *pool && network.spans(host));
             let center = takes_part(star.center.holder);
@@ -234,8 +234,8 @@ impl<'a> Census<'a> {
                 Uplinks::Several => heads.len(),
                 Uplinks::One => heads.len().min(1),
             };
-            let (mut several, mut one) = self.sizes.get(&ground).copied().unwrap_or_default();
-            let leaves = self.leaves.entry(ground).or_default();
+            let (mut several, mut one) = self.sizes.get(&group).copied().unwrap_or_default();
+            let leaves = self.leaves.entry(group).or_default();
             leaves.several.add(detection, number(heads.len()));
             leaves.one.add(detection, number(heads.len().min(1)));
             for head in &heads {
@@ -261,8 +261,8 @@ impl<'a> Census<'a> {
         let budget = self.members.state().settings().bfd_budget;
         let mut hosts = BTreeMap::new();
         for host in self.members.all() {
-            let grounds = Ground::under(host).filter_map(|ground| self.leaves.get(&ground));
-            let as_leaf = grounds.map(|leaves| match host.uplinks {
+            let groups = HostGroup::under(host).filter_map(|group| self.leaves.get(&group));
+            let as_leaf = groups.map(|leaves| match host.uplinks {
                 Uplinks::Several => leaves.several,
                 Uplinks::One => leaves.one,
             });

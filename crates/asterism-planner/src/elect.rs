@@ -107,7 +107,7 @@ impl Election<'_> {
         if !host.is_eligible() {
             return Err("disabled".into());
         }
-        match (self.verdicts.of(host.id), self.hindrance(host.id)) {
+        match (self.verdicts.of(host.id), self.bridge_obstacle(host.id)) {
             (Verdict::Able { since }, None) => Ok(*since),
             (Verdict::Able { .. }, Some(why)) => Err(why.into()),
             (verdict @ (Verdict::Doubtful(_) | Verdict::Dead(_)), _) => Err(verdict.to_string()),
@@ -115,7 +115,7 @@ impl Election<'_> {
     }
 
     /// Why the host can't have the network's bridge.
-    pub fn hindrance(&self, host: HostId) -> Option<&str> {
+    pub fn bridge_obstacle(&self, host: HostId) -> Option<&str> {
         let seen = self.evidence.hosts.get(&host)?;
         seen.blocked.get(&self.network).map(String::as_str)
     }
@@ -124,7 +124,7 @@ impl Election<'_> {
     /// is only disabled or doubtful, since it works until it is replaced.
     pub fn failure(&self, host: HostId) -> Option<Failure> {
         let failure = |cause, why: &str| Some(Failure { cause, evidence: Some(why.into()) });
-        match (self.verdicts.of(host), self.hindrance(host)) {
+        match (self.verdicts.of(host), self.bridge_obstacle(host)) {
             (Verdict::Dead(why), _) => failure(Cause::Dead, why),
             (Verdict::Able { .. } | Verdict::Doubtful(_), Some(why)) => failure(Cause::CutOff, why),
             (Verdict::Able { .. } | Verdict::Doubtful(_), None) => None,

@@ -112,7 +112,7 @@ struct TunnelReports {
 }
 
 /// The tunnels between two hosts, combined from the reports of both.
-enum Way {
+enum HostPath {
     Up { since: Tick },
     Lost { since: Tick },
     Pending { since: Tick },
@@ -154,9 +154,9 @@ impl Judge<'_> {
             up.peek().is_some() && up.all(|(peer, _)| self.stale.contains(peer))
         };
         let answering = self.evidence.hosts.iter().filter(|(_, its)| its.answers());
-        let misled: Vec<HostId> =
+        let also_stale: Vec<HostId> =
             answering.filter(|(_, its)| sees_no_other(its)).map(|(host, _)| *host).collect();
-        self.stale.extend(misled);
+        self.stale.extend(also_stale);
     }
 
     /// Merges the reports of both ends for each pair of hosts with a tunnel.
@@ -171,17 +171,17 @@ impl Judge<'_> {
                 }
                 match (far, far_path) {
                     (Some(_), Some(far_path)) => {
-                        if let Some(way) = self.merge(*path, *far_path) {
-                            self.record(*one, *other, &way);
-                            self.record(*other, *one, &way);
+                        if let Some(host_path) = self.merge(*path, *far_path) {
+                            self.record(*one, *other, &host_path);
+                            self.record(*other, *one, &host_path);
                         }
                     }
                     // The other end answers and has no port, so this BFD state follows from our own change.
                     (Some(_), None) => {}
                     // The reporting host may be dead as well: its last report does not count for itself.
                     (None, _) => {
-                        if let Some(way) = one_sided(*path) {
-                            self.record(*other, *one, &way);
+                        if let Some(host_path) = one_sided(*path) {
+                            self.record(*other, *one, &host_path);
                         }
                     }
                 }
@@ -190,55 +190,58 @@ impl Judge<'_> {
     }
 
     /// Combines the reports of two hosts that answer.
-    fn merge(&mut self, one: Path, other: Path) -> Option<Way> {
+    fn merge(&mut self, one: Path, other: Path) -> Option<HostPath> {
         Some(match (one, other) {
-            (Path::Down { since }, Path::Down { since: later }) => Way::Lost { since: since.max(later) },
+            (Path::Down { since }, Path::Down { since: later }) => HostPath::Lost { since: since.max(later) },
             (Path::Down { since }, Path::Up { .. } | Path::Pending { .. })
-            | (Path::Up { .. } | Path::Pending { .. }, Path::Down { since }) => Way::Lost { since },
-            (Path::Up { since }, Path::Up { since: later }) => Way::Up { since: since.max(later) },
+            | (Path::Up { .. } | Path::Pending { .. }, Path::Down { since }) => HostPath::Lost { since },
+            (Path::Up { since }, Path::Up { since: later }) => HostPath::Up { since: since.max(later) },
             (Path::Up { since }, Path::Pending { .. }) | (Path::Pending { .. }, Path::Up { since }) => {
-                Way::Up { since }
+                HostPath::Up { since }
             }
             (Path::Pending { since }, Path::Pending { since: later }) => {
                 let since = since.max(later);
                 if self.has_passed(since + self.timeouts.come_up) {
-                    Way::Lost { since: since + self.timeouts.come_up }
+                    HostPath::Lost { since: since + self.timeouts.come_up }
                 } else {
-                    Way::Pending { since }
+                    HostPath::Pending { since }
                 }
             }
         })
     }
 
     /// Records what a path shows about one of its ends.
-    fn record(&mut self, host: HostId, peer: HostId, way: &Way) {
+    fn record(&mut self, host: HostId, peer: HostId, host_path: &HostPath) {
         let of_peer = self.evidence.hosts.get(&peer).filter(|its| its.answers());
-        let is_news = match (way, self.evidence.hosts.get(&host).map(|seen| &seen.session)) {
+        let is_news = match (host_path, self.evidence.hosts.get(&host).map(|seen| &seen.session)) {
             // A tunnel that was down long before the session ended does not explain the end of the session.
-            (Way::Lost { since: lost }, Some(SessionEvidence::Down { since, .. })) => {
+            (HostPath::Lost { since: lost }, Some(SessionEvidence::Down { since, .. })) => {
                 *lost + self.timeouts.silence >= *since
             }
-            (Way::Lost { .. }, Some(SessionEvidence::Up { .. } | SessionEvidence::Awaited { .. }) | None)
-            | (Way::Up { .. } | Way::Pending { .. }, _) => true,
+            (
+                HostPath::Lost { .. },
+                Some(SessionEvidence::Up { .. } | SessionEvidence::Awaited { .. }) | None,
+            )
+            | (HostPath::Up { .. } | HostPath::Pending { .. }, _) => true,
         };
         // A host that does not answer has lost all tunnels, and an outdated report proves nothing.
         let is_witness = of_peer.is_some() && !self.stale.contains(&peer);
         let reports = self.reports.entry(host).or_default();
-        match *way {
-            Way::Up { since } if is_witness => {
+        match *host_path {
+            HostPath::Up { since } if is_witness => {
                 reports.up += 1;
                 reports.up_since = Some(reports.up_since.map_or(since, |known| known.min(since)));
             }
-            Way::Up { .. } => {}
-            Way::Lost { since } if is_witness && is_news => {
+            HostPath::Up { .. } => {}
+            HostPath::Lost { since } if is_witness && is_news => {
                 reports.lost += 1;
                 reports.lost_since = reports.lost_since.max(since);
                 reports.agreeing_since =
                     reports.agreeing_since.max(of_peer.and_then(|its| its.agreeing_since));
                 reports.last_peer = Some(peer);
             }
-            Way::Lost { .. } => {}
-            Way::Pending { since } => reports.pending_since = reports.pending_since.max(Some(since)),
+            HostPath::Lost { .. } => {}
+            HostPath::Pending { since } => reports.pending_since = reports.pending_since.max(Some(since)),
         }
     }
 
@@ -334,10 +337,10 @@ impl Judge<'_> {
 }
 
 /// The other end does not answer.
-fn one_sided(path: Path) -> Option<Way> {
+fn one_sided(path: Path) -> Option<HostPath> {
     match path {
-        Path::Up { since } => Some(Way::Up { since }),
-        Path::Down { since } => Some(Way::Lost { since }),
+        Path::Up { since } => Some(HostPath::Up { since }),
+        Path::Down { since } => Some(HostPath::Lost { since }),
         // It is unknown whether the other end exists.
         Path::Pending { .. } => None,
     }

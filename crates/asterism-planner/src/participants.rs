@@ -17,7 +17,7 @@ type Stars<'a> = BTreeMap<PoolId, BTreeMap<&'a TransportName, Vec<&'a Host>>>;
 impl<'a> Participants<'a> {
     pub fn of(state: &'a NetworkState) -> Self {
         let mut stars: BTreeMap<_, Stars<'a>> = BTreeMap::new();
-        for host in state.hosts().values().filter(|host| host.is_member()) {
+        for host in state.hosts().values().filter(|host| host.is_participant()) {
             let encrypting = host.authentication().map(Some);
             for ipsec in [None].into_iter().chain(encrypting) {
                 let stars = stars.entry(ipsec).or_default().entry(host.pool).or_default();
@@ -35,12 +35,12 @@ impl<'a> Participants<'a> {
 
     /// The host, unless it is leaving or removed.
     pub fn get(&self, host: HostId) -> Option<&'a Host> {
-        self.state.hosts().get(&host).filter(|host| host.is_member())
+        self.state.hosts().get(&host).filter(|host| host.is_participant())
     }
 
     /// Ordered by id.
     pub fn all(&self) -> impl Iterator<Item = &'a Host> {
-        self.state.hosts().values().filter(|host| host.is_member())
+        self.state.hosts().values().filter(|host| host.is_participant())
     }
 
     /// The hosts of a pool that a network spans, ordered by id.

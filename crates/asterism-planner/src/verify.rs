@@ -149,7 +149,7 @@ fn verify_within(state: &NetworkState, view: View<'_>, scope: &Scope) -> Verific
     };
     inspector.found.networks = networks.len();
     let members = |host: &&Host| networks.iter().any(|network| network.spans(host));
-    for host in state.hosts().values().filter(|host| host.is_member()).filter(members) {
+    for host in state.hosts().values().filter(|host| host.is_participant()).filter(members) {
         inspector.found.hosts += 1;
         inspector.inspect_host(host, &networks);
     }

@@ -40,7 +40,7 @@ pub enum Order {
 }
 
 /// A leader's request to the world.
-pub enum Wish {
+pub enum Request {
     Order(HostId, Order),
     Propose(Operation),
     /// The first report of a new session's task.
@@ -63,7 +63,7 @@ impl Leader {
     }
 
     /// Passes an event to the reconciler and collects its actions.
-    pub fn handle(&mut self, event: Event, now: Tick) -> Vec<Wish> {
+    pub fn handle(&mut self, event: Event, now: Tick) -> Vec<Request> {
         match &event {
             Event::Transacted { host, fence, .. } => {
                 self.outstanding.retain(|at, (sent, _)| at != host || sent != fence);
@@ -90,14 +90,14 @@ impl Leader {
 
     /// P10: every write is fenced, each host has one transaction at a time, and no action follows the
     /// leadership's end.
-    pub fn drain(&mut self, now: Tick) -> Vec<Wish> {
-        let mut wishes = Vec::new();
+    pub fn drain(&mut self, now: Tick) -> Vec<Request> {
+        let mut requests = Vec::new();
         while let Some(action) = self.reconciler.poll_action() {
             assert!(!self.is_silent, "a leader that ended says {action:?}");
             match action {
                 Action::Connect { host, .. } => {
                     self.sessions.insert(host, Session::default());
-                    wishes.push(Wish::Dialling(host));
+                    requests.push(Request::Dialling(host));
                 }
                 Action::Disconnect { host } => {
                     self.sessions.remove(&host);
@@ -105,16 +105,16 @@ impl Leader {
                 }
                 Action::Claim { host, fence, state, .. } => {
                     self.check_fence(host, fence, now);
-                    wishes.push(Wish::Order(host, Order::Claim(Stamp { fence, state })));
+                    requests.push(Request::Order(host, Order::Claim(Stamp { fence, state })));
                 }
                 Action::Transact { host, stored, fence, state, diff, .. } => {
                     self.check_fence(host, fence, now);
                     assert!(stored < fence && stored.epoch == fence.epoch, "{stored} guards {fence}");
                     assert!(!diff.is_empty(), "an empty transaction for {host}");
                     self.outstanding.insert(host, (fence, now + self.answer));
-                    wishes.push(Wish::Order(host, Order::Transact(Stamp { fence, state }, diff)));
+                    requests.push(Request::Order(host, Order::Transact(Stamp { fence, state }, diff)));
                 }
-                Action::Propose(operation) => wishes.push(Wish::Propose(operation)),
+                Action::Propose(operation) => requests.push(Request::Propose(operation)),
                 Action::StepDown { .. } => self.is_silent = true,
                 // The pools of this world are static.
                 Action::ConnectPool { .. } | Action::DisconnectPool { .. } | Action::CallPool { .. } => {
@@ -125,7 +125,7 @@ impl Leader {
         if self.is_silent {
             assert_eq!(self.reconciler.poll_deadline(), None, "a leader that ended waits for something");
         }
-        wishes
+        requests
     }
 
     fn check_fence(&mut self, host: HostId, fence: Fence, now: Tick) {

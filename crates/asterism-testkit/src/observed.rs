@@ -121,7 +121,7 @@ impl Rows {
 fn kept_bridge(target: TargetBridge) -> impl Strategy<Value = Option<BridgeDraft>> {
     let ports = target.ports.values().map(|port| kept_port(target.network, port)).collect::<Vec<_>>();
     let network = target.network;
-    let oddities = (
+    let anomalies = (
         prop_oneof![8 => Just(true), 1 => Just(false)],
         prop_oneof![8 => Just(None), 1 => option::of(network_id()).prop_map(Some)],
         prop_oneof![6 => Just(None), 1 => datapath().prop_map(Some)],
@@ -129,7 +129,7 @@ fn kept_bridge(target: TargetBridge) -> impl Strategy<Value = Option<BridgeDraft
         prop_oneof![4 => Just(0), 1 => 1..3_usize],
         collection::vec(stray_port(), 0..2),
     );
-    (ports, oddities).prop_map(move |(ports, (is_there, key, datapath, mtu, foreign_ports, strays))| {
+    (ports, anomalies).prop_map(move |(ports, (is_there, key, datapath, mtu, foreign_ports, strays))| {
         is_there.then(|| BridgeDraft {
             name: target.name.clone(),
             network: key.unwrap_or(Some(network)),
@@ -146,11 +146,11 @@ fn kept_port(network: NetworkId, target: &TargetPort) -> impl Strategy<Value = O
     let is_there = prop_oneof![8 => Just(true), 1 => Just(false)];
     let key = prop_oneof![8 => Just(None), 1 => option::of(network_id()).prop_map(Some)];
     let is_protected = prop_oneof![6 => Just(None), 1 => any::<Option<bool>>().prop_map(Some)];
-    let oddity = prop_oneof![6 => Just(0), 1 => Just(1), 1 => Just(2), 1 => Just(3), 1 => Just(4)];
+    let anomaly = prop_oneof![6 => Just(0), 1 => Just(1), 1 => Just(2), 1 => Just(3), 1 => Just(4)];
     let modes = [None, Some(BondMode::Ready), Some(BondMode::Open), Some(BondMode::Other)];
     let mode = prop_oneof![4 => Just(Some(BondMode::Backup)), 1 => select(modes.to_vec())];
-    (is_there, key, is_protected, mode, oddity).prop_map(
-        move |(is_there, key, is_protected, mode, oddity)| {
+    (is_there, key, is_protected, mode, anomaly).prop_map(
+        move |(is_there, key, is_protected, mode, anomaly)| {
             let mut interfaces: Vec<ObservedInterface> = target
                 .tunnels
                 .iter()
@@ -163,7 +163,7 @@ fn kept_port(network: NetworkId, target: &TargetPort) -> impl Strategy<Value = O
                     error: None,
                 })
                 .collect();
-            match (oddity, interfaces.first_mut()) {
+            match (anomaly, interfaces.first_mut()) {
                 (1, Some(first)) => first.kind = "gre".into(),
                 (2, Some(first)) => first.options.clear(),
                 (3, Some(first)) => first.bfd.clear(),

@@ -37,7 +37,7 @@ impl World {
         }
         for network in state.networks().values() {
             let mut groups = Groups::default();
-            let members: Vec<HostId> = state.members_of(network).map(|host| host.id).collect();
+            let members: Vec<HostId> = state.participants_of(network).map(|host| host.id).collect();
             for one in &members {
                 for other in self.hosts[one].peers(network.id) {
                     if self.is_linked(network.id, *one, other) {
@@ -73,7 +73,7 @@ impl World {
 
     /// A readable description for test failures.
     pub fn describe(&self) -> String {
-        let mut out = self.story.iter().map(|line| format!("{line}\n")).collect::<String>();
+        let mut out = self.fixture.iter().map(|line| format!("{line}\n")).collect::<String>();
         writeln!(out, "at {}, epoch {}", self.now, self.state().epoch()).unwrap();
         for (host, it) in &self.hosts {
             let label = self.state().host_label(*host);

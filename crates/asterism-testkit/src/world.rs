@@ -24,7 +24,7 @@ use asterism_planner::{
 
 use super::{
     host::FakeHost,
-    leader::{Leader, Order, Session, Wish},
+    leader::{Leader, Order, Request, Session},
     model,
 };
 
@@ -37,24 +37,24 @@ pub struct World {
     pub hosts: BTreeMap<HostId, FakeHost>,
     /// In order of their epochs.
     pub leaders: Vec<Leader>,
-    pub mail: Vec<Mail>,
+    pub messages: Vec<Message>,
     pub now: Tick,
     /// Hosts whose transport is cut, though they answer.
     pub cut: BTreeSet<HostId>,
     /// Pairs of hosts between which nothing passes, though all else does: the lower id first.
     pub cut_links: BTreeSet<[HostId; 2]>,
     /// Hosts whose database server has restarted and has not heard from its switch yet.
-    pub unheard: BTreeSet<HostId>,
+    pub switch_disconnected: BTreeSet<HostId>,
     /// Which uplink each host forwards over: it stays with it as long as that is up and may be used.
     pub active: BTreeMap<(HostId, NetworkId), HostId>,
     /// Interfaces whose BFD was up at some time.
     pub was_up: BTreeSet<(HostId, RowUuid)>,
     /// A readable log of the writes.
-    pub story: Vec<String>,
+    pub fixture: Vec<String>,
 }
 
 /// A message in flight.
-pub enum Mail {
+pub enum Message {
     Order { leader: usize, host: HostId, order: Order },
     Proposal { leader: usize, operation: Operation },
     Event { leader: usize, event: Event },
@@ -63,7 +63,7 @@ pub enum Mail {
 /// Something that may happen next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Delivery {
-    Mail(usize),
+    Message(usize),
     /// A leader sees the next state of the log.
     Learn(usize),
     Connect(usize, HostId),
@@ -80,14 +80,14 @@ impl World {
             log: vec![Arc::new(NetworkState::default())],
             hosts: BTreeMap::new(),
             leaders: Vec::new(),
-            mail: Vec::new(),
+            messages: Vec::new(),
             now: Tick(0),
             cut: BTreeSet::new(),
             cut_links: BTreeSet::new(),
-            unheard: BTreeSet::new(),
+            switch_disconnected: BTreeSet::new(),
             active: BTreeMap::new(),
             was_up: BTreeSet::new(),
-            story: Vec::new(),
+            fixture: Vec::new(),
         };
         world.commit(Operation::InitCluster { cluster: CLUSTER, name: "lab".parse().unwrap() });
         for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -126,8 +126,8 @@ impl World {
         let reconciler = Reconciler::new(Settings::default(), CLUSTER, epoch, state, self.now);
         self.leaders.push(Leader::new(reconciler, CLUSTER, epoch, seen));
         let leader = self.leaders.len() - 1;
-        let wishes = self.leaders[leader].drain(self.now);
-        self.post(leader, wishes);
+        let requests = self.leaders[leader].drain(self.now);
+        self.post(leader, requests);
     }
 
     /// The leader that was elected last.
@@ -141,7 +141,7 @@ impl World {
             self.handle(leader, Event::Deposed);
             self.leaders[leader].sessions.clear();
         }
-        self.mail.clear();
+        self.messages.clear();
         self.log.truncate(entries);
         for host in self.hosts.values_mut() {
             // Epochs continue from the reverted state, and new sessions see the current rows.
@@ -159,17 +159,17 @@ impl World {
     }
 
     pub fn handle(&mut self, leader: usize, event: Event) {
-        let wishes = self.leaders[leader].handle(event, self.now);
-        self.post(leader, wishes);
+        let requests = self.leaders[leader].handle(event, self.now);
+        self.post(leader, requests);
     }
 
-    fn post(&mut self, leader: usize, wishes: Vec<Wish>) {
-        for wish in wishes {
-            match wish {
-                Wish::Order(host, order) => self.mail.push(Mail::Order { leader, host, order }),
-                Wish::Propose(operation) => self.mail.push(Mail::Proposal { leader, operation }),
+    fn post(&mut self, leader: usize, requests: Vec<Request>) {
+        for request in requests {
+            match request {
+                Request::Order(host, order) => self.messages.push(Message::Order { leader, host, order }),
+                Request::Propose(operation) => self.messages.push(Message::Proposal { leader, operation }),
                 // At once: one task reports all of a session, in order.
-                Wish::Dialling(host) => {
+                Request::Dialling(host) => {
                     self.handle(leader, Event::SessionLost { host, why: "connecting".into() });
                 }
             }
@@ -179,12 +179,12 @@ impl World {
     /// All that may happen next, in a fixed order.
     pub fn deliverable(&self) -> Vec<Delivery> {
         let mut all = Vec::new();
-        for (place, mail) in self.mail.iter().enumerate() {
-            match mail {
-                Mail::Order { host, .. } if !self.hosts[host].answers() => {}
-                Mail::Event { leader, .. } if self.leaders[*leader].is_silent => {}
-                Mail::Order { .. } | Mail::Proposal { .. } | Mail::Event { .. } => {
-                    all.push(Delivery::Mail(place))
+        for (place, messages) in self.messages.iter().enumerate() {
+            match messages {
+                Message::Order { host, .. } if !self.hosts[host].answers() => {}
+                Message::Event { leader, .. } if self.leaders[*leader].is_silent => {}
+                Message::Order { .. } | Message::Proposal { .. } | Message::Event { .. } => {
+                    all.push(Delivery::Message(place))
                 }
             }
         }
@@ -208,19 +208,20 @@ impl World {
 
     pub fn deliver(&mut self, delivery: Delivery) {
         match delivery {
-            Delivery::Mail(place) => match self.mail.remove(place) {
-                Mail::Order { leader, host, order } => {
+            Delivery::Message(place) => match self.messages.remove(place) {
+                Message::Order { leader, host, order } => {
                     let event = self.execute(host, order);
-                    self.mail.push(Mail::Event { leader, event });
+                    self.messages.push(Message::Event { leader, event });
                 }
-                Mail::Proposal { leader, operation } => {
+                Message::Proposal { leader, operation } => {
                     let outcome = match self.commit(operation.clone()) {
                         Reply::Applied { .. } => ProposalOutcome::Applied,
                         Reply::Refused(refusal) => ProposalOutcome::Refused(refusal),
                     };
-                    self.mail.push(Mail::Event { leader, event: Event::Proposed { operation, outcome } });
+                    self.messages
+                        .push(Message::Event { leader, event: Event::Proposed { operation, outcome } });
                 }
-                Mail::Event { leader, event } => self.handle(leader, event),
+                Message::Event { leader, event } => self.handle(leader, event),
             },
             Delivery::Learn(leader) => {
                 let seen = self.leaders[leader].seen;
@@ -245,8 +246,8 @@ impl World {
     /// Loses a message: an order or a proposal before it is carried out, an answer after.
     pub fn lose(&mut self, place: usize) {
         let why = || "lost".to_owned();
-        let mail = match self.mail.remove(place) {
-            Mail::Order { leader, host, order } => {
+        let messages = match self.messages.remove(place) {
+            Message::Order { leader, host, order } => {
                 let event = match order {
                     Order::Claim(Stamp { fence, .. }) => {
                         Event::Claimed { host, fence, outcome: ClaimOutcome::Unknown(why()) }
@@ -255,13 +256,13 @@ impl World {
                         Event::Transacted { host, fence, outcome: Outcome::Unknown(why()) }
                     }
                 };
-                Mail::Event { leader, event }
+                Message::Event { leader, event }
             }
-            Mail::Proposal { leader, operation } => {
+            Message::Proposal { leader, operation } => {
                 let outcome = ProposalOutcome::Unknown(why());
-                Mail::Event { leader, event: Event::Proposed { operation, outcome } }
+                Message::Event { leader, event: Event::Proposed { operation, outcome } }
             }
-            Mail::Event { leader, event } => {
+            Message::Event { leader, event } => {
                 let event = match event {
                     Event::Claimed { host, fence, .. } => {
                         Event::Claimed { host, fence, outcome: ClaimOutcome::Unknown(why()) }
@@ -282,10 +283,10 @@ impl World {
                     | Event::Wake
                     | Event::Deposed) => event,
                 };
-                Mail::Event { leader, event }
+                Message::Event { leader, event }
             }
         };
-        self.mail.push(mail);
+        self.messages.push(messages);
     }
 
     /// A network fault ends the session, though the host may still answer.
@@ -314,7 +315,7 @@ impl World {
             lost.is_none() || self.hosts[&host].rows.fence == fence,
             "{host} was written though it has changes that are lost: {event:?}"
         );
-        self.tell(host, &event);
+        self.notify(host, &event);
         self.data_plane_changed(host);
         event
     }
@@ -325,7 +326,7 @@ impl World {
         self.check_loops();
     }
 
-    fn tell(&mut self, host: HostId, event: &Event) {
+    fn notify(&mut self, host: HostId, event: &Event) {
         let it = &self.hosts[&host];
         let networks = it.networks();
         let has: String = networks.iter().map(|id| format!(" {id}: {}", it.layout(*id))).collect();
@@ -345,7 +346,7 @@ impl World {
             | Event::Wake
             | Event::Deposed => return,
         };
-        self.story.push(format!("{} {host} {what}{has}", self.now));
+        self.fixture.push(format!("{} {host} {what}{has}", self.now));
     }
 
     /// Shows a host's rows, or those of so many changes before.
@@ -432,7 +433,7 @@ impl World {
     /// Restarts the host's database server but not its switch. The database lacks the switch's status until
     /// the switch has reconnected.
     pub fn restart_database(&mut self, host: HostId) {
-        self.unheard.insert(host);
+        self.switch_disconnected.insert(host);
         self.changed(host);
         self.drop_orders(host);
         for leader in 0..self.leaders.len() {
@@ -441,15 +442,15 @@ impl World {
     }
 
     /// Its switch has connected again.
-    pub fn hear(&mut self, host: HostId) {
-        self.unheard.remove(&host);
+    pub fn reconnect_switch(&mut self, host: HostId) {
+        self.switch_disconnected.remove(&host);
         self.changed(host);
     }
 
     /// Drops the requests queued in the host's sockets.
     fn drop_orders(&mut self, host: HostId) {
-        let is_for = |mail: &Mail| matches!(mail, Mail::Order { host: to, .. } if *to == host);
-        while let Some(place) = self.mail.iter().position(is_for) {
+        let is_for = |messages: &Message| matches!(messages, Message::Order { host: to, .. } if *to == host);
+        while let Some(place) = self.messages.iter().position(is_for) {
             self.lose(place);
         }
     }

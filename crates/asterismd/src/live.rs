@@ -253,7 +253,7 @@ pub fn network_status(
     leading: &LeadingView,
     network: &PrivateNetwork,
 ) -> v1::NetworkStatus {
-    let hosts: Vec<HostId> = state.members_of(network).map(|host| host.id).collect();
+    let hosts: Vec<HostId> = state.participants_of(network).map(|host| host.id).collect();
     let programmed = hosts
         .iter()
         .filter(|host| leading.lane(**host).is_some_and(|lane| lane.settled_at.is_some()))

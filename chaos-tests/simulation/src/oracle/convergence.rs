@@ -186,7 +186,7 @@ impl World {
         }
         for network in state.networks().values() {
             let stars = state.topologies().get(&network.id).map(|topology| &topology.stars);
-            let members = state.members_of(network);
+            let members = state.participants_of(network);
             let joined = members.filter(|host| stars.is_some_and(|stars| stars.contains_key(&host.pool)));
             let machines: Vec<usize> = joined.filter_map(|host| self.machine_at(&host.ovsdb)).collect();
             let Some(first) = machines.first() else { continue };

@@ -47,7 +47,7 @@ pub struct End {
     pub peer: Option<Place>,
     /// Whether frames pass now.
     pub is_live: bool,
-    said: BfdState,
+    reported: BfdState,
     was_up: bool,
     /// Generation of the pending BFD transition. A newer change cancels it.
     turn: u64,
@@ -71,12 +71,12 @@ impl Wire {
 
 impl Fabric {
     pub fn bfd_state(&self, machine: usize, row: RowUuid) -> BfdState {
-        self.ends.get(&(machine, row)).map_or(BfdState::Unknown, |end| end.said)
+        self.ends.get(&(machine, row)).map_or(BfdState::Unknown, |end| end.reported)
     }
 
     /// Whether no switch is about to notice that a tunnel has come up or gone down.
     pub fn is_at_rest(&self) -> bool {
-        self.ends.values().all(|end| end.coming == end.said)
+        self.ends.values().all(|end| end.coming == end.reported)
     }
 
     /// Whether the interface is its bond's active member.
@@ -101,8 +101,8 @@ impl Fabric {
         let known = self.ends.extract_if((machine, RowUuid(0))..=(machine, RowUuid(u128::MAX)), |_, _| true);
         for (place, known) in known {
             if let Some(end) = ends.get_mut(&place) {
-                (end.said, end.was_up, end.turn, end.coming) =
-                    (known.said, known.was_up, known.turn, known.coming);
+                (end.reported, end.was_up, end.turn, end.coming) =
+                    (known.reported, known.was_up, known.turn, known.coming);
             }
         }
         self.ends.extend(ends);
@@ -199,7 +199,7 @@ impl World {
             .collect();
         for (place, should) in turning {
             let Some(end) = self.fabric.ends.get(&place) else { continue };
-            let (interval, said) = (end.interval_ms, end.said);
+            let (interval, reported) = (end.interval_ms, end.reported);
             let delay = match should {
                 BfdState::Down | BfdState::Unknown | BfdState::Unreported => {
                     self.rng.network.millis(interval * 2, interval * 4)
@@ -209,7 +209,7 @@ impl World {
             let Some(end) = self.fabric.ends.get_mut(&place) else { continue };
             end.coming = should;
             end.turn += 1;
-            if should != said {
+            if should != reported {
                 let turn = end.turn;
                 self.later(delay, SimEvent::BfdTurns(place, turn));
             }
@@ -221,14 +221,14 @@ impl World {
         let Some(end) = self.fabric.ends.get_mut(&place).filter(|end| end.turn == turn) else { return };
         if !self.machines[place.0].switches() {
             // BFD resumes when the machine does.
-            end.coming = end.said;
+            end.coming = end.reported;
             return;
         }
-        end.said = end.coming;
-        end.was_up |= matches!(end.said, BfdState::Up | BfdState::Drained);
+        end.reported = end.coming;
+        end.was_up |= matches!(end.reported, BfdState::Up | BfdState::Drained);
         self.trace.note(
             self.now,
-            format_args!("bfd {} {} {:?}", self.machines[place.0].label, end.network, end.said),
+            format_args!("bfd {} {} {:?}", self.machines[place.0].label, end.network, end.reported),
         );
         self.tally.count("BFD changes");
         self.follow_bonds();
@@ -240,7 +240,7 @@ impl World {
     fn follow_bonds(&mut self) {
         let mut bonds: BTreeMap<Place, Vec<(RowUuid, bool)>> = BTreeMap::new();
         for ((machine, row), end) in self.fabric.ends.iter().filter(|(_, end)| end.is_bonded) {
-            bonds.entry((*machine, end.port)).or_default().push((*row, end.said == BfdState::Up));
+            bonds.entry((*machine, end.port)).or_default().push((*row, end.reported == BfdState::Up));
         }
         let mut changed: BTreeSet<usize> = BTreeSet::new();
         self.fabric.active.retain(|bond, _| bonds.contains_key(bond));
@@ -291,7 +291,7 @@ fn survey(number: usize, bridges: &Bridges, ignores_keys: bool, ends: &mut BTree
                     is_draining: interface.bfd.get("cpath_down").is_some_and(|value| value == "true"),
                     peer: None,
                     is_live: false,
-                    said: BfdState::Unknown,
+                    reported: BfdState::Unknown,
                     was_up: false,
                     turn: 0,
                     coming: BfdState::Unknown,

@@ -82,7 +82,7 @@ impl World {
             }
             FaultKind::CutManagement => {
                 let only = (!fault.other.is_multiple_of(3)).then_some(fault.other % self.replicas.len());
-                self.machines[machine].deaf.insert(number, only);
+                self.machines[machine].management_cuts.insert(number, only);
                 self.watch_silence(machine);
             }
             FaultKind::CutTransport => {
@@ -107,7 +107,7 @@ impl World {
                 self.replug(machine);
             }
             FaultKind::RestartDatabase if self.machines[machine].is_on() => {
-                self.machines[machine].unheard.insert(number);
+                self.machines[machine].switch_disconnected.insert(number);
                 self.restart_database(machine);
             }
             FaultKind::Empty | FaultKind::Restore | FaultKind::RestartDatabase => return false,
@@ -198,8 +198,8 @@ impl World {
         it.cut.remove(&number);
         it.slowed.remove(&number);
         it.resets.remove(&number);
-        it.deaf.remove(&number);
-        let was_unheard = it.unheard.remove(&number);
+        it.management_cuts.remove(&number);
+        let was_disconnected = it.switch_disconnected.remove(&number);
         let did_serve = it.serves();
         let was_on = it.is_on();
         it.off.remove(&number);
@@ -211,7 +211,7 @@ impl World {
         } else if !did_serve && it.serves() {
             self.thaw(machine);
         }
-        if was_unheard {
+        if was_disconnected {
             self.changed(machine);
         }
     }

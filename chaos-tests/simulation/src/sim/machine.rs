@@ -37,12 +37,12 @@ pub struct Machine {
     /// Faults that make all of it hang.
     pub dark: BTreeSet<usize>,
     /// Faults that cut its management off: from one replica, or from all.
-    pub deaf: BTreeMap<usize, Option<usize>>,
+    pub management_cuts: BTreeMap<usize, Option<usize>>,
     /// Faults that cut its transport.
     pub cut: BTreeSet<usize>,
     pub slowed: BTreeSet<usize>,
     /// Faults that keep its switch from connecting to its `ovsdb-server` again.
-    pub unheard: BTreeSet<usize>,
+    pub switch_disconnected: BTreeSet<usize>,
     pub resets: BTreeSet<usize>,
     /// Counts the starts of `ovsdb-server`.
     pub boot: u64,
@@ -60,7 +60,7 @@ pub struct Machine {
 /// A bridge as last shown, with its source row. Sessions share unchanged bridges.
 struct Shown {
     row: Shared<ObservedBridge>,
-    said: Shared<ObservedBridge>,
+    reported: Shared<ObservedBridge>,
 }
 
 impl Machine {
@@ -78,10 +78,10 @@ impl Machine {
             off: BTreeSet::new(),
             frozen: BTreeSet::new(),
             dark: BTreeSet::new(),
-            deaf: BTreeMap::new(),
+            management_cuts: BTreeMap::new(),
             cut: BTreeSet::new(),
             slowed: BTreeSet::new(),
-            unheard: BTreeSet::new(),
+            switch_disconnected: BTreeSet::new(),
             resets: BTreeSet::new(),
             boot: 1,
             backlog: Vec::new(),
@@ -221,10 +221,10 @@ impl World {
     /// What a session shows: the rows, and what the switch says of its tunnels.
     pub fn picture(&mut self, machine: usize) -> ObservedHost {
         let fabric = &self.fabric;
-        let is_heard = self.machines[machine].unheard.is_empty();
-        let state = |uuid| if is_heard { fabric.bfd_state(machine, uuid) } else { BfdState::Unreported };
+        let is_reporting = self.machines[machine].switch_disconnected.is_empty();
+        let state = |uuid| if is_reporting { fabric.bfd_state(machine, uuid) } else { BfdState::Unreported };
         let active = |port: &ObservedPort| {
-            let mut members = port.interfaces.iter().filter(|_| is_heard && port.interfaces.len() > 1);
+            let mut members = port.interfaces.iter().filter(|_| is_reporting && port.interfaces.len() > 1);
             members.find(|(uuid, _)| fabric.is_active(machine, **uuid)).map(|(uuid, _)| *uuid)
         };
         let is_as_before = |port: &ObservedPort| {
@@ -237,8 +237,8 @@ impl World {
         let mut picture = it.db.rows.clone();
         for (uuid, bridge) in &mut picture.bridges {
             let known = it.shown.get(uuid).filter(|known| known.row.is_one_with(bridge));
-            if let Some(known) = known.filter(|known| known.said.ports.values().all(is_as_before)) {
-                bridge.clone_from(&known.said);
+            if let Some(known) = known.filter(|known| known.reported.ports.values().all(is_as_before)) {
+                bridge.clone_from(&known.reported);
                 continue;
             }
             let row = bridge.clone();
@@ -249,7 +249,7 @@ impl World {
                     interface.bfd_state = state(*uuid);
                 }
             }
-            it.shown.insert(*uuid, Shown { row, said: bridge.clone() });
+            it.shown.insert(*uuid, Shown { row, reported: bridge.clone() });
         }
         picture
     }
@@ -398,7 +398,7 @@ impl World {
             let it = &mut self.machines[machine];
             let is_wanted = |network: Option<NetworkId>| {
                 network.and_then(|network| state.networks().get(&network)).is_some_and(|network| {
-                    let mut hosts = state.members_of(network);
+                    let mut hosts = state.participants_of(network);
                     hosts.any(|host| host.ovsdb == it.endpoint())
                 })
             };

@@ -59,7 +59,7 @@ pub struct PoolLink {
     pub is_up: bool,
     pub connection: u64,
     is_show_due: bool,
-    last_told: Time,
+    last_delivery: Time,
 }
 
 /// What happens between leaders and pools.
@@ -159,7 +159,7 @@ impl World {
             is_up: false,
             connection: 0,
             is_show_due: false,
-            last_told: self.now,
+            last_delivery: self.now,
         };
         self.pool_sessions.insert(id, link);
         if let Some(leading) = self.leading(replica, generation) {
@@ -213,8 +213,8 @@ impl World {
         let delay = self.rng.network.micros(50, 2_000);
         let mut at = self.now + delay;
         if let Some(link) = self.pool_sessions.get_mut(&id) {
-            at = at.max(link.last_told);
-            link.last_told = at;
+            at = at.max(link.last_delivery);
+            link.last_delivery = at;
         }
         let incarnation = self.replicas[replica].incarnation;
         self.send(at.since(self.now), replica, incarnation, Message::Notify { generation, event });

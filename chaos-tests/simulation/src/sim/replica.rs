@@ -304,17 +304,17 @@ impl World {
     /// arrive before or after them.
     pub fn resume_replica(&mut self, replica: usize) {
         let incarnation = self.replicas[replica].incarnation;
-        let mut told = Vec::new();
+        let mut messages = Vec::new();
         for message in std::mem::take(&mut self.replicas[replica].deferred) {
             if matches!(message, Message::Notify { .. }) {
-                told.push(message);
+                messages.push(message);
             } else {
                 let comes_first = self.rng.consensus.chance(50);
                 let delay = if comes_first { Duration::ZERO } else { self.rng.consensus.micros(50, 10_000) };
                 self.send(delay, replica, incarnation, message);
             }
         }
-        for message in told {
+        for message in messages {
             self.send(Duration::ZERO, replica, incarnation, message);
         }
     }

@@ -330,12 +330,12 @@ mod tests {
         world.replicas[0].paused.clear();
         world.resume_replica(0);
         world.send(Duration::from_micros(20), 0, incarnation, news(20));
-        let mut heard = Vec::new();
+        let mut received = Vec::new();
         while let Some((_, what)) = world.queue.take() {
             if let SimEvent::Message { message: Message::Notify { generation, .. }, .. } = what {
-                heard.push(generation);
+                received.push(generation);
             }
         }
-        assert!(heard.iter().copied().eq(0..=20), "{heard:?}");
+        assert!(received.iter().copied().eq(0..=20), "{heard:?}");
     }
 }

@@ -42,7 +42,7 @@ fn star(
     let star = choices.and_then(|choices| choices.stars.get(&pool));
     let mut members: Vec<v1::Member> = state
         .hosts_of(pool)
-        .filter(|host| host.is_member())
+        .filter(|host| host.is_participant())
         .map(|host| member(state, choices, attachment, host))
         .collect();
     members.sort_by(|a, b| a.host.cmp(&b.host));

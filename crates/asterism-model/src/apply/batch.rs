@@ -81,7 +81,7 @@ impl NetworkState {
     /// A preferred host may have been removed while the network was detached.
     fn check_preferred_hosts(&self, network: &Name, before: &Self) -> Applied {
         let mut preferred = self.find_network(network)?.pools.values().filter_map(|pool| pool.preferred_host);
-        let removed = preferred.find(|host| !self.hosts.get(host).is_some_and(Host::is_member));
+        let removed = preferred.find(|host| !self.hosts.get(host).is_some_and(Host::is_participant));
         let Some(host) = removed.and_then(|host| before.hosts.get(&host)) else { return Ok(Effect::Done) };
         Err(Refusal::HostPreferred {
             host: before.host_ref(host),

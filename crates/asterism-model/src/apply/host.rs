@@ -63,7 +63,7 @@ impl NetworkState {
         let is_other = |other: &&Host| other.id != host.id;
         let twins: Vec<&Host> = self.hosts.values().filter(is_other).filter(has_same).collect();
         for network in self.networks.values().filter(|network| network.pools.contains_key(&host.pool)) {
-            let one = self.members_of(network).find(is_other);
+            let one = self.participants_of(network).find(is_other);
             let twins = twins.iter().copied().filter(|twin| network.spans(twin));
             self.check_ipsec(network, host)?;
             self.check_fit(network, one.into_iter().chain(twins).chain([host]))?;
@@ -73,7 +73,7 @@ impl NetworkState {
 
     fn check_new_host(&self, pool: PoolId, label: &HostRef, spec: &HostSpec) -> Result<(), Refusal> {
         if let Some(other) = self.hosts_of(pool).find(|other| other.name == spec.name) {
-            return Err(if other.is_member() {
+            return Err(if other.is_participant() {
                 let can_be_updated = self.level >= FeatureLevel::HOST_UPDATES;
                 Refusal::HostNameTaken { host: label.clone(), can_be_updated }
             } else {

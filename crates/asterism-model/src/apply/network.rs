@@ -106,7 +106,7 @@ impl NetworkState {
         }
         for (pool, host) in &change.prefer_hosts {
             let id = self.find_attached_pool(&network, pool)?;
-            let host = self.resolve_member(pool, host.as_ref())?;
+            let host = self.resolve_preferred_host(pool, host.as_ref())?;
             if let Some(attachment) = network.pools.get_mut(&id) {
                 attachment.preferred_host = host;
             }
@@ -336,7 +336,7 @@ impl NetworkState {
 
     /// The hosts of a network's pools, whether they have what carries it or not; leaving ones left out.
     fn hosts_in<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
-        self.hosts.values().filter(|host| host.is_member() && network.pools.contains_key(&host.pool))
+        self.hosts.values().filter(|host| host.is_participant() && network.pools.contains_key(&host.pool))
     }
 
     pub(super) fn check_vni(&self, requested: Option<Vni>) -> Result<(), Refusal> {
@@ -353,16 +353,16 @@ impl NetworkState {
     }
 
     fn resolve_attachment(&self, pool: &Name, spec: &PoolAttachmentSpec) -> Result<PoolAttachment, Refusal> {
-        let preferred_host = self.resolve_member(pool, spec.preferred_host.as_ref())?;
+        let preferred_host = self.resolve_preferred_host(pool, spec.preferred_host.as_ref())?;
         Ok(PoolAttachment { transport: spec.transport.clone(), preferred_host, adopted: None })
     }
 
-    fn resolve_member(&self, pool: &Name, host: Option<&Name>) -> Result<Option<HostId>, Refusal> {
+    fn resolve_preferred_host(&self, pool: &Name, host: Option<&Name>) -> Result<Option<HostId>, Refusal> {
         let Some(host) = host else { return Ok(None) };
         let label = HostRef { pool: pool.clone(), host: host.clone() };
         let id = self.find_host(&label)?;
         match self.hosts.get(&id) {
-            Some(host) if host.is_member() => Ok(Some(id)),
+            Some(host) if host.is_participant() => Ok(Some(id)),
             Some(_) | None => Err(Refusal::HostLeaving { host: label }),
         }
     }

@@ -96,7 +96,7 @@ impl NetworkState {
     /// Like [`Self::remove_pool`], but a static pool may still have hosts if all of them are leaving.
     pub(super) fn remove_pool_after_hosts(&mut self, name: &Name, force: bool) -> Applied {
         let id = self.find_pool(name)?;
-        if self.hosts_of(id).any(Host::is_member) {
+        if self.hosts_of(id).any(Host::is_participant) {
             self.remove_pool(name, force)
         } else {
             self.remove_pool_with_hosts(id, name, force)

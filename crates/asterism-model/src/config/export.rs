@@ -15,7 +15,7 @@ impl Configuration {
     pub fn of(state: &NetworkState) -> Self {
         let ClusterSettings { bfd_budget, mode, auto_extend } = state.settings;
         let pools = state.pools.values().filter(|pool| !pool.is_leaving());
-        let hosts = state.hosts.values().filter(|host| host.is_member());
+        let hosts = state.hosts.values().filter(|host| host.is_participant());
         let networks = state.networks.values().filter(|network| !network.is_releasing());
         let mut all = Self {
             settings: Some(SettingsConfig {

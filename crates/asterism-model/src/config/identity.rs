@@ -50,7 +50,7 @@ pub struct AdoptionIdentity {
 impl Identity {
     /// `None` before `cluster init`.
     pub fn of(state: &NetworkState) -> Option<Self> {
-        let hosts = state.hosts.values().filter(|host| host.is_member());
+        let hosts = state.hosts.values().filter(|host| host.is_participant());
         let networks = state.networks.values().filter(|network| !network.is_releasing());
         Some(Self {
             cluster_id: state.cluster()?.id,

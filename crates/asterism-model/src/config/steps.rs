@@ -104,7 +104,7 @@ impl Steps<'_> {
         let host = wanted.name.clone();
         let resource = &Resource::Host(host.clone());
         let current = self.state.host_named(&host);
-        if current.is_some_and(|current| !current.is_member()) {
+        if current.is_some_and(|current| !current.is_participant()) {
             return Err(Refusal::HostLeaving { host }.of(resource).into());
         }
         let is_xapi = self.request.accesses.contains_key(&host.pool)

@@ -73,7 +73,7 @@ struct Play {
     hosts: BTreeMap<HostId, FakeHost>,
     shown: BTreeMap<HostId, Arc<ObservedHost>>,
     dead: Option<HostId>,
-    mail: VecDeque<Event>,
+    messages: VecDeque<Event>,
     now: Tick,
     tally: Tally,
 }
@@ -93,7 +93,7 @@ impl Play {
             hosts,
             shown: BTreeMap::new(),
             dead: None,
-            mail: VecDeque::new(),
+            messages: VecDeque::new(),
             now: setup::NOW,
             tally,
         }
@@ -102,7 +102,7 @@ impl Play {
     /// The host's session ends, and its peers report their tunnels to it as down.
     fn kill(&mut self, dead: HostId) {
         self.dead = Some(dead);
-        self.mail.push_back(Event::SessionLost { host: dead, why: "no answer".into() });
+        self.messages.push_back(Event::SessionLost { host: dead, why: "no answer".into() });
         let has_tunnel =
             |it: &FakeHost| it.networks().iter().any(|network| it.peers(*network).contains(&dead));
         let peers: Vec<HostId> =
@@ -116,7 +116,7 @@ impl Play {
     fn run(&mut self) {
         self.act();
         loop {
-            if let Some(event) = self.mail.pop_front() {
+            if let Some(event) = self.messages.pop_front() {
                 self.handle(event);
                 continue;
             }
@@ -146,14 +146,14 @@ impl Play {
                 Action::Connect { host, .. } => self.show(host),
                 Action::Claim { host, fence, .. } => {
                     let outcome = self.host(host).claim(fence);
-                    self.mail.push_back(Event::Claimed { host, fence, outcome });
+                    self.messages.push_back(Event::Claimed { host, fence, outcome });
                     self.show(host);
                 }
                 Action::Transact { host, fence, diff, .. } => {
                     self.tally.transactions += 1;
                     self.tally.rows += diff.len();
                     let outcome = self.host(host).transact(fence, &diff);
-                    self.mail.push_back(Event::Transacted { host, fence, outcome });
+                    self.messages.push_back(Event::Transacted { host, fence, outcome });
                     self.show(host);
                 }
                 Action::Propose(operation) => self.propose(operation),
@@ -169,8 +169,8 @@ impl Play {
         let mut state = NetworkState::clone(&self.state);
         setup::commit(&mut state, operation.clone());
         self.state = Arc::new(state);
-        self.mail.push_back(Event::Proposed { operation, outcome: ProposalOutcome::Applied });
-        self.mail.push_back(Event::State(Arc::clone(&self.state)));
+        self.messages.push_back(Event::Proposed { operation, outcome: ProposalOutcome::Applied });
+        self.messages.push_back(Event::State(Arc::clone(&self.state)));
     }
 
     fn host(&mut self, host: HostId) -> &mut FakeHost {
@@ -186,7 +186,7 @@ impl Play {
             }
             let picture = Arc::new(picture);
             self.shown.insert(host, Arc::clone(&picture));
-            self.mail.push_back(Event::Picture { host, picture });
+            self.messages.push_back(Event::Picture { host, picture });
         }
     }
 }

@@ -6,7 +6,7 @@ use asterism_model::{Host, HostId, PoolId, Shape};
 
 /// The centers of a star, or of a star of stars.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Middle {
+pub(super) struct Centers {
     pub root: HostId,
     pub shape: Shape,
     /// One for each pool that has hosts; the root is one of them.
@@ -28,7 +28,7 @@ pub(super) fn middle(
     hosts: &[&Host],
     tunnels: &BTreeSet<(HostId, HostId)>,
     preferred: Option<HostId>,
-) -> Result<Middle, Stars> {
+) -> Result<Centers, Stars> {
     let links: Vec<(HostId, HostId)> = tunnels
         .iter()
         .filter(|(one, other)| one < other && tunnels.contains(&(*other, *one)))
@@ -55,7 +55,7 @@ pub(super) fn middle(
         .filter_map(|(pool, hosts)| Some((*pool, *hosts.iter().find(joined).or_else(|| hosts.first())?)))
         .collect();
     centers.extend(own_pool.map(|pool| (pool, root)));
-    Ok(Middle { root, shape, centers })
+    Ok(Centers { root, shape, centers })
 }
 
 /// The host that is an end of all of these links.
@@ -71,7 +71,7 @@ fn star_of_stars(
     pools: &BTreeMap<PoolId, Vec<HostId>>,
     links: &[(HostId, HostId)],
     preferred: Option<HostId>,
-) -> Option<Middle> {
+) -> Option<Centers> {
     let pool_of = |host: HostId| pools.iter().find(|(_, hosts)| hosts.contains(&host)).map(|(pool, _)| *pool);
     let (within, between): (Vec<_>, Vec<_>) =
         links.iter().copied().partition(|(one, other)| pool_of(*one) == pool_of(*other));
@@ -88,7 +88,7 @@ fn star_of_stars(
     let heads: Vec<HostId> = centers.values().copied().collect();
     let is_head = |host: HostId| heads.contains(&host);
     let root = center(&heads, &between, preferred)?;
-    between.iter().all(|(one, other)| is_head(*one) && is_head(*other)).then_some(Middle {
+    between.iter().all(|(one, other)| is_head(*one) && is_head(*other)).then_some(Centers {
         root,
         shape: Shape::Stars,
         centers,

@@ -110,7 +110,7 @@ impl Place {
     }
 
     fn find(&self) -> Vec<Found> {
-        find(&Sight {
+        find(&AdoptionInput {
             state: &self.state,
             pools: self.pools.iter().map(|(id, pool)| (*id, pool)).collect(),
             hosts: self.hosts.iter().map(|(id, host)| (*id, host)).collect(),
@@ -134,11 +134,11 @@ impl Place {
 
     /// Brings all hosts to their targets; returns the description of each step.
     fn settle(&mut self) -> Vec<String> {
-        let mut told = Vec::new();
+        let mut descriptions = Vec::new();
         for (host, rows) in &mut self.hosts {
             for _ in 0..4 {
                 let found = diff(&target(&self.state, *host), rows);
-                told.extend(lines(&found.diff).into_iter().map(|line| format!("{host} {line}")));
+                descriptions.extend(lines(&found.diff).into_iter().map(|line| format!("{host} {line}")));
                 if found.diff.is_empty() {
                     break;
                 }
@@ -146,7 +146,7 @@ impl Place {
             }
             assert!(diff(&target(&self.state, *host), rows).diff.is_empty(), "{host} does not settle");
         }
-        told
+        descriptions
     }
 
     /// All ports' rows, with their interfaces' rows.
@@ -178,8 +178,8 @@ fn a_star_over_two_pools_is_taken_over_and_handed_back_without_a_row_made_or_rem
     assert_eq!(spec.pools[&"p1".parse::<Name>().unwrap()].center.as_str(), "b");
     assert_eq!(found[0].hosts.len(), 5);
     place.adopt();
-    let told = place.settle();
-    assert!(told.iter().all(|line| line.contains("adopted")), "{told:?}");
+    let descriptions = place.settle();
+    assert!(descriptions.iter().all(|line| line.contains("adopted")), "{descriptions:?}");
     assert_eq!(place.rows(), before);
     assert!(place.find().is_empty(), "it is found no more");
 
@@ -189,8 +189,8 @@ fn a_star_over_two_pools_is_taken_over_and_handed_back_without_a_row_made_or_rem
     assert!(plan.changes.is_empty(), "{:?}", plan.changes);
 
     place.apply(Operation::ReleaseNetwork { network: "my-net".parse().unwrap() });
-    let told = place.settle();
-    assert!(told.iter().all(|line| line.ends_with("released")), "{told:?}");
+    let descriptions = place.settle();
+    assert!(descriptions.iter().all(|line| line.ends_with("released")), "{descriptions:?}");
     assert_eq!(place.rows(), before);
     assert!(place.settle().is_empty(), "what was handed back is nobody's business");
     let network = NetworkId(1);
@@ -230,12 +230,13 @@ fn an_end_that_leads_nowhere_goes_last_and_a_lost_mark_is_reported() {
         bridge.ports.values_mut().for_each(|port| port.is_marked = false);
     }
     let found = place.find();
-    let told = |host: u32| found[0].hosts.iter().find(|(it, _)| *it == HostId(host)).unwrap().1.join("\n");
-    assert!(told(1).contains("without our mark"), "{}", told(1));
-    assert!(told(3).contains("- port xapi1_port1"), "{}", told(3));
+    let descriptions =
+        |host: u32| found[0].hosts.iter().find(|(it, _)| *it == HostId(host)).unwrap().1.join("\n");
+    assert!(descriptions(1).contains("without our mark"), "{}", descriptions(1));
+    assert!(descriptions(3).contains("- port xapi1_port1"), "{}", descriptions(3));
     place.adopt();
-    let told = place.settle();
-    let of_third: Vec<&String> = told.iter().filter(|line| line.starts_with("h3")).collect();
+    let descriptions = place.settle();
+    let of_third: Vec<&String> = descriptions.iter().filter(|line| line.starts_with("h3")).collect();
     assert_eq!(of_third.len(), 3, "{of_third:?}");
     assert!(of_third[2].contains("- port xapi1_port1"), "{of_third:?}");
 }
@@ -263,8 +264,8 @@ fn a_star_of_stars_is_known_as_one() {
 #[test]
 fn refusals_name_what_does_not_fit() {
     let star = "1>2 2>1 2>3 3>2 2>4 4>2 2>5 5>2";
-    type Spoil = fn(&mut Place);
-    let cases: [(Spoil, &str); 5] = [
+    type Damage = fn(&mut Place);
+    let cases: [(Damage, &str); 5] = [
         (|it| it.network(1).is_encrypted = true, "it is encrypted"),
         (|it| it.network(1).vni = Some("0".into()), "VNI"),
         (|it| drop(it.hosts.remove(&HostId(3))), "host p1/c does not answer"),
@@ -277,9 +278,9 @@ fn refusals_name_what_does_not_fit() {
             "on several transports, xenbr1 and xenbr9",
         ),
     ];
-    for (spoil, expected) in cases {
+    for (damage, expected) in cases {
         let mut place = Place::of(TWO_POOLS, star);
-        spoil(&mut place);
+        damage(&mut place);
         let found = place.find();
         assert!(found[0].spec.is_none(), "{expected}");
         let problems = &found[0].problems;

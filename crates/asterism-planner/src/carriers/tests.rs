@@ -238,17 +238,17 @@ fn a_way_that_others_have_encrypted_gets_no_second_secret() {
 
 /// The state of the carriers from h1 to h2 and h3, checked every second; one line per change.
 fn watch(world: &mut World, seconds: u64) -> Vec<String> {
-    let mut story = Vec::new();
+    let mut fixture = Vec::new();
     for second in 1..=seconds {
         world.pass(Duration::from_secs(1));
         world.deliver_all();
         let peers = |host| secrets(world, host).into_keys().collect::<Vec<_>>();
         let seen = format!("h1 {:?}, h2 {:?}, h3 {:?}", peers(1), peers(2), peers(3));
-        if story.last().is_none_or(|(_, last)| *last != seen) {
-            story.push((second, seen));
+        if fixture.last().is_none_or(|(_, last)| *last != seen) {
+            fixture.push((second, seen));
         }
     }
-    story.into_iter().map(|(second, seen)| format!("{second} s: {seen}")).collect()
+    fixture.into_iter().map(|(second, seen)| format!("{second} s: {seen}")).collect()
 }
 
 #[test]

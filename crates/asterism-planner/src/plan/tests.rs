@@ -9,7 +9,7 @@ use expect_test::{Expect, expect};
 use super::*;
 use crate::testing::{evidence_of, state};
 
-const GRACES: HealthTimeouts = HealthTimeouts {
+const TIMEOUTS: HealthTimeouts = HealthTimeouts {
     death: std::time::Duration::from_millis(500),
     contact: std::time::Duration::from_secs(3),
     fabric: std::time::Duration::from_secs(1),
@@ -24,7 +24,7 @@ const GRACES: HealthTimeouts = HealthTimeouts {
 fn check(script: &str, evidence: &str, now: u64, expected: Expect) {
     let state = state(script);
     let evidence = evidence_of(&state, evidence);
-    let plan = plan(&state, &evidence, &GRACES, Tick(now));
+    let plan = plan(&state, &evidence, &TIMEOUTS, Tick(now));
     let out = show(&state, &plan);
     // P1: once adopted, the same evidence gives no further change.
     let mut adopted = state.clone();
@@ -33,7 +33,7 @@ fn check(script: &str, evidence: &str, now: u64, expected: Expect) {
     let reply =
         adopted.apply(&asterism_model::Command { caller: None, request: None, at: state.clock(), operation });
     assert!(matches!(reply, Reply::Applied { .. }), "{}", render::reply(&reply));
-    assert_eq!(super::plan(&adopted, &evidence, &GRACES, Tick(now)).changes, BTreeMap::new());
+    assert_eq!(super::plan(&adopted, &evidence, &TIMEOUTS, Tick(now)).changes, BTreeMap::new());
     expected.assert_eq(&out);
 }
 
@@ -316,7 +316,7 @@ fn a_host_that_cannot_have_the_bridge_is_not_elected_for_that_network() {
     let mut evidence = evidence_of(&state, "");
     let taken = BTreeMap::from([(NetworkId(1), "the bridge name ast1 is taken".to_owned())]);
     evidence.hosts.get_mut(&HostId(1)).unwrap().blocked = taken;
-    let plan = plan(&state, &evidence, &GRACES, Tick(0));
+    let plan = plan(&state, &evidence, &TIMEOUTS, Tick(0));
     expect![[r#"
         n1 vni=1 p1=h2 (first) p2=h3 (first) center=p1 (first)
         n2 vni=2 p1=h1 (first) center=p1 (first)

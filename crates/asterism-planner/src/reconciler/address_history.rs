@@ -86,7 +86,7 @@ impl AddressHistory {
 
     /// Replaces removed hosts in the layouts by the hosts that now have their addresses.
     pub fn rename<'a>(&self, layouts: &'a Layouts, state: &NetworkState) -> Cow<'a, Layouts> {
-        let gone = self.addresses.iter().filter(|(stranger, _)| !state.hosts().contains_key(stranger));
+        let gone = self.addresses.iter().filter(|(removed, _)| !state.hosts().contains_key(removed));
         rename(layouts, &self.successors(gone, layouts, state))
     }
 

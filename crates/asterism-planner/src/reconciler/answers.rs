@@ -14,7 +14,7 @@ impl Reconciler {
         }
         // Whether the log accepted the command as the leader's. A plan based on an old state is accepted in
         // this sense, too.
-        let is_heard =
+        let is_accepted =
             matches!(outcome, ProposalOutcome::Applied | ProposalOutcome::Refused(Refusal::StalePlan { .. }));
         if let Operation::RecordInventory { pool, .. } | Operation::ExtendNetwork { pool, .. } = operation {
             self.pools.take_report_outcome(&self.context, *pool, &outcome, now);
@@ -28,8 +28,8 @@ impl Reconciler {
             }
         } else if is_question(operation) {
             let hosts = self.outbox.proposals.take_question();
-            self.take_answer(hosts, is_heard, now);
-        } else if is_heard {
+            self.take_answer(hosts, is_accepted, now);
+        } else if is_accepted {
             self.outbox.proposals.await_state(self.context.state.revision());
             self.planning.schedule(now);
         } else {

@@ -59,12 +59,12 @@ mod tests {
     use std::time::Duration;
 
     use asterism_model::HostId;
-    use asterism_testkit::world::{Mail, World};
+    use asterism_testkit::world::{Message, World};
 
     /// Delivers and waits until something was sent to the host.
     fn wait_for_order_to(world: &mut World, host: HostId) {
-        let is_for = |mail: &Mail| matches!(mail, Mail::Order { host: to, .. } if *to == host);
-        while !world.mail.iter().any(is_for) {
+        let is_for = |messages: &Message| matches!(messages, Message::Order { host: to, .. } if *to == host);
+        while !world.messages.iter().any(is_for) {
             match world.deliverable().first() {
                 Some(next) => world.deliver(*next),
                 None => world.pass(Duration::from_millis(100)),

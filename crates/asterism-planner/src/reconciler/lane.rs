@@ -125,7 +125,7 @@ impl Lane {
     }
 
     /// Whether there was neither a picture nor a failure yet.
-    pub fn is_unheard(&self) -> bool {
+    pub fn is_untried(&self) -> bool {
         self.picture.is_none() && self.last_error.is_none()
     }
 

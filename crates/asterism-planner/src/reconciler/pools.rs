@@ -21,7 +21,7 @@ use crate::{
 
 /// How long a host must be silent before it gets our CA again. Longer than a new leader needs to reach all
 /// hosts, and than hosts need to listen after a CA was installed.
-const DEAF: Duration = Duration::from_secs(10);
+const SILENCE_LIMIT: Duration = Duration::from_secs(10);
 /// The same for a host that joined the pool after our CA was installed, and so most likely lacks it: the time
 /// to establish a session.
 const NEWCOMER: Duration = Duration::from_secs(1);
@@ -177,8 +177,8 @@ impl Pools {
 
     fn step_pool(&mut self, context: &Context, outbox: &mut Outbox, lanes: &Lanes, pool: PoolId, now: Tick) {
         let looked = context.began + FIRST_LOOK;
-        let is_unheard = |host: &Host| lanes.get(host.id).is_some_and(Lane::is_unheard);
-        if now < looked && context.state.hosts_of(pool).any(is_unheard) {
+        let is_untried = |host: &Host| lanes.get(host.id).is_some_and(Lane::is_untried);
+        if now < looked && context.state.hosts_of(pool).any(is_untried) {
             if let Some(lane) = self.pools.get_mut(&pool) {
                 lane.look_by(looked);
             }
@@ -203,22 +203,22 @@ impl Pools {
         }
         lane.synced.retain(|host| silent.contains_key(host));
         let not_synced = silent.iter().filter(|(host, _)| !lane.synced.contains(host));
-        let (deaf, early): (Vec<_>, Vec<_>) = not_synced.partition(|(_, deaf_at)| **deaf_at <= now);
-        if let Some(at) = early.into_iter().map(|(_, deaf_at)| *deaf_at).min() {
+        let (overdue, early): (Vec<_>, Vec<_>) = not_synced.partition(|(_, silent_at)| **silent_at <= now);
+        if let Some(at) = early.into_iter().map(|(_, silent_at)| *silent_at).min() {
             lane.look_by(at);
         }
-        let deaf: BTreeSet<HostId> = deaf.into_iter().map(|(host, _)| *host).collect();
+        let overdue: BTreeSet<HostId> = overdue.into_iter().map(|(host, _)| *host).collect();
         let down = down(&picture);
-        if !deaf.is_empty() && down.is_empty() {
+        if !overdue.is_empty() && down.is_empty() {
             found.calls.insert(0, PoolCall::SyncCertificates);
-        } else if !deaf.is_empty() {
+        } else if !overdue.is_empty() {
             let silent =
-                deaf.iter().filter_map(|host| Some(context.state.hosts().get(host)?.xapi.as_ref()?.uuid));
+                overdue.iter().filter_map(|host| Some(context.state.hosts().get(host)?.xapi.as_ref()?.uuid));
             found.obstacles.push(Obstacle::NotCopied { silent: silent.collect(), down });
         }
         for (ticket, call) in lane.start(found, now) {
             if call == PoolCall::SyncCertificates {
-                lane.synced.extend(&deaf);
+                lane.synced.extend(&overdue);
             }
             outbox.push(Action::CallPool { pool, ticket, call });
         }
@@ -261,7 +261,7 @@ fn silent_hosts(
         SessionEvidence::Up { .. } => None,
         SessionEvidence::Awaited { since, .. } if since > installed => Some((host.id, since + NEWCOMER)),
         SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {
-            Some((host.id, since.max(installed) + DEAF))
+            Some((host.id, since.max(installed) + SILENCE_LIMIT))
         }
     };
     hosts.filter_map(silence).collect()

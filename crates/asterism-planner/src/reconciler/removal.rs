@@ -28,7 +28,9 @@ impl<'a> Removal<'a> {
     /// Whether a removed host has no rows of ours. A removed pool goes with its last host, so its hosts also
     /// wait until its XAPI has no networks of ours.
     pub fn has_left(self, host: HostId, now: Tick) -> bool {
-        let Some(host) = self.state.hosts().get(&host).filter(|host| !host.is_member()) else { return false };
+        let Some(host) = self.state.hosts().get(&host).filter(|host| !host.is_participant()) else {
+            return false;
+        };
         self.is_clean(host.id) && !self.keeps_networks(host.pool, now)
     }
 
@@ -55,7 +57,8 @@ impl<'a> Removal<'a> {
 
     /// Silent hosts that their pool no longer lists, and when they are due.
     fn unlisted(self) -> impl Iterator<Item = (HostId, Tick)> {
-        let unlisted = self.state.hosts().values().filter(|host| host.may_be_forgotten() && host.is_member());
+        let unlisted =
+            self.state.hosts().values().filter(|host| host.may_be_forgotten() && host.is_participant());
         unlisted.filter_map(move |host| match self.lanes.get(host.id)?.evidence.session {
             SessionEvidence::Up { .. } => None,
             SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {

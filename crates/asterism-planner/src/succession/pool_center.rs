@@ -9,21 +9,21 @@ use crate::{
 };
 
 /// The current and the next pool-center.
-pub struct Middle {
+pub struct Centers {
     pub center: Option<Choice<PoolId>>,
     pub next: Option<NextPool>,
 }
 
 impl Succession<'_> {
     /// The pool-center after one step; `None` if no pool has a star.
-    pub fn step_pool_center(&self) -> Step<Middle> {
+    pub fn step_pool_center(&self) -> Step<Centers> {
         let next = self.topology.next_pool.filter(|next| self.pool_works(next.pool));
         let current = self.topology.pool_center.as_ref();
         let Some(center) = current.filter(|choice| self.pool_works(choice.holder)) else {
             return self.elect_pool(next);
         };
         let next = next.filter(|next| next.pool != center.holder);
-        let mut step = Step::to(Middle { center: Some(center.clone()), next: None });
+        let mut step = Step::to(Centers { center: Some(center.clone()), next: None });
         if let Some(next) = self.next_pool(center.holder, next, &mut step) {
             self.approach_pool(center.holder, next, &mut step);
         }
@@ -44,7 +44,7 @@ impl Succession<'_> {
     }
 
     /// There is no pool-center, or it has failed.
-    fn elect_pool(&self, next: Option<NextPool>) -> Step<Middle> {
+    fn elect_pool(&self, next: Option<NextPool>) -> Step<Centers> {
         let stars = &self.topology.stars;
         let current = self.topology.pool_center.as_ref();
         let cause = match current {
@@ -65,11 +65,16 @@ impl Succession<'_> {
             // A network needs a pool-center, even if its star-center is doubtful.
             (None, None, None, None) => stars.keys().next().map(|pool| of(*pool, cause)),
         };
-        Step::to(Middle { center, next: None })
+        Step::to(Centers { center, next: None })
     }
 
     /// The pool that should replace a working pool-center, and why.
-    fn next_pool(&self, center: PoolId, next: Option<NextPool>, step: &mut Step<Middle>) -> Option<NextPool> {
+    fn next_pool(
+        &self,
+        center: PoolId,
+        next: Option<NextPool>,
+        step: &mut Step<Centers>,
+    ) -> Option<NextPool> {
         let preferred = self.network.preferred_pool.filter(|preferred| *preferred != center);
         if let Some(pool) = preferred {
             if next.is_some_and(|next| next.pool == pool) {
@@ -101,7 +106,7 @@ impl Succession<'_> {
     }
 
     /// One step toward another pool-center.
-    fn approach_pool(&self, from: PoolId, mut next: NextPool, step: &mut Step<Middle>) {
+    fn approach_pool(&self, from: PoolId, mut next: NextPool, step: &mut Step<Centers>) {
         let motion = Motion::PoolCenter { to: next.pool };
         let wait = self.wait_for_pool(from, &mut next);
         step.choice.next = Some(next);
@@ -115,7 +120,7 @@ impl Succession<'_> {
             None => {
                 let NextPool { pool, cause, .. } = next;
                 let center = Choice { holder: pool, cause, since: Timestamp::default(), evidence: None };
-                step.choice = Middle { center: Some(center), next: None };
+                step.choice = Centers { center: Some(center), next: None };
             }
         }
     }

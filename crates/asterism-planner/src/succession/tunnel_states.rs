@@ -85,8 +85,8 @@ impl TunnelStates<'_> {
     /// The hosts below that were told to leave, but may still send through the host.
     pub fn not_gone(&self, host: &Host) -> Vec<HostId> {
         let fabric = self.fabric();
-        let is_told = |below: &HostId| fabric.is_drained(host, *below) && self.has_choice(*below);
-        let below = fabric.downlinks(host).into_iter().filter(is_told);
+        let must_leave = |below: &HostId| fabric.is_drained(host, *below) && self.has_choice(*below);
+        let below = fabric.downlinks(host).into_iter().filter(must_leave);
         // An open bond changes shortly after the tunnel is drained.
         let sends = |below: HostId| self.election.evidence.sends_by(self.network.id, below, host.id);
         below.filter(|below| self.link(*below, host.id) == Some(BfdState::Up) || sends(*below)).collect()

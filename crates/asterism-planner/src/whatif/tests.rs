@@ -244,8 +244,8 @@ fn an_election_takes_as_long_as_what_it_waits_for() {
     let slow = Delays { timeouts: patient, session: Duration::from_secs(6) };
     assert_eq!(within(&slow, &kill(&[1])), 6000 + 500 + 200);
     // The election of a leader, its grace for a host that it has never reached, programming.
-    let beheaded = Kill { leaderless: Duration::from_millis(900), ..kill(&[1]) };
-    assert_eq!(within(&usual, &beheaded), 900 + 3000 + 200);
+    let without_leader = Kill { leaderless: Duration::from_millis(900), ..kill(&[1]) };
+    assert_eq!(within(&usual, &without_leader), 900 + 3000 + 200);
 }
 
 #[test]

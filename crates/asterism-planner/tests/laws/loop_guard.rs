@@ -148,7 +148,7 @@ impl Step {
                     world.deliver(next);
                 }
             }
-            Self::Lose(place) if !world.mail.is_empty() => world.lose(place % world.mail.len()),
+            Self::Lose(place) if !world.messages.is_empty() => world.lose(place % world.messages.len()),
             Self::Lose(_) => {}
             Self::LoseSession(place) => {
                 let leader = place % world.leaders.len();

@@ -22,13 +22,13 @@ use asterism_model::{
 use asterism_planner::{Phase, Targets, Tick, check, diff, target};
 use asterism_testkit::host::FakeHost;
 
-use crate::stage::{Deeds, Stage};
+use crate::stage::{Activity, Stage};
 
 /// Host lines are filled up to this.
 const WIDTH: usize = 100;
 
 /// What is compared before and after.
-pub struct Sight {
+pub struct Snapshot {
     hosts: BTreeMap<HostId, BTreeMap<NetworkId, Rows>>,
     writes: usize,
     /// Names of the networks, which may be deleted afterwards.
@@ -56,7 +56,7 @@ struct Tunnel {
     rest: String,
 }
 
-impl Sight {
+impl Snapshot {
     pub fn of(stage: &Stage) -> Self {
         let world = &stage.world;
         let mut names: BTreeMap<NetworkId, String> = BTreeMap::new();
@@ -100,8 +100,8 @@ fn rows(host: &FakeHost) -> BTreeMap<NetworkId, Rows> {
     all
 }
 
-pub fn lines(stage: &Stage, before: &Sight, deeds: &Deeds, start: Tick) -> Vec<String> {
-    let after = Sight::of(stage);
+pub fn lines(stage: &Stage, before: &Snapshot, activity: &Activity, start: Tick) -> Vec<String> {
+    let after = Snapshot::of(stage);
     let state = stage.world.state();
     let mut lines = elections(state, stage.drawn_event);
     lines.extend(
@@ -113,18 +113,18 @@ pub fn lines(stage: &Stage, before: &Sight, deeds: &Deeds, start: Tick) -> Vec<S
     lines.extend(fill(host_cells(stage, before, &after)));
     lines.extend(fill(switches(stage, before, &after)));
     let rows = after.writes - before.writes;
-    let mut summary = format!("{} transactions, {rows} rows", deeds.transactions);
-    if deeds.claims > 0 {
-        summary += &format!(", {} claims", deeds.claims);
+    let mut summary = format!("{} transactions, {rows} rows", activity.transactions);
+    if activity.claims > 0 {
+        summary += &format!(", {} claims", activity.claims);
     }
-    if let Some(last) = deeds.last {
+    if let Some(last) = activity.last {
         summary += &format!(", {}s", last.since(start).as_millis() as f64 / 1000.0);
     }
-    if deeds.is_endless {
+    if activity.is_endless {
         summary += ", and does NOT come to rest";
     }
     lines.push(summary);
-    lines.extend(deeds.refused.iter().map(|refused| format!("refused: {refused}")));
+    lines.extend(activity.refused.iter().map(|refused| format!("refused: {refused}")));
     lines.extend(waits(stage));
     lines.extend(pieces(stage));
     lines
@@ -158,33 +158,33 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
     let because =
         |cause: Option<asterism_model::Cause>| cause.map(|cause| format!(" ({cause})")).unwrap_or_default();
     for event in state.events().iter().filter(|event| event.sequence > after) {
-        let mut tell =
+        let mut report =
             |network: &Name, what: String| networks.entry(network.to_string()).or_default().push(what);
         match &event.kind {
-            EventKind::VniAllocated { network, vni } => tell(network, format!("vni={vni}")),
+            EventKind::VniAllocated { network, vni } => report(network, format!("vni={vni}")),
             EventKind::StarCenterElected { network, pool, from: None, to, .. } => {
-                tell(network, format!("{pool}={}", or_none(to)));
+                report(network, format!("{pool}={}", or_none(to)));
             }
             EventKind::StarCenterElected { network, pool, from, to, cause, .. } => {
-                tell(network, format!("{pool}: {} -> {}{}", or_none(from), or_none(to), because(*cause)));
+                report(network, format!("{pool}: {} -> {}{}", or_none(from), or_none(to), because(*cause)));
             }
             EventKind::StandbyChosen { network, pool, from: None, to } => {
-                tell(network, format!("{pool}+{}", or_none(to)));
+                report(network, format!("{pool}+{}", or_none(to)));
             }
             EventKind::StandbyChosen { network, pool, from, to } => {
-                tell(network, format!("{pool}: + {} -> {}", or_none(from), or_none(to)));
+                report(network, format!("{pool}: + {} -> {}", or_none(from), or_none(to)));
             }
             EventKind::CenterMoveBegun { network, pool, to, cause } => {
-                tell(network, format!("{pool}: > {}{}", or_none(to), because(*cause)));
+                report(network, format!("{pool}: > {}{}", or_none(to), because(*cause)));
             }
             EventKind::PoolMoveBegun { network, to, cause } => {
-                tell(network, format!("pool-center: > {}{}", or_none(to), because(*cause)));
+                report(network, format!("pool-center: > {}{}", or_none(to), because(*cause)));
             }
             EventKind::PoolCenterElected { network, from: None, to, .. } => {
-                tell(network, format!("pool-center={}", or_none(to)));
+                report(network, format!("pool-center={}", or_none(to)));
             }
             EventKind::PoolCenterElected { network, from, to, cause } => {
-                tell(
+                report(
                     network,
                     format!("pool-center: {} -> {}{}", or_none(from), or_none(to), because(*cause)),
                 );
@@ -225,7 +225,7 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
     of_networks.chain(others).collect()
 }
 
-fn host_cells(stage: &Stage, before: &Sight, after: &Sight) -> Vec<String> {
+fn host_cells(stage: &Stage, before: &Snapshot, after: &Snapshot) -> Vec<String> {
     let mut cells = Vec::new();
     for (host, its) in &after.hosts {
         let nothing = BTreeMap::new();
@@ -276,7 +276,7 @@ fn changes(stage: &Stage, host: HostId, before: &Rows, after: &Rows) -> Vec<Stri
 }
 
 /// The hosts that changed their active uplink.
-fn switches(stage: &Stage, before: &Sight, after: &Sight) -> Vec<String> {
+fn switches(stage: &Stage, before: &Snapshot, after: &Snapshot) -> Vec<String> {
     let others = after.active.iter().filter_map(|((host, network), to)| {
         let from = before.active.get(&(*host, *network)).filter(|from| *from != to)?;
         let name = if after.names.len() > 1 { format!(" {}", after.names[network]) } else { String::new() };
@@ -384,8 +384,11 @@ fn waits(stage: &Stage) -> Vec<String> {
         let targets = Targets::of(state);
         for lane in reconciler.lanes() {
             let drift = lane.drift(&targets).filter(|drift| !drift.is_empty());
-            let told = drift.map(|drift| format!("{} rows; {}", drift.rows, drift.lines.join("; ")));
-            lines.extend(told.map(|told| format!("differs: {}: {told}", stage.labels[&lane.host])));
+            let descriptions = drift.map(|drift| format!("{} rows; {}", drift.rows, drift.lines.join("; ")));
+            lines.extend(
+                descriptions
+                    .map(|descriptions| format!("differs: {}: {descriptions}", stage.labels[&lane.host])),
+            );
         }
     }
     if !reconciler.is_at_rest() {
@@ -400,8 +403,11 @@ fn pieces(stage: &Stage) -> Vec<String> {
     let state = world.state();
     let mut lines = Vec::new();
     for network in state.networks().values() {
-        let mut left: BTreeSet<HostId> =
-            state.members_of(network).map(|host| host.id).filter(|host| world.hosts[host].is_alive).collect();
+        let mut left: BTreeSet<HostId> = state
+            .participants_of(network)
+            .map(|host| host.id)
+            .filter(|host| world.hosts[host].is_alive)
+            .collect();
         let mut pieces = Vec::new();
         while let Some(first) = left.pop_first() {
             let mut piece = vec![first];

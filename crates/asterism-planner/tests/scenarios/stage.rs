@@ -30,7 +30,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{Guard, HostId, NetworkId, Outcome, Reply};
 use asterism_planner::{Event, Tick};
-use asterism_testkit::{Delivery, World, leader::Order, model::render, world::Mail};
+use asterism_testkit::{Delivery, World, leader::Order, model::render, world::Message};
 
 use crate::draw;
 
@@ -57,7 +57,7 @@ pub struct Stage {
 
 /// The activity during one run of the stage.
 #[derive(Debug, Default)]
-pub struct Deeds {
+pub struct Activity {
     pub transactions: usize,
     pub claims: usize,
     pub refused: Vec<String>,
@@ -119,7 +119,7 @@ impl Stage {
             }
             "reboot-empty" => self.world.empty(self.host(word(1))),
             "restart-database" => self.world.restart_database(self.host(word(1))),
-            "switch-reports" => self.world.hear(self.host(word(1))),
+            "switch-reports" => self.world.reconnect_switch(self.host(word(1))),
             "cut-mgmt" => {
                 self.hosts(word(1)).into_iter().for_each(|host| self.world.set_reachable(host, false))
             }
@@ -236,43 +236,43 @@ impl Stage {
 
     /// Runs the stage and renders the result.
     fn run(&mut self, time: Option<Duration>) {
-        let before = draw::Sight::of(self);
+        let before = draw::Snapshot::of(self);
         let start = self.world.now;
-        let deeds = self.proceed(time);
-        self.seen.extend(draw::lines(self, &before, &deeds, start));
+        let activity = self.proceed(time);
+        self.seen.extend(draw::lines(self, &before, &activity, start));
         self.drawn_event = self.world.state().events().back().map_or(0, |event| event.sequence);
         draw::assert_sound(self);
     }
 
-    fn proceed(&mut self, time: Option<Duration>) -> Deeds {
-        let mut deeds = Deeds::default();
+    fn proceed(&mut self, time: Option<Duration>) -> Activity {
+        let mut activity = Activity::default();
         self.world.follow_bonds();
         let start = self.world.now;
         let end = start + time.unwrap_or(LONGEST);
         loop {
             let possible = self.world.deliverable();
             if let Some(next) = possible.into_iter().find(|delivery| self.can_happen(*delivery)) {
-                self.deliver(next, &mut deeds);
+                self.deliver(next, &mut activity);
                 continue;
             }
             let horizon = if time.is_some() { end } else { self.world.now + HORIZON };
             match self.next_moment().filter(|at| *at <= horizon) {
                 Some(at) if at <= end => self.pass_until(at),
                 Some(_) => {
-                    deeds.is_endless = true;
-                    return deeds;
+                    activity.is_endless = true;
+                    return activity;
                 }
                 None if time.is_some() && self.world.now < end => self.pass_until(end),
-                None => return deeds,
+                None => return activity,
             }
         }
     }
 
     fn can_happen(&self, delivery: Delivery) -> bool {
         match delivery {
-            Delivery::Mail(place) => match &self.world.mail[place] {
-                Mail::Order { host, .. } => !self.silent.contains_key(host),
-                Mail::Proposal { .. } | Mail::Event { .. } => true,
+            Delivery::Message(place) => match &self.world.messages[place] {
+                Message::Order { host, .. } => !self.silent.contains_key(host),
+                Message::Proposal { .. } | Message::Event { .. } => true,
             },
             Delivery::Learn(_) | Delivery::CatchUp(_) => true,
             Delivery::Connect(_, host) | Delivery::Lose(_, host) | Delivery::Show(_, host) => {
@@ -281,11 +281,11 @@ impl Stage {
         }
     }
 
-    fn deliver(&mut self, delivery: Delivery, deeds: &mut Deeds) {
+    fn deliver(&mut self, delivery: Delivery, activity: &mut Activity) {
         let order = match delivery {
-            Delivery::Mail(place) => match &self.world.mail[place] {
-                Mail::Order { host, order, .. } => Some((*host, order.clone())),
-                Mail::Proposal { .. } | Mail::Event { .. } => None,
+            Delivery::Message(place) => match &self.world.messages[place] {
+                Message::Order { host, order, .. } => Some((*host, order.clone())),
+                Message::Proposal { .. } | Message::Event { .. } => None,
             },
             Delivery::Learn(_)
             | Delivery::CatchUp(_)
@@ -296,21 +296,21 @@ impl Stage {
         let entries = self.world.log.len();
         self.world.deliver(delivery);
         match &order {
-            Some((_, Order::Claim(_))) => deeds.claims += 1,
-            Some((_, Order::Transact(..))) => deeds.transactions += 1,
+            Some((_, Order::Claim(_))) => activity.claims += 1,
+            Some((_, Order::Transact(..))) => activity.transactions += 1,
             None => {}
         }
         if order.is_some() || self.world.log.len() > entries {
-            deeds.last = Some(self.world.now);
+            activity.last = Some(self.world.now);
         }
-        if let (Some((host, _)), Some(Mail::Event { event: Event::Transacted { outcome, .. }, .. })) =
-            (order, self.world.mail.last())
+        if let (Some((host, _)), Some(Message::Event { event: Event::Transacted { outcome, .. }, .. })) =
+            (order, self.world.messages.last())
         {
             match outcome {
                 Outcome::Applied => {}
-                Outcome::Fenced => deeds.refused.push(format!("{}: fenced", self.labels[&host])),
+                Outcome::Fenced => activity.refused.push(format!("{}: fenced", self.labels[&host])),
                 Outcome::Rejected(why) | Outcome::Unknown(why) => {
-                    deeds.refused.push(format!("{}: {why}", self.labels[&host]));
+                    activity.refused.push(format!("{}: {why}", self.labels[&host]));
                 }
             }
         }
@@ -342,8 +342,8 @@ impl Stage {
 
     /// A probe timed out, so pending orders get no answer.
     fn lose_sessions(&mut self, host: HostId) {
-        let is_for = |mail: &Mail| matches!(mail, Mail::Order { host: to, .. } if *to == host);
-        while let Some(place) = self.world.mail.iter().position(is_for) {
+        let is_for = |messages: &Message| matches!(messages, Message::Order { host: to, .. } if *to == host);
+        while let Some(place) = self.world.messages.iter().position(is_for) {
             self.world.lose(place);
         }
         for leader in 0..self.world.leaders.len() {

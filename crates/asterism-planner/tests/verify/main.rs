@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{HostId, NetworkId, ObservedHost};
 use asterism_planner::{Event, HealthTimeouts, verify::*};
-use asterism_testkit::{Delivery, World, world::Mail};
+use asterism_testkit::{Delivery, World, world::Message};
 use expect_test::{Expect, expect};
 
 /// A dual network over two pools of three, at rest.
@@ -45,8 +45,8 @@ fn show(found: &Verification) -> String {
     for problem in &found.problems {
         out += &format!("{:?} {:?}: {}\n", problem.severity, problem.kind, problem.text);
     }
-    let is_ill = ["Broken", "Degraded", "ComingUp"].into_iter().any(|severity| out.contains(severity));
-    assert_eq!(found.is_well(), !is_ill);
+    let has_problem = ["Broken", "Degraded", "ComingUp"].into_iter().any(|severity| out.contains(severity));
+    assert_eq!(found.is_well(), !has_problem);
     out
 }
 
@@ -101,8 +101,8 @@ fn of_a_dead_host_whose_session_has_not_ended_nothing_comes_up() {
     for _ in 0..40 {
         let its = |world: &World, delivery: &Delivery| match delivery {
             Delivery::Lose(_, host) | Delivery::Show(_, host) => *host == center,
-            Delivery::Mail(place) => {
-                matches!(&world.mail[*place], Mail::Order { host, .. } if *host == center)
+            Delivery::Message(place) => {
+                matches!(&world.messages[*place], Message::Order { host, .. } if *host == center)
             }
             Delivery::Learn(_) | Delivery::Connect(..) | Delivery::CatchUp(_) => false,
         };

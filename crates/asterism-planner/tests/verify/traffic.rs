@@ -91,14 +91,16 @@ fn ports_with_a_larger_mtu_than_their_network_are_reported() {
         bridge.ports.clear();
         bridge.guests = guests(&[("v1", 1500)]);
     });
-    let told = found(&world, None).problems.into_iter().filter(|problem| problem.kind == Kind::FramesLost);
-    let told: String = told.map(|it| format!("{:?} {}; {}\n", it.severity, it.text, it.remedy)).collect();
+    let descriptions =
+        found(&world, None).problems.into_iter().filter(|problem| problem.kind == Kind::FramesLost);
+    let descriptions: String =
+        descriptions.map(|it| format!("{:?} {}; {}\n", it.severity, it.text, it.remedy)).collect();
     expect![[r#"
         Degraded port v1 on p1/c has MTU 1500, its network 1450: larger packets are lost; set MTU 1450 in the VM and on its port; `asterctl explain n` shows packet sizes to test with
         Degraded ports v2, v3 on p1/c have MTU 9000, their network 1450: larger packets are lost; set MTU 1450 in the VM and on its port; `asterctl explain n` shows packet sizes to test with
         Degraded ports a, b, c and 2 more on p2/f have MTU 1500, their network 1450: larger packets are lost; set MTU 1450 in the VM and on its port; `asterctl explain n` shows packet sizes to test with
     "#]]
-    .assert_eq(&told);
+    .assert_eq(&descriptions);
 }
 
 #[test]

@@ -394,19 +394,19 @@ fn new_host() -> impl Strategy<Value = HostSpec> {
     let stray = any::<std::net::IpAddr>();
     let address = prop_oneof![9 => home, 1 => stray];
     let mtu = prop_oneof![8 => Just(1500), 2 => Just(9000), 1 => Just(1280), 1 => any::<u16>()];
-    (sample::select(HOSTS.to_vec()), address, mtu, 0..8_u8).prop_map(|(host, address, mtu, oddity)| {
+    (sample::select(HOSTS.to_vec()), address, mtu, 0..8_u8).prop_map(|(host, address, mtu, anomaly)| {
         let mut spec = host_spec(host, address, mtu);
-        if oddity == 0 {
+        if anomaly == 0 {
             spec.transports.clear();
         }
-        if oddity == 1 {
+        if anomaly == 1 {
             let transport = Transport { address, mtu: 9000 };
             spec.transports.insert(transport_named("san"), transport);
         }
-        if oddity == 2 {
+        if anomaly == 2 {
             spec.ovsdb = OvsdbEndpoint::Unix("/run/ovs.sock".into());
         }
-        if oddity == 3 {
+        if anomaly == 3 {
             spec.ovsdb = OvsdbEndpoint::Unix("no absolute path".into());
         }
         spec

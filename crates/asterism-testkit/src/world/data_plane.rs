@@ -5,19 +5,19 @@ use super::*;
 impl World {
     pub(super) fn with_bfd(&self, host: HostId, rows: &ObservedHost) -> ObservedHost {
         let mut rows = rows.clone();
-        let is_heard = !self.unheard.contains(&host);
+        let is_reporting = !self.switch_disconnected.contains(&host);
         for port in rows.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut()) {
             let Some(network) = port.network else { continue };
             let active = self.active.get(&(host, network)).map(|peer| tunnel_name(network, *peer));
             let is_bond = port.interfaces.len() > 1;
             let has_it = |active: &String| port.interfaces.values().any(|it| it.name == *active);
-            port.active = active.filter(|active| is_heard && is_bond && has_it(active));
+            port.active = active.filter(|active| is_reporting && is_bond && has_it(active));
             for (uuid, interface) in port.interfaces.iter_mut() {
                 let peer = tunnel_peer(network, &interface.name);
                 let is_up = peer.is_some_and(|peer| self.is_up(network, host, peer));
                 let is_drained = peer.is_some_and(|peer| self.hosts[&peer].drains(network, host));
                 interface.bfd_state = match (is_up, is_drained) {
-                    _ if !is_heard => BfdState::Unreported,
+                    _ if !is_reporting => BfdState::Unreported,
                     (true, false) => BfdState::Up,
                     (true, true) => BfdState::Drained,
                     (false, _) if self.was_up.contains(&(host, *uuid)) => BfdState::Down,

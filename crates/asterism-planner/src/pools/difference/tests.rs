@@ -18,12 +18,12 @@ const CARRYING: &str = "
     network n x1:xenbr1
     adopt n1:vni=7:p1=h1:center=p1";
 
-struct Story {
+struct Fixture {
     state: NetworkState,
     pool: FakePool,
 }
 
-impl Story {
+impl Fixture {
     fn of(script: &str) -> Self {
         let state = state(&format!("{POOL}{script}"));
         let xapi = state.pools()[&PoolId(1)].xapi().unwrap();
@@ -33,9 +33,9 @@ impl Story {
 
     /// The pool after all calls.
     fn settled(script: &str) -> Self {
-        let mut story = Self::of(script);
-        story.settle();
-        story
+        let mut fixture = Self::of(script);
+        fixture.settle();
+        fixture
     }
 
     fn difference(&self) -> PoolDifference {
@@ -71,15 +71,15 @@ impl Story {
 
 #[test]
 fn a_pool_that_carries_nothing_is_left_as_it_is() {
-    Story::of("").check(expect![[r#"
+    Fixture::of("").check(expect![[r#"
         0 calls in all
     "#]]);
 }
 
 #[test]
 fn a_network_is_made_with_all_that_it_needs() {
-    let mut story = Story::of(CARRYING);
-    story.settle();
+    let mut fixture = Fixture::of(CARRYING);
+    fixture.settle();
     expect![[r#"
         install sdn-controller-ca.pem
         introduce an SDN controller
@@ -88,22 +88,22 @@ fn a_network_is_made_with_all_that_it_needs() {
         set a tunnel's status on host 00000000-0000-0000-0000-000000000001
         create a tunnel on host 00000000-0000-0000-0000-000000000002
         set a tunnel's status on host 00000000-0000-0000-0000-000000000002"#]]
-    .assert_eq(&story.pool.done.join("\n"));
+    .assert_eq(&fixture.pool.done.join("\n"));
 }
 
 #[test]
 fn what_is_there_is_left_alone() {
-    Story::settled(CARRYING).check(expect![[r#"
+    Fixture::settled(CARRYING).check(expect![[r#"
         0 calls in all
     "#]]);
 }
 
 #[test]
 fn objects_that_the_pool_forgot_are_made_again() {
-    let mut story = Story::settled(CARRYING);
-    story.network().tunnels.remove(&XapiUuid(2));
-    story.pool.shows.controllers.clear();
-    story.check(expect![[r#"
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.network().tunnels.remove(&XapiUuid(2));
+    fixture.pool.shows.controllers.clear();
+    fixture.check(expect![[r#"
         introduce an SDN controller
         create a tunnel on host 00000000-0000-0000-0000-000000000002
         3 calls in all
@@ -112,13 +112,13 @@ fn objects_that_the_pool_forgot_are_made_again() {
 
 #[test]
 fn a_rebooted_host_is_plugged_once_it_is_enabled() {
-    let mut story = Story::settled(CARRYING);
-    story.network().tunnels.get_mut(&XapiUuid(1)).unwrap().is_attached = false;
-    let host = story.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap();
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.network().tunnels.get_mut(&XapiUuid(1)).unwrap().is_attached = false;
+    let host = fixture.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap();
     host.is_enabled = false;
-    assert_eq!(story.difference().calls, []);
-    story.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().is_enabled = true;
-    story.check(expect![[r#"
+    assert_eq!(fixture.difference().calls, []);
+    fixture.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().is_enabled = true;
+    fixture.check(expect![[r#"
         plug a tunnel's PIF on host 00000000-0000-0000-0000-000000000001
         1 calls in all
     "#]]);
@@ -126,9 +126,9 @@ fn a_rebooted_host_is_plugged_once_it_is_enabled() {
 
 #[test]
 fn a_host_that_is_not_live_is_called_for_nothing() {
-    let mut story = Story::of(CARRYING);
-    story.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().is_live = false;
-    story.check(expect![[r#"
+    let mut fixture = Fixture::of(CARRYING);
+    fixture.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().is_live = false;
+    fixture.check(expect![[r#"
         create network n with bridge ast1
         ! this cluster's CA cannot be installed while host 00000000-0000-0000-0000-000000000001 is down (HOST_OFFLINE), so no host accepts connections from the cluster. Start the host, or remove it with `xe host-forget`
         3 calls in all
@@ -137,13 +137,13 @@ fn a_host_that_is_not_live_is_called_for_nothing() {
 
 #[test]
 fn label_mtu_status_and_transport_follow_the_state() {
-    let mut story = Story::settled(CARRYING);
-    let network = story.network();
+    let mut fixture = Fixture::settled(CARRYING);
+    let network = fixture.network();
     network.label = "renamed".into();
     network.mtu = 9000;
     network.tunnels.get_mut(&XapiUuid(1)).unwrap().status.insert("active".into(), "false".into());
     network.tunnels.get_mut(&XapiUuid(2)).unwrap().transport = None;
-    story.check(expect![[r#"
+    fixture.check(expect![[r#"
         change network n
         set a tunnel's status on host 00000000-0000-0000-0000-000000000001
         destroy a tunnel on host 00000000-0000-0000-0000-000000000002
@@ -153,9 +153,9 @@ fn label_mtu_status_and_transport_follow_the_state() {
 
 #[test]
 fn a_deleted_network_goes_with_its_tunnels() {
-    let mut story = Story::settled(CARRYING);
-    story.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
-    story.check(expect![[r#"
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
+    fixture.check(expect![[r#"
         destroy a tunnel on host 00000000-0000-0000-0000-000000000001
         destroy a tunnel on host 00000000-0000-0000-0000-000000000002
         3 calls in all
@@ -166,11 +166,11 @@ fn a_deleted_network_goes_with_its_tunnels() {
 /// was deleted before the repair. Its hosts accepted no controller and kept their tunnels.
 #[test]
 fn hosts_listen_after_the_last_network_too() {
-    Story::of(&format!("\nlevel 2{CARRYING}\ndelete n")).check(expect![[r#"
+    Fixture::of(&format!("\nlevel 2{CARRYING}\ndelete n")).check(expect![[r#"
         install sdn-controller-ca.pem
         2 calls in all
     "#]]);
-    Story::of("\nlevel 2").check(expect![[r#"
+    Fixture::of("\nlevel 2").check(expect![[r#"
         0 calls in all
     "#]]);
 }
@@ -178,21 +178,21 @@ fn hosts_listen_after_the_last_network_too() {
 #[test]
 fn a_deleted_network_stays_while_something_needs_it() {
     let deleted = || {
-        let mut story = Story::settled(CARRYING);
-        story.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
-        story
+        let mut fixture = Fixture::settled(CARRYING);
+        fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
+        fixture
     };
     for is_plugged in [true, false] {
-        let mut story = deleted();
-        story.network().vms = vms(&["web", "db"], is_plugged);
-        story.check(expect![[r#"
+        let mut fixture = deleted();
+        fixture.network().vms = vms(&["web", "db"], is_plugged);
+        fixture.check(expect![[r#"
             ! network n is deleted, and VM db, VM web have interfaces on it: move these interfaces to another network, or delete them
             0 calls in all
         "#]]);
     }
-    let mut story = deleted();
-    story.pool.shows.hosts.get_mut(&XapiUuid(2)).unwrap().is_live = false;
-    story.check(expect![[r#"
+    let mut fixture = deleted();
+    fixture.pool.shows.hosts.get_mut(&XapiUuid(2)).unwrap().is_live = false;
+    fixture.check(expect![[r#"
         destroy a tunnel on host 00000000-0000-0000-0000-000000000001
         ! network n is deleted, and stays in the pool while host 00000000-0000-0000-0000-000000000002 is down
         1 calls in all
@@ -201,22 +201,22 @@ fn a_deleted_network_stays_while_something_needs_it() {
 
 #[test]
 fn as_many_vms_are_named_as_fit_in_a_sentence() {
-    let told = |names: &[&str], snapshots: &[&str], unknown: usize| {
-        let mut story = Story::settled(CARRYING);
-        story.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
+    let message = |names: &[&str], snapshots: &[&str], unknown: usize| {
+        let mut fixture = Fixture::settled(CARRYING);
+        fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
         let mut all = vms(names, true);
         let of_kind = |vm: ObservedVm| ObservedVm { kind: VmKind::Snapshot, ..vm };
         all.extend(vms(snapshots, false).into_iter().map(|(reference, vm)| (reference, of_kind(vm))));
-        let strangers = (0..unknown).map(|vm| (ObjectRef(format!("stranger-{vm}")), ObservedVm::default()));
-        all.extend(strangers);
-        story.network().vms = all;
-        format!("{}\n", story.difference().obstacles[0])
+        let unknown_vms = (0..unknown).map(|vm| (ObjectRef(format!("stranger-{vm}")), ObservedVm::default()));
+        all.extend(unknown_vms);
+        fixture.network().vms = all;
+        format!("{}\n", fixture.difference().obstacles[0])
     };
     let all = [
-        told(&[], &[], 1),
-        told(&[], &[], 3),
-        told(&["web"], &["nightly"], 0),
-        told(&["a", "b", "c", "d", "e", "f"], &[], 2),
+        message(&[], &[], 1),
+        message(&[], &[], 3),
+        message(&["web"], &["nightly"], 0),
+        message(&["a", "b", "c", "d", "e", "f"], &[], 2),
     ];
     expect![[r#"
         network n is deleted, and 1 VM has an interface on it: move these interfaces to another network, or delete them
@@ -241,62 +241,62 @@ fn a_network_that_an_import_has_made_stays_for_its_vm_and_is_taken_over() {
         xapi-pool x2
         inventory x2 d#4@10.0.0.4,xenbr1=10.1.0.4
         network n x2:xenbr1";
-    let mut story = Story::settled(CARRYING);
-    let mut imported = story.network().clone();
+    let mut fixture = Fixture::settled(CARRYING);
+    let mut imported = fixture.network().clone();
     (imported.tunnels, imported.is_new) = (BTreeMap::new(), true);
-    story.pool.shows.networks = [(ObjectRef("imported".into()), imported)].into();
-    story.state = state(&format!("{POOL}{ELSEWHERE}"));
-    assert_eq!(story.difference(), PoolDifference::default(), "its VM is to come");
-    story.network().vms = vms(&["web"], false);
-    story.network().is_new = false;
-    let PoolDifference { calls, obstacles } = story.difference();
+    fixture.pool.shows.networks = [(ObjectRef("imported".into()), imported)].into();
+    fixture.state = state(&format!("{POOL}{ELSEWHERE}"));
+    assert_eq!(fixture.difference(), PoolDifference::default(), "its VM is to come");
+    fixture.network().vms = vms(&["web"], false);
+    fixture.network().is_new = false;
+    let PoolDifference { calls, obstacles } = fixture.difference();
     assert_eq!(calls, []);
     expect![[r#"
         network n does not span pool x1, and VM web has an interface on it: `asterctl network update n --pool x1:xenbr1` connects them"#]]
     .assert_eq(&obstacles[0].to_string());
 
-    story.state = state(&format!("{POOL}{ELSEWHERE}\nupdate n set=x1:xenbr1"));
-    story.settle();
-    assert_eq!(story.pool.shows.networks.keys().collect::<Vec<_>>(), [&ObjectRef("imported".into())]);
-    assert_eq!(story.network().tunnels.len(), 2);
+    fixture.state = state(&format!("{POOL}{ELSEWHERE}\nupdate n set=x1:xenbr1"));
+    fixture.settle();
+    assert_eq!(fixture.pool.shows.networks.keys().collect::<Vec<_>>(), [&ObjectRef("imported".into())]);
+    assert_eq!(fixture.network().tunnels.len(), 2);
 }
 
 #[test]
 fn networks_that_a_removed_pool_keeps_for_its_vms_block_nothing() {
     let removed = |is_plugged| {
-        let mut story = Story::settled(CARRYING);
-        story.state = state(&format!("{POOL}{CARRYING}\ndelete n\nremove-pool x1"));
-        story.network().vms = vms(&["web"], is_plugged);
-        story
+        let mut fixture = Fixture::settled(CARRYING);
+        fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n\nremove-pool x1"));
+        fixture.network().vms = vms(&["web"], is_plugged);
+        fixture
     };
     removed(true).check(expect![[r#"
         ! pool x1 is removed, and VM web has an interface on its network n: unplug these interfaces, or `asterctl pool remove x1 --force`
         0 calls in all
     "#]]);
-    let mut story = removed(false);
-    story.settle();
-    let left = leftovers(&story.state, PoolId(1), &story.pool.shows).count();
-    assert_eq!((left, story.pool.shows.networks.len()), (0, 1));
-    assert_eq!(story.network().tunnels, BTreeMap::new());
+    let mut fixture = removed(false);
+    fixture.settle();
+    let left = leftovers(&fixture.state, PoolId(1), &fixture.pool.shows).count();
+    assert_eq!((left, fixture.pool.shows.networks.len()), (0, 1));
+    assert_eq!(fixture.network().tunnels, BTreeMap::new());
 }
 
 #[test]
 fn networks_of_other_clusters_and_of_later_leaders_are_left_alone() {
-    let mut story = Story::settled(CARRYING);
-    let ours = story.network().clone();
+    let mut fixture = Fixture::settled(CARRYING);
+    let ours = fixture.network().clone();
     for key in ["00000000000000000000000000000001/1", "0000000000000000000000000000a57e/2", "nonsense"] {
         let foreign = ObservedPoolNetwork { key: key.into(), ..ours.clone() };
-        story.pool.shows.networks.insert(ObjectRef(key.into()), foreign);
+        fixture.pool.shows.networks.insert(ObjectRef(key.into()), foreign);
     }
-    story.check(expect![[r#"
+    fixture.check(expect![[r#"
         0 calls in all
     "#]]);
 }
 
 #[test]
 fn obstacles_are_reported() {
-    let mut story = Story::of(&format!("{CARRYING}\nnetwork m x1:xenbr1"));
-    let shows = &mut story.pool.shows;
+    let mut fixture = Fixture::of(&format!("{CARRYING}\nnetwork m x1:xenbr1"));
+    let shows = &mut fixture.pool.shows;
     shows.authority = ObservedAuthority::Other;
     shows.controllers.push(asterism_model::ObservedController {
         controller: ObjectRef("other".into()),
@@ -305,7 +305,7 @@ fn obstacles_are_reported() {
     });
     shows.foreign_bridges.insert("ast1".into());
     shows.hosts.get_mut(&XapiUuid(2)).unwrap().transports.clear();
-    story.check(expect![[r#"
+    fixture.check(expect![[r#"
         create network m with bridge ast2
         ! the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not this cluster's. If that controller is no longer used, run `xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem`
         ! the pool's hosts connect to an SDN controller at 10.9.9.9 (ssl) instead of listening: forget it with `xe sdn-controller-forget`
@@ -322,7 +322,7 @@ const BONDED: &str = "
 const UNBONDED: &str = "
     inventory x1 a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2,xenbr1=10.1.0.2 c#3@10.0.0.3";
 
-impl Story {
+impl Fixture {
     /// A host's address is on another network's PIF now, and the pool has moved its tunnel along, unless it
     /// is about to.
     fn move_address(&mut self, host: u128, from: &str, to: &str, has_moved_tunnel: bool) {
@@ -342,46 +342,46 @@ impl Story {
 /// them.
 #[test]
 fn tunnels_stay_where_the_pool_has_moved_them() {
-    let mut story = Story::settled(CARRYING);
-    story.state = state(&format!("{POOL}{CARRYING}{BONDED}"));
-    story.move_address(1, "xenbr1", "xapi0", true);
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.state = state(&format!("{POOL}{CARRYING}{BONDED}"));
+    fixture.move_address(1, "xenbr1", "xapi0", true);
     // XAPI has not moved the tunnel yet.
-    story.move_address(2, "xenbr1", "xapi0", false);
-    story.check(expect![[r#"
+    fixture.move_address(2, "xenbr1", "xapi0", false);
+    fixture.check(expect![[r#"
         ! network n: the pool moved the tunnels of 2 of 2 hosts from xenbr1 to xapi0, for example because NICs were bonded. Traffic is not affected. When all hosts have xapi0, run `asterctl network update n --pool x1:xapi0`
         0 calls in all
     "#]]);
 
     // A host without a tunnel gets it on the new transport too.
-    let mut story = Story::settled(CARRYING);
-    story.state = state(&format!("{POOL}{CARRYING}{BONDED}\nupdate n host=x1:a"));
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.state = state(&format!("{POOL}{CARRYING}{BONDED}\nupdate n host=x1:a"));
     for host in [1, 2] {
-        story.move_address(host, "xenbr1", "xapi0", true);
+        fixture.move_address(host, "xenbr1", "xapi0", true);
     }
-    story.network().tunnels.remove(&XapiUuid(2));
-    story.check(expect![[r#"
+    fixture.network().tunnels.remove(&XapiUuid(2));
+    fixture.check(expect![[r#"
         create a tunnel on host 00000000-0000-0000-0000-000000000002
-        ! network n: the pool moved the tunnels of 2 of 2 hosts from xenbr1 to xapi0, for example because NICs were bonded. Traffic is not affected. When all hosts have xapi0, run `asterctl network update n --pool x1:xapi0`
+        ! network n: the pool moved the tunnels of 2 of 2 hosts from xenbr1 to xapi0, for example because NICs were bonded. Traffic is not affected. When all hosts have xapi0, run `asterctl network update n --pool x1:xapi0,prefer=a`
         2 calls in all
     "#]]);
 }
 
 #[test]
 fn a_move_is_permanent_once_the_network_has_the_new_transport() {
-    let mut story = Story::settled(CARRYING);
+    let mut fixture = Fixture::settled(CARRYING);
     for host in [1, 2] {
-        story.move_address(host, "xenbr1", "xapi0", true);
+        fixture.move_address(host, "xenbr1", "xapi0", true);
     }
     let bonded = format!("{POOL}{CARRYING}{BONDED}\nupdate n set=x1:xapi0");
-    story.state = state(&bonded);
-    story.check(expect![[r#"
+    fixture.state = state(&bonded);
+    fixture.check(expect![[r#"
         0 calls in all
     "#]]);
 
     // The bond is undone.
-    let mut story = Story::settled(CARRYING);
-    story.state = state(&format!("{bonded}{UNBONDED}"));
-    story.check(expect![[r#"
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.state = state(&format!("{bonded}{UNBONDED}"));
+    fixture.check(expect![[r#"
         ! network n: the pool moved the tunnels of 2 of 2 hosts from xapi0 to xenbr1, for example because NICs were bonded. Traffic is not affected. When all hosts have xenbr1, run `asterctl network update n --pool x1:xenbr1`
         0 calls in all
     "#]]);
@@ -389,10 +389,10 @@ fn a_move_is_permanent_once_the_network_has_the_new_transport() {
 
 #[test]
 fn no_tunnel_is_taken_away_before_there_is_a_place_for_the_next() {
-    let mut story = Story::settled(CARRYING);
-    story.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().transports.clear();
-    story.network().tunnels.get_mut(&XapiUuid(1)).unwrap().transport = Some("xapi7".parse().unwrap());
-    story.check(expect![[r#"
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().transports.clear();
+    fixture.network().tunnels.get_mut(&XapiUuid(1)).unwrap().transport = Some("xapi7".parse().unwrap());
+    fixture.check(expect![[r#"
         ! network n: host 00000000-0000-0000-0000-000000000001 has no PIF on xenbr1
         0 calls in all
     "#]]);
@@ -401,21 +401,21 @@ fn no_tunnel_is_taken_away_before_there_is_a_place_for_the_next() {
 /// XAPI would refuse each call.
 #[test]
 fn tunnels_stay_while_the_pool_is_protected() {
-    let mut story = Story::settled(CARRYING);
-    story.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
-    story.pool.shows.protection = Some(asterism_model::PoolProtection::HighAvailability);
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.state = state(&format!("{POOL}{CARRYING}\ndelete n"));
+    fixture.pool.shows.protection = Some(asterism_model::PoolProtection::HighAvailability);
     // XAPI protects only plugged tunnels.
-    story.network().tunnels.get_mut(&XapiUuid(2)).unwrap().is_attached = false;
-    story.check(expect![[r#"
+    fixture.network().tunnels.get_mut(&XapiUuid(2)).unwrap().is_attached = false;
+    fixture.check(expect![[r#"
         destroy a tunnel on host 00000000-0000-0000-0000-000000000002
         ! network n is deleted, and stays in the pool while high availability is enabled there (HA_IS_ENABLED; see `xe pool-ha-disable`)
         1 calls in all
     "#]]);
-    let mut story = Story::settled(CARRYING);
-    story.pool.shows.protection = Some(asterism_model::PoolProtection::RedoLog);
-    story.network().tunnels.get_mut(&XapiUuid(1)).unwrap().protocol =
+    let mut fixture = Fixture::settled(CARRYING);
+    fixture.pool.shows.protection = Some(asterism_model::PoolProtection::RedoLog);
+    fixture.network().tunnels.get_mut(&XapiUuid(1)).unwrap().protocol =
         Some(asterism_model::Encapsulation::Gre);
-    story.check(expect![[r#"
+    fixture.check(expect![[r#"
         ! network n: its tunnel on host 00000000-0000-0000-0000-000000000001 has the wrong protocol or transport, and cannot be replaced while the redo log is enabled there (REDO_LOG_IS_ENABLED; see `xe pool-disable-redo-log`)
         0 calls in all
     "#]]);
@@ -425,7 +425,7 @@ fn tunnels_stay_while_the_pool_is_protected() {
 #[test]
 fn an_adopted_network_is_hidden_from_the_plugin_and_given_back_when_it_is_released() {
     let adopted = "\ntake n vni=7 x1:10:xapi0:xenbr1:a";
-    let mut story = Story::of(&format!("\nlevel 3{adopted}"));
+    let mut fixture = Fixture::of(&format!("\nlevel 3{adopted}"));
     let network = PluginNetwork {
         uuid: XapiUuid(10),
         label: "n".into(),
@@ -439,18 +439,18 @@ fn an_adopted_network_is_hidden_from_the_plugin_and_given_back_when_it_is_releas
         has_our_key: false,
         tunnels: BTreeMap::new(),
     };
-    story.pool.shows.plugin_networks.insert(ObjectRef("network-x".into()), network);
-    let hides = |story: &Story| story.pool.done.iter().filter(|what| what.starts_with("hide")).count();
-    story.settle();
-    assert_eq!(hides(&story), 1, "{:?}", story.pool.done);
-    assert!(!story.network().is_plugins);
+    fixture.pool.shows.plugin_networks.insert(ObjectRef("network-x".into()), network);
+    let hides = |fixture: &Fixture| fixture.pool.done.iter().filter(|what| what.starts_with("hide")).count();
+    fixture.settle();
+    assert_eq!(hides(&fixture), 1, "{:?}", fixture.pool.done);
+    assert!(!fixture.network().is_plugins);
     // An older version left this key.
-    story.network().is_plugins = true;
+    fixture.network().is_plugins = true;
     let earlier = state(&format!("{POOL}{adopted}"));
-    let now = std::mem::replace(&mut story.state, earlier);
-    story.settle();
-    assert_eq!(hides(&story), 1, "a controller of that version may lead next");
-    story.state = now;
-    story.settle();
-    assert_eq!(hides(&story), 2);
+    let now = std::mem::replace(&mut fixture.state, earlier);
+    fixture.settle();
+    assert_eq!(hides(&fixture), 1, "a controller of that version may lead next");
+    fixture.state = now;
+    fixture.settle();
+    assert_eq!(hides(&fixture), 2);
 }

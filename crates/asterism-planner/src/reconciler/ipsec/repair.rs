@@ -18,10 +18,10 @@ use crate::{
 
 /// Longer than daemons need to connect. In the worst case, two libreswan daemons that ask at the same moment
 /// need 70 s: one request is refused and repeated until it times out.
-const PATIENCE: Duration = Duration::from_secs(90);
+const FIRST_TIMEOUT: Duration = Duration::from_secs(90);
 /// The waiting time doubles with each attempt, up to this. An attempt may briefly interrupt other tunnels of
 /// both hosts, and is useless if a daemon is dead.
-const LONGEST_PATIENCE: Duration = Duration::from_secs(3600);
+const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long the carriers are removed the first time; the time doubles with each attempt. A host's monitor
 /// checks for changes only between calls of `ipsec`. If a carrier returns before such a check, the monitor
 /// does not notice that it was gone. On the slowest hosts these calls take more than a minute.
@@ -72,7 +72,7 @@ struct Outage {
 
 impl Outage {
     fn since(now: Tick) -> Self {
-        Self { attempts: 0, gone: 0, next: now + PATIENCE }
+        Self { attempts: 0, gone: 0, next: now + FIRST_TIMEOUT }
     }
 
     /// One end gets its carrier back.
@@ -82,7 +82,7 @@ impl Outage {
             self.next = now + HEAD_START;
         } else {
             self.attempts = self.attempts.saturating_add(1);
-            self.next = now + PATIENCE.saturating_mul(1 << self.attempts.min(16)).min(LONGEST_PATIENCE);
+            self.next = now + FIRST_TIMEOUT.saturating_mul(1 << self.attempts.min(16)).min(LONGEST_TIMEOUT);
         }
     }
 }

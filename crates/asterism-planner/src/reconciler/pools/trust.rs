@@ -22,8 +22,8 @@ impl Pools {
     pub fn report_trust(&mut self, context: &Context, outbox: &mut Outbox, pool: PoolId, now: Tick) {
         let known = xapi_of(&context.state, pool).filter(|xapi| !xapi.is_leaving);
         let Some(known) = known else { return };
-        let is_told = context.state.level() >= FeatureLevel::POOL_REPORTS;
-        let Some(lane) = self.pools.get_mut(&pool).filter(|_| is_told) else { return };
+        let can_report = context.state.level() >= FeatureLevel::POOL_REPORTS;
+        let Some(lane) = self.pools.get_mut(&pool).filter(|_| can_report) else { return };
         if lane.trust_reported_until.is_some() {
             return;
         }

@@ -42,7 +42,7 @@ fn tunnels_are_as_they_were_until_the_switch_had_time_to_report() {
     world.pass(Duration::from_millis(1));
     world.deliver_all();
     assert!(!is_up(&world, LEAF, CENTER) && !is_up(&world, LEAF, STANDBY));
-    world.hear(LEAF);
+    world.reconnect_switch(LEAF);
     world.deliver_all();
     assert!(is_up(&world, LEAF, CENTER) && is_up(&world, LEAF, STANDBY));
 }

@@ -61,12 +61,12 @@ proptest! {
     ) {
         after.share(&before);
         let read = Picture::after(Some(&before.into()), Arc::new(after.clone()));
-        let anew = Picture::from(after);
-        prop_assert_eq!(read.layouts(), anew.layouts());
-        prop_assert!(read.tunnels().eq(anew.tunnels()));
-        prop_assert!(read.active().eq(anew.active()));
+        let rebuilt = Picture::from(after);
+        prop_assert_eq!(read.layouts(), rebuilt.layouts());
+        prop_assert!(read.tunnels().eq(rebuilt.tunnels()));
+        prop_assert!(read.active().eq(rebuilt.active()));
         for network in (0..8).map(NetworkId) {
-            prop_assert!(read.ports_of(network).eq(anew.ports_of(network)));
+            prop_assert!(read.ports_of(network).eq(rebuilt.ports_of(network)));
         }
     }
 }

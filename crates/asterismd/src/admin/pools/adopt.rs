@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::{ApiError, Reason, convert, v1};
 use asterism_model::{Caller, HostRef, Name, NetworkState, Operation, PoolId, Refusal, XapiUuid, chain};
-use asterism_planner::adoption::{self, Found, Sight};
+use asterism_planner::adoption::{self, AdoptionInput, Found};
 use asterism_xapi::{PluginTunnel, is_plugin_active};
 use futures::future::join_all;
 
@@ -26,7 +26,7 @@ impl XapiPools {
         let shown = self.view.borrow().clone();
         let leading = shown.leading.as_ref().ok_or(ApiError::NotLeader { leader: None })?;
         let asked = Selection::of(&view.state, &request)?;
-        let found = adoption::find(&asked.sight(&view.state, leading));
+        let found = adoption::find(&asked.input(&view.state, leading));
         let mut signs = asked.signs(&view.state, leading);
         if !found.is_empty() {
             signs.extend(self.active_plugins(&view.state, leading, &asked).await);
@@ -97,10 +97,10 @@ impl Selection {
         })
     }
 
-    fn sight<'a>(&self, state: &'a NetworkState, leading: &'a LeadingView) -> Sight<'a> {
+    fn input<'a>(&self, state: &'a NetworkState, leading: &'a LeadingView) -> AdoptionInput<'a> {
         let pools = leading.pools.iter();
         let hosts = leading.lanes.iter().filter(|lane| lane.evidence.answers());
-        Sight {
+        AdoptionInput {
             state,
             pools: pools.filter_map(|(id, health)| Some((*id, health.picture.as_deref()?))).collect(),
             hosts: hosts.filter_map(|lane| Some((lane.host, lane.picture.as_deref()?))).collect(),

@@ -7,7 +7,7 @@ use super::*;
 const OURS: CertificateFingerprint = CertificateFingerprint([0xab; 32]);
 const OTHER: CertificateFingerprint = CertificateFingerprint([0xcd; 32]);
 
-impl Story {
+impl Fixture {
     /// Makes the pool's hosts trust another CA, and carries out the reconciler's response.
     fn replace_authority(&mut self) {
         self.pool.shows.authority = ObservedAuthority::Other;
@@ -25,26 +25,26 @@ impl Story {
 /// As Xen Orchestra's plugin does at each start, with `override-certs`.
 #[test]
 fn our_ca_is_put_back_where_somebody_replaces_it_but_not_for_ever() {
-    let mut story = Story::of(&format!("\nlevel 3{CARRYING}"));
-    story.pool.shows.own_authority = Some(OURS);
-    story.settle();
+    let mut fixture = Fixture::of(&format!("\nlevel 3{CARRYING}"));
+    fixture.pool.shows.own_authority = Some(OURS);
+    fixture.settle();
     assert_eq!(
-        story.events(),
+        fixture.events(),
         [format!("pool x1: its hosts trust the cluster's CA, with fingerprint {OURS}")]
     );
     for _ in 0..3 {
-        story.replace_authority();
-        assert_eq!(story.pool.shows.authority, ObservedAuthority::Installed);
+        fixture.replace_authority();
+        assert_eq!(fixture.pool.shows.authority, ObservedAuthority::Installed);
     }
-    story.replace_authority();
-    assert_eq!(story.pool.shows.authority, ObservedAuthority::Other);
-    assert_eq!(story.lane().obstacles, [Obstacle::Contested]);
-    assert_eq!(story.events().len(), 1 + 3 * 2 + 1);
+    fixture.replace_authority();
+    assert_eq!(fixture.pool.shows.authority, ObservedAuthority::Other);
+    assert_eq!(fixture.lane().obstacles, [Obstacle::Contested]);
+    assert_eq!(fixture.events().len(), 1 + 3 * 2 + 1);
 
     // The next leader does not start over.
-    let mut next = Story::of(&format!("\nlevel 3{CARRYING}"));
-    let state = Arc::new(story.state.clone());
-    next.state = story.state;
+    let mut next = Fixture::of(&format!("\nlevel 3{CARRYING}"));
+    let state = Arc::new(fixture.state.clone());
+    next.state = fixture.state;
     next.reconciler = Reconciler::new(
         Settings::default(),
         state.cluster().unwrap().id,
@@ -52,7 +52,7 @@ fn our_ca_is_put_back_where_somebody_replaces_it_but_not_for_ever() {
         Arc::clone(&state),
         next.now,
     );
-    next.pool = story.pool;
+    next.pool = fixture.pool;
     next.drain();
     next.settle();
     assert_eq!(next.pool.shows.authority, ObservedAuthority::Other);
@@ -72,22 +72,22 @@ fn our_ca_is_put_back_where_somebody_replaces_it_but_not_for_ever() {
 
 #[test]
 fn a_refused_account_is_on_record_until_it_is_accepted_or_changed() {
-    let mut story = Story::of(&format!("\nlevel 3{CARRYING}"));
-    let refused_at = |story: &Story| story.state.pools()[&POOL].xapi().unwrap().refused_at;
-    story.handle(Event::PoolRefusesAccount { pool: POOL });
-    assert!(refused_at(&story).is_some());
-    story.settle();
-    assert_eq!(refused_at(&story), None);
-    assert_eq!(story.events().len(), 2);
-    story.said();
-    story.handle(Event::PoolRefusesAccount { pool: POOL });
-    story.handle(Event::PoolLost { pool: POOL, why: "refused".into() });
-    assert_eq!(story.said(), Vec::<String>::new());
+    let mut fixture = Fixture::of(&format!("\nlevel 3{CARRYING}"));
+    let refused_at = |fixture: &Fixture| fixture.state.pools()[&POOL].xapi().unwrap().refused_at;
+    fixture.handle(Event::PoolRefusesAccount { pool: POOL });
+    assert!(refused_at(&fixture).is_some());
+    fixture.settle();
+    assert_eq!(refused_at(&fixture), None);
+    assert_eq!(fixture.events().len(), 2);
+    fixture.actions();
+    fixture.handle(Event::PoolRefusesAccount { pool: POOL });
+    fixture.handle(Event::PoolLost { pool: POOL, why: "refused".into() });
+    assert_eq!(fixture.actions(), Vec::<String>::new());
     // An operator's check has logged in.
-    story.ask("report x1 accepts");
-    assert_eq!(story.said(), ["disconnect p1", "connect p1"]);
-    story.handle(Event::PoolRefusesAccount { pool: POOL });
-    story.ask("access x1 address=10.0.0.2 pin=ad");
-    assert_eq!(refused_at(&story), None);
-    assert_eq!(story.said(), ["disconnect p1", "connect p1"]);
+    fixture.ask("report x1 accepts");
+    assert_eq!(fixture.actions(), ["disconnect p1", "connect p1"]);
+    fixture.handle(Event::PoolRefusesAccount { pool: POOL });
+    fixture.ask("access x1 address=10.0.0.2 pin=ad");
+    assert_eq!(refused_at(&fixture), None);
+    assert_eq!(fixture.actions(), ["disconnect p1", "connect p1"]);
 }

@@ -17,7 +17,7 @@ const ECHO: u16 = 8;
 
 /// None where no host is in the network yet.
 pub(super) fn mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
-    let mut transports = state.hosts().values().filter(|host| host.is_member());
+    let mut transports = state.hosts().values().filter(|host| host.is_participant());
     let transport = transports.find_map(|host| network.transport_of(host))?;
     let (inside, outside) = echo_sizes(network, transport.address);
     let text = format!(

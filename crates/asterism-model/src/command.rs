@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
     HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
-    PoolReport, Refusal, ResealedSecret, Resilience, SealedSecret, SessionId, SettingsChange, Timestamp,
-    TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid, config::Batch,
+    PoolReport, Refusal, ResealedSecret, Resilience, SealedSecret, SessionId, SettingsChange, Shape,
+    Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid, config::Batch,
     network::is_default,
 };
 
@@ -116,6 +116,12 @@ pub enum Operation {
         host: HostId,
         epoch: u64,
         uplinks: Uplinks,
+    },
+    /// The leader saw whether a host's Open vSwitch has protected ports.
+    RecordProtectedPorts {
+        host: HostId,
+        epoch: u64,
+        are_missing: bool,
     },
     /// The leader saw whether a host says that its guard is in force, and whether it has a certificate for
     /// IPsec.
@@ -297,6 +303,8 @@ pub struct NetworkSpec {
     pub resilience: Resilience,
     #[serde(default, skip_serializing_if = "is_default")]
     pub detection: Detection,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shape: Shape,
     pub pools: BTreeMap<Name, PoolAttachmentSpec>,
     pub preferred_pool: Option<Name>,
     /// See [`crate::PrivateNetwork::is_encrypted`].
@@ -323,6 +331,8 @@ pub struct NetworkChange {
     pub resilience: Option<Resilience>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detection: Option<Detection>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shape: Option<Shape>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_encrypted: Option<bool>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

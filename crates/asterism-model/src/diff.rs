@@ -121,6 +121,8 @@ pub struct PortChange {
     pub network: NetworkId,
     /// The new `Port.protected`, where it differs; see [`crate::PortRole`].
     pub is_protected: Option<bool>,
+    /// Blocks or unblocks the port, where this differs; see [`crate::PortRole::Probe`].
+    pub is_blocked: Option<bool>,
     /// Whether the switch must clear the addresses that it learned on the port, although the port does not
     /// change.
     pub forgets: bool,
@@ -141,6 +143,7 @@ impl PortChange {
             name: name.to_owned(),
             network,
             is_protected: None,
+            is_blocked: None,
             forgets: false,
             mode: None,
             add_tunnels: Vec::new(),

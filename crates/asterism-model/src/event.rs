@@ -5,8 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cause, ClusterSettings, FeatureLevel, Guard, MemberEvent, Name, NodeId, PoolReport, Timestamp, Uplinks,
-    Vni, clocks::Gap, pool::Standing,
+    Cause, ClusterSettings, FeatureLevel, Guard, MemberEvent, Name, NodeId, PoolReport, Shape, Timestamp,
+    Uplinks, Vni, clocks::Gap, pool::Standing,
 };
 
 /// How many events the state keeps; older ones are dropped.
@@ -140,6 +140,11 @@ pub enum EventKind {
     NetworkExtended {
         network: Name,
         pool: Name,
+    },
+    /// Its traffic now uses the tunnels of this shape.
+    NetworkConverted {
+        network: Name,
+        shape: Shape,
     },
     NetworkDeleted {
         network: Name,
@@ -337,6 +342,7 @@ impl fmt::Display for EventKind {
             Self::NetworkExtended { network, pool } => {
                 write!(f, "network {network} extended to pool {pool}, where one of its VMs has arrived")
             }
+            Self::NetworkConverted { network, shape } => write!(f, "network {network} converted to {shape}"),
             Self::NetworkDeleted { network } => write!(f, "network {network} deleted"),
             Self::NetworkAdopted { network } => write!(f, "network {network} adopted"),
             Self::NetworkReleasing { network } => write!(f, "network {network} is being released"),

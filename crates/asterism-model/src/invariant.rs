@@ -35,7 +35,7 @@ impl NetworkState {
         check("OVSDB endpoints", endpoints.len(), self.hosts.len());
         let networks: BTreeSet<_> = self.networks.values().map(|network| &network.name).collect();
         check("network names", networks.len(), self.networks.len());
-        let held: Vec<_> = self.networks.values().filter_map(|network| self.vni_of(network)).collect();
+        let held: Vec<_> = self.networks.values().flat_map(|network| self.vnis_of(network)).collect();
         check("VNIs", held.iter().collect::<BTreeSet<_>>().len(), held.len());
     }
 
@@ -76,6 +76,9 @@ impl NetworkState {
             };
             if network.requested_vni.is_some_and(|requested| requested != topology.vni) {
                 found.push(format!("network {id} has another VNI than asked for"));
+            }
+            if topology.is_mesh() && !topology.stars.is_empty() {
+                found.push(format!("network {id} is a mesh and has stars"));
             }
             match &topology.pool_center {
                 Some(choice) if !topology.stars.contains_key(&choice.holder) => {

@@ -23,7 +23,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Authentication, Guard, NetworkState, Operation, Refusal, SettingsChange};
+use crate::{Authentication, Guard, NetworkState, Operation, Refusal, SettingsChange, Shape};
 
 /// A number that every release raises which writes something new into the log. A value is never above
 /// [`Self::HIGHEST`]: a replica that meets a higher one in its log or in a snapshot can't read it, and stops
@@ -119,6 +119,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel::POOL_REPORTS, name: "repair of a replaced CA in XCP-ng pools", is_used_by: |operation| matches!(operation, Operation::RecordPoolReport { .. }) },
     Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
     Feature { level: FeatureLevel(3), name: "applying a configuration", is_used_by: |operation| matches!(operation, Operation::Batch(_)) },
+    Feature { level: FeatureLevel(3), name: "mesh networks", is_used_by: is_about_meshes },
     // No operation needs these: the leader writes them to the hosts' tunnels, and one of an older version
     // would take them away.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
@@ -137,6 +138,12 @@ fn is_about_encryption(operation: &Operation) -> bool {
         return change.is_encrypted.is_some() || change.authentication.is_some();
     }
     matches!(operation, Operation::RecordGuard { .. } | Operation::TurnTunnelKeys { .. })
+}
+
+fn is_about_meshes(operation: &Operation) -> bool {
+    matches!(operation, Operation::CreateNetwork(spec) if spec.shape != Shape::Stars)
+        || matches!(operation, Operation::UpdateNetwork { change, .. } if change.shape.is_some())
+        || matches!(operation, Operation::RecordProtectedPorts { .. })
 }
 
 impl NetworkState {

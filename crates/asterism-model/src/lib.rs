@@ -103,6 +103,7 @@ pub use target::{
 };
 pub use topology::{
     Cause, Choice, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan, Topology, TopologyPlan,
+    Wiring,
 };
 pub use tunnel_kind::TunnelKind;
 pub use xapi::{CertificateFingerprint, Management, XapiAccess, XapiAddress, XapiPool, XapiTrust};

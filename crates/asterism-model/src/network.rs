@@ -28,6 +28,7 @@ pub struct PrivateNetwork {
     pub pools: BTreeMap<PoolId, PoolAttachment>,
     /// The preferred pool-center; one of `pools`.
     pub preferred_pool: Option<PoolId>,
+    /// The shape that the operator asked for; the one in use is the [`crate::Wiring`] of the topology.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shape: Shape,
     /// Set for one that Xen Orchestra's plugin made.
@@ -85,15 +86,27 @@ pub struct PoolAttachment {
     pub adopted: Option<AdoptedNetwork>,
 }
 
-/// How the stars of a network's pools are joined.
+/// Which hosts of a network have a tunnel between them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Shape {
     /// A star in each pool, and a star of their centers.
     #[default]
     Stars,
-    /// One star: the hosts of all pools lead to the root, as Xen Orchestra's plugin has them.
+    /// One star: the hosts of all pools lead to the root. Only adopted networks have this shape.
     OneStar,
+    /// A tunnel between any two hosts, and no centers.
+    Mesh,
+}
+
+impl fmt::Display for Shape {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Stars => "stars",
+            Self::OneStar => "one star",
+            Self::Mesh => "mesh",
+        })
+    }
 }
 
 /// The tunnel protocol between hosts (schema: `Interface.type`).

@@ -28,6 +28,9 @@ pub struct ObservedHost {
     pub lags: bool,
     /// Whether this Open vSwitch has active-backup bonds of tunnels with BFD.
     pub can_bond: bool,
+    /// Whether this Open vSwitch lacks `Port.protected`, which came with 2.7.
+    #[serde(default)]
+    pub lacks_protected_ports: bool,
     /// Whether the host says that its guard is in force, and its Open vSwitch can mark packets for it.
     pub guard: Guard,
     /// The name in its certificate for IPsec, if it has one.
@@ -160,7 +163,7 @@ pub struct ObservedGuest {
     /// `Port.tag`: only ports with the same VLAN tag, or none, exchange frames.
     #[serde(default)]
     pub vlan: Option<u16>,
-    /// `Port.protected`: no frames pass to other protected ports, among them our uplinks.
+    /// `Port.protected`: no frames pass to other protected ports, such as uplinks and mesh tunnels.
     #[serde(default)]
     pub is_protected: bool,
     /// `Interface.link_state`; `None` if the switch does not report it.
@@ -178,6 +181,9 @@ pub struct ObservedPort {
     pub network: Option<NetworkId>,
     /// `Port.protected`; `None` where the server's schema has no such column.
     pub is_protected: Option<bool>,
+    /// Whether the port is limited to an unused VLAN; see [`crate::PortRole::Probe`].
+    #[serde(default)]
+    pub is_blocked: bool,
     /// What its columns make of it where it has several interfaces; `None` where the server's schema lacks
     /// one of them.
     pub mode: Option<BondMode>,
@@ -200,6 +206,12 @@ pub struct ObservedInterface {
     pub bfd_state: BfdState,
     /// `Interface.error`: why the switch could not make the device.
     pub error: Option<String>,
+}
+
+impl ObservedInterface {
+    pub fn has_key(&self, key: Vni) -> bool {
+        self.options.get("key").is_some_and(|text| text.parse() == Ok(key.get()))
+    }
 }
 
 /// What BFD says of the way to the peer.

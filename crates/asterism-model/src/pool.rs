@@ -56,6 +56,9 @@ pub struct Host {
     pub standing: Standing,
     #[serde(default, skip_serializing_if = "is_default")]
     pub uplinks: Uplinks,
+    /// Whether its Open vSwitch was last seen without `Port.protected`, which a mesh needs.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lacks_protected_ports: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub guard: Guard,
     /// The name in its IPsec certificate, by which others know it; `None` where it has none.

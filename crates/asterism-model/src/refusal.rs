@@ -232,6 +232,21 @@ pub enum Refusal {
          host left"
     )]
     NetworkIsOneStar { network: Name },
+    #[error("network `{network}` is a mesh and has no centers")]
+    NetworkIsMesh { network: Name },
+    #[error("shape: network `{network}` was adopted and keeps its shape; move its VMs to a new network")]
+    AdoptedShape { network: Name },
+    #[error("shape: only an adopted network can be one star; expected stars or mesh")]
+    OneStarRequested,
+    #[error(
+        "network `{network}` can't be a mesh: Open vSwitch has no protected ports on {hosts}; upgrade it to 2.7 or \
+         later, or use `--shape stars`"
+    )]
+    NoProtectedPorts { network: Name, hosts: Listing<HostRef> },
+    #[error(
+        "network `{network}` would have {hosts} hosts, and a mesh has at most {limit}; use `--shape stars`"
+    )]
+    MeshTooLarge { network: Name, hosts: usize, limit: usize },
     #[error("network `{network}` is being released; it can't be changed any more")]
     NetworkReleasing { network: Name },
     #[error("{setting}: {value} is out of range; expected {min} to {max}")]

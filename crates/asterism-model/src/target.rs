@@ -77,13 +77,19 @@ pub const POOL_KEY: &str = "xs-network-uuids";
 pub struct TargetPort {
     /// The name for a new port. An existing port is identified by its tunnels.
     pub name: String,
-    /// Toward the root or away from it.
     pub role: PortRole,
     /// Never empty; by preference, the active one first.
     pub tunnels: Vec<Tunnel>,
     /// Whether a bond takes what still comes over the members that it does not use: [`BondMode::Open`], else
     /// [`BondMode::Backup`].
     pub is_open: bool,
+}
+
+impl TargetPort {
+    /// A port with one tunnel and its name.
+    pub fn plain(role: PortRole, tunnel: Tunnel) -> Self {
+        Self { name: tunnel.name.clone(), role, tunnels: vec![tunnel], is_open: false }
+    }
 }
 
 /// Which traffic a bond accepts and sends. After a bond has changed to another member, the hosts above still
@@ -106,15 +112,20 @@ pub enum BondMode {
     Other,
 }
 
-/// The direction of a port, stored as `Port.protected`. Only one effect of this column is used: when it
-/// changes, the switch clears the addresses that it learned on the port. A host that becomes center keeps its
-/// tunnel to the old center, but the addresses learned there are wrong from then on. If the old center is
-/// dead, frames to its VMs would be lost until the addresses expire. Protected ports do not forward to each
-/// other, which has no effect here, since a bridge has one uplink port.
+/// The purpose of a port. All ports but downlinks are protected (`Port.protected`): the switch forwards no
+/// frame between two of them.
+///
+/// Stars need a side effect of this column: when it changes, the switch clears the addresses that it learned
+/// on the port. A host that becomes center keeps its tunnel to the old center, but the addresses learned there
+/// are wrong from then on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PortRole {
     Uplink,
     Downlink,
+    /// A tunnel of a mesh.
+    Direct,
+    /// A tunnel of a future mesh. The port is blocked: BFD tests the path, but frames of VMs do not pass.
+    Probe,
     /// No direction: the port has a carrier. Such ports never forward frames to each other, so they can't
     /// form a loop.
     Carrier,
@@ -124,7 +135,7 @@ impl PortRole {
     /// The value of `Port.protected`.
     pub fn is_protected(self) -> bool {
         match self {
-            Self::Uplink | Self::Carrier => true,
+            Self::Uplink | Self::Direct | Self::Probe | Self::Carrier => true,
             Self::Downlink => false,
         }
     }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{HostId, PoolId, Timestamp, Vni};
+use crate::{HostId, PoolId, Shape, Timestamp, Vni, network::is_default};
 
 /// The choices in force for one network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,11 +18,52 @@ pub struct Topology {
     /// The next pool-center during a planned move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_pool: Option<NextPool>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub wiring: Wiring,
+    /// The tunnels' key from a change of the shape until all hosts have applied it. Hosts of different shapes
+    /// thus exchange no frames.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub temporary_vni: Option<Vni>,
     /// The state's revision when this record last changed.
     pub revision: u64,
 }
 
+/// The tunnels that a network has now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Wiring {
+    #[default]
+    Stars,
+    /// Stars that are about to become a mesh. All other pairs of hosts have a tunnel that carries only BFD.
+    Probing,
+    /// A tunnel between any two hosts. The topology has no stars.
+    Mesh,
+}
+
 impl Topology {
+    /// The topology of a new network, before any center is elected.
+    pub fn empty(vni: Vni, shape: Shape) -> Self {
+        let wiring = if shape == Shape::Mesh { Wiring::Mesh } else { Wiring::Stars };
+        Self {
+            vni,
+            stars: BTreeMap::new(),
+            pool_center: None,
+            next_pool: None,
+            wiring,
+            temporary_vni: None,
+            revision: 0,
+        }
+    }
+
+    pub fn is_mesh(&self) -> bool {
+        self.wiring == Wiring::Mesh
+    }
+
+    /// The key of the network's tunnels.
+    pub fn key(&self) -> Vni {
+        self.temporary_vni.unwrap_or(self.vni)
+    }
+
     /// The star-center of the pool-center.
     pub fn root(&self) -> Option<HostId> {
         let pool = self.pool_center.as_ref()?.holder;
@@ -204,6 +245,24 @@ pub struct TopologyPlan {
     pub pool_center: Option<(PoolId, Cause)>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_pool: Option<NextPool>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub wiring: Wiring,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub temporary_vni: Option<Vni>,
+}
+
+impl TopologyPlan {
+    /// A plan for stars, before any center is elected.
+    pub fn empty(vni: Vni) -> Self {
+        Self {
+            vni,
+            stars: BTreeMap::new(),
+            pool_center: None,
+            next_pool: None,
+            wiring: Wiring::Stars,
+            temporary_vni: None,
+        }
+    }
 }
 
 /// What the planner proposes for one pool of a network. The causes count only where the holder changes.

@@ -24,6 +24,10 @@ use crate::{
     secret::without_secret,
 };
 
+/// The only VLAN in `Port.trunks` of a blocked port. IEEE 802.1Q reserves it, so no VM's traffic has it. The
+/// switch handles BFD before it looks at VLANs.
+pub(crate) const BLOCKING_VLAN: i64 = 4095;
+
 /// The picture of a host, numbered `picture`; `None` while the database has no root row (`ovs-vsctl init` was
 /// never run).
 pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<ObservedHost> {
@@ -44,6 +48,7 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         ovs_version: ovs_version.map(str::to_owned),
         lags: row.integer("cur_cfg") < row.integer("next_cfg"),
         // Active-backup bonds of tunnels with BFD.
+        lacks_protected_ports: !view.knows_protected || !is_at_least(ovs_version, OvsVersion(2, 7)),
         can_bond: schema.has(Table::Port, "bond_mode") && is_at_least(ovs_version, OvsVersion(2, 5)),
         guard: ipsec_guard(row, schema, ovs_version),
         certificate: certificate(row),
@@ -240,6 +245,7 @@ impl View<'_> {
             name: row.text("name").to_owned(),
             network: network(row),
             is_protected: self.knows_protected.then(|| row.boolean("protected")),
+            is_blocked: row.integer("trunks") == Some(BLOCKING_VLAN),
             mode: self.knows_modes.then(|| bond_mode(self.replica, row)),
             active: self.active(row).map(str::to_owned),
             interfaces: self

@@ -49,7 +49,9 @@ impl Table {
         match self {
             Self::OpenVswitch => &["cur_cfg", "next_cfg", "other_config", "ovs_version"],
             Self::Bridge => &["controller", "fail_mode"],
-            Self::Port => &["bond_active_slave", "bond_mode", "lacp", "other_config", "protected", "tag"],
+            Self::Port => {
+                &["bond_active_slave", "bond_mode", "lacp", "other_config", "protected", "tag", "trunks"]
+            }
             Self::Interface => &["error", "link_state", "mac_in_use", "mtu", "mtu_request"],
         }
     }

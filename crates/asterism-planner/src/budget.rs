@@ -2,8 +2,9 @@
 //! that the host may send.
 //!
 //! The interval depends on the number of the host's tunnels. It changes in coarse steps, so that rows change
-//! rarely. Networks with fast detection are slowed down first, then all others. Both ends of a tunnel use the
-//! longer of their two intervals (RFC 5880 §6.8.3), so a host never sends more because of a peer.
+//! rarely. Meshes are slowed down first, since no failover waits for their BFD. Networks with fast detection
+//! follow, then all others. Both ends of a tunnel use the longer of their two intervals (RFC 5880 §6.8.3), so a
+//! host never sends more because of a peer.
 //!
 //! Tunnels are counted per pool and per center or standby, not one by one: all leaves of a pool have the same
 //! number, and a pool has at most two other hosts.
@@ -12,6 +13,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{
     Authentication, Detection, Host, HostId, PoolId, PrivateNetwork, Shape, Topology, TransportName, Uplinks,
+    Wiring,
 };
 
 use crate::{links::Fabric, participants::Participants};
@@ -22,6 +24,8 @@ const FAST_STEPS_MS: [u32; 5] = [15, 20, 30, 50, 100];
 /// Intervals in milliseconds for all networks. The last one is for hosts with more tunnels than any budget
 /// allows. Three such intervals are half a minute; by then an election has followed from other evidence.
 const STEPS_MS: [u32; 10] = [100, 150, 200, 300, 500, 1000, 2000, 3000, 5000, 10_000];
+/// The interval in milliseconds to which meshes are slowed down before any other network is.
+const SLOW_MESH_MS: u32 = 1000;
 
 /// How many packets in a row must be lost before a tunnel is down (RFC 5880 §6.8.4, Detect Mult; the default
 /// of Open vSwitch).
@@ -32,6 +36,24 @@ pub fn wanted_ms(detection: Detection) -> u32 {
     match detection {
         Detection::Normal => STEPS_MS[0],
         Detection::Fast => FAST_STEPS_MS[0],
+    }
+}
+
+/// Tunnels of a host that share one BFD interval.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BfdClass {
+    Normal,
+    Fast,
+    /// Direct tunnels, whatever the network's detection.
+    Mesh,
+}
+
+impl From<Detection> for BfdClass {
+    fn from(detection: Detection) -> Self {
+        match detection {
+            Detection::Normal => Self::Normal,
+            Detection::Fast => Self::Fast,
+        }
     }
 }
 
@@ -49,67 +71,74 @@ pub struct BfdLoad {
     pub normal_ms: u32,
     /// Interval in milliseconds in networks with fast detection.
     pub fast_ms: u32,
+    /// Interval in milliseconds in meshes.
+    pub mesh_ms: u32,
 }
 
-/// The number of a host's tunnels, by detection.
+/// The number of a host's tunnels, by class.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Sessions {
     pub normal: u32,
     pub fast: u32,
+    pub mesh: u32,
 }
 
 impl Sessions {
     pub fn total(self) -> u32 {
-        self.normal.saturating_add(self.fast)
-    }
-
-    fn packets(self, normal_ms: u32, fast_ms: u32) -> u64 {
-        let rate = |sessions: u32, interval: u32| (u64::from(sessions) * 1000).div_ceil(u64::from(interval));
-        rate(self.normal, normal_ms) + rate(self.fast, fast_ms)
+        self.normal.saturating_add(self.fast).saturating_add(self.mesh)
     }
 }
 
 impl BfdLoad {
     /// The shortest intervals that keep the host within its budget of packets per second.
     pub fn of(sessions: Sessions, budget: u32) -> Self {
-        let fits = |normal, fast| sessions.packets(normal, fast) <= u64::from(budget);
-        let slow_fast = FAST_STEPS_MS.into_iter().map(|fast| (STEPS_MS[0], fast));
-        let slow_all = STEPS_MS.into_iter().map(|all| (all, all));
+        let load = |normal_ms, fast_ms, mesh_ms| Self {
+            sessions,
+            normal_ms,
+            fast_ms,
+            mesh_ms: if sessions.mesh == 0 { STEPS_MS[0] } else { mesh_ms },
+        };
+        let mesh_steps = STEPS_MS.into_iter().filter(|mesh| *mesh < SLOW_MESH_MS);
+        let slow_mesh = mesh_steps.map(|mesh| load(STEPS_MS[0], FAST_STEPS_MS[0], mesh));
+        let slow_fast = FAST_STEPS_MS.into_iter().map(|fast| load(STEPS_MS[0], fast, SLOW_MESH_MS));
+        let slow_all = STEPS_MS.into_iter().map(|all| load(all, all, all.max(SLOW_MESH_MS)));
+        let fits = |load: &Self| load.packets_per_second() <= u64::from(budget);
         let slowest = STEPS_MS[STEPS_MS.len() - 1];
-        let found = slow_fast.chain(slow_all).find(|(normal, fast)| fits(*normal, *fast));
-        let (normal_ms, fast_ms) = found.unwrap_or((slowest, slowest));
-        Self { sessions, normal_ms, fast_ms }
+        slow_mesh.chain(slow_fast).chain(slow_all).find(fits).unwrap_or(load(slowest, slowest, slowest))
     }
 
-    /// The number of tunnels in networks with this detection.
-    pub fn sessions(self, detection: Detection) -> u32 {
-        match detection {
-            Detection::Normal => self.sessions.normal,
-            Detection::Fast => self.sessions.fast,
+    /// The number of tunnels of this class.
+    pub fn sessions(self, class: BfdClass) -> u32 {
+        match class {
+            BfdClass::Normal => self.sessions.normal,
+            BfdClass::Fast => self.sessions.fast,
+            BfdClass::Mesh => self.sessions.mesh,
         }
     }
 
-    /// The interval in milliseconds for this detection.
-    pub fn interval(self, detection: Detection) -> u32 {
-        match detection {
-            Detection::Normal => self.normal_ms,
-            Detection::Fast => self.fast_ms,
+    /// The interval of this class in milliseconds.
+    pub fn interval(self, class: BfdClass) -> u32 {
+        match class {
+            BfdClass::Normal => self.normal_ms,
+            BfdClass::Fast => self.fast_ms,
+            BfdClass::Mesh => self.mesh_ms,
         }
     }
 
     /// The most packets per second that the host sends. It sends fewer to peers with longer intervals.
     pub fn packets_per_second(self) -> u64 {
-        self.sessions.packets(self.normal_ms, self.fast_ms)
+        let rate = |class| (u64::from(self.sessions(class)) * 1000).div_ceil(self.interval(class).into());
+        rate(BfdClass::Normal) + rate(BfdClass::Fast) + rate(BfdClass::Mesh)
     }
 
     fn has_same_steps(self, other: Self) -> bool {
-        (self.normal_ms, self.fast_ms) == (other.normal_ms, other.fast_ms)
+        self == Self { sessions: self.sessions, ..other }
     }
 }
 
 /// The longest time until both ends notice that a tunnel is down: both use the longer interval.
-pub fn noticed_within(one: BfdLoad, other: BfdLoad, detection: Detection) -> Duration {
-    let interval = one.interval(detection).max(other.interval(detection));
+pub fn noticed_within(one: BfdLoad, other: BfdLoad, class: BfdClass) -> Duration {
+    let interval = one.interval(class).max(other.interval(class));
     Duration::from_millis((interval * LOST_IN_A_ROW).into())
 }
 
@@ -136,22 +165,28 @@ impl Budget {
     }
 }
 
-/// Adds up tunnels by detection.
+/// Adds up tunnels by class.
 #[derive(Debug, Clone, Copy, Default)]
 struct Count {
     normal: i64,
     fast: i64,
+    mesh: i64,
 }
 
 impl Count {
     fn plus(self, other: Self) -> Self {
-        Self { normal: self.normal + other.normal, fast: self.fast + other.fast }
+        Self {
+            normal: self.normal + other.normal,
+            fast: self.fast + other.fast,
+            mesh: self.mesh + other.mesh,
+        }
     }
 
-    fn add(&mut self, detection: Detection, count: i64) {
-        match detection {
-            Detection::Normal => self.normal += count,
-            Detection::Fast => self.fast += count,
+    fn add(&mut self, class: BfdClass, count: i64) {
+        match class {
+            BfdClass::Normal => self.normal += count,
+            BfdClass::Fast => self.fast += count,
+            BfdClass::Mesh => self.mesh += count,
         }
     }
 }
@@ -212,12 +247,21 @@ impl<'a> Census<'a> {
     fn count(&mut self, network: &'a PrivateNetwork, topology: &'a Topology) {
         let members = self.members;
         let fabric = Fabric::with(members, network, topology);
-        let detection = network.detection;
+        match topology.wiring {
+            Wiring::Stars => {}
+            Wiring::Probing => {
+                for host in fabric.direct_links().flatten() {
+                    self.heads.entry(host).or_default().add(BfdClass::Mesh, 1);
+                }
+            }
+            Wiring::Mesh => return self.count_mesh(network),
+        }
+        let class = BfdClass::from(network.detection);
         if network.shape == Shape::OneStar {
             for (host, uplinks) in fabric.links() {
-                self.heads.entry(host).or_default().add(detection, number(uplinks.len()));
+                self.heads.entry(host).or_default().add(class, number(uplinks.len()));
                 for above in uplinks {
-                    self.heads.entry(above).or_default().add(detection, 1);
+                    self.heads.entry(above).or_default().add(class, 1);
                 }
             }
             return;
@@ -236,8 +280,8 @@ impl<'a> Census<'a> {
             };
             let (mut several, mut one) = self.sizes.get(&group).copied().unwrap_or_default();
             let leaves = self.leaves.entry(group).or_default();
-            leaves.several.add(detection, number(heads.len()));
-            leaves.one.add(detection, number(heads.len().min(1)));
+            leaves.several.add(class, number(heads.len()));
+            leaves.one.add(class, number(heads.len().min(1)));
             for head in &heads {
                 match head.uplinks {
                     Uplinks::Several => several -= 1,
@@ -249,11 +293,21 @@ impl<'a> Census<'a> {
                 let below = several + if place == 0 { one } else { 0 };
                 let uplinks = fabric.uplinks(head);
                 let own = below + number(uplinks.len()) - number(uplinks_of(head));
-                self.heads.entry(head.id).or_default().add(detection, own);
+                self.heads.entry(head.id).or_default().add(class, own);
                 for above in uplinks {
-                    self.heads.entry(above).or_default().add(detection, 1);
+                    self.heads.entry(above).or_default().add(class, 1);
                 }
             }
+        }
+    }
+
+    fn count_mesh(&mut self, network: &'a PrivateNetwork) {
+        let peers = number(self.members.of_network(network).count().saturating_sub(1));
+        for (pool, attachment) in &network.pools {
+            let group = HostGroup { pool: *pool, transport: &attachment.transport, ipsec: network.ipsec() };
+            let leaves = self.leaves.entry(group).or_default();
+            leaves.several.add(BfdClass::Mesh, peers);
+            leaves.one.add(BfdClass::Mesh, peers);
         }
     }
 
@@ -269,7 +323,8 @@ impl<'a> Census<'a> {
             let head = self.heads.get(&host.id).copied();
             let all = as_leaf.chain(head).fold(Count::default(), Count::plus);
             let count = |count: i64| u32::try_from(count).unwrap_or(0);
-            let sessions = Sessions { normal: count(all.normal), fast: count(all.fast) };
+            let sessions =
+                Sessions { normal: count(all.normal), fast: count(all.fast), mesh: count(all.mesh) };
             if sessions.total() > 0 {
                 hosts.insert(host.id, BfdLoad::of(sessions, budget));
             }

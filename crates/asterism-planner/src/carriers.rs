@@ -46,12 +46,7 @@ impl Targets<'_> {
                     protection: protection.clone(),
                     bfd: None,
                 };
-                let port = TargetPort {
-                    name: name.clone(),
-                    role: PortRole::Carrier,
-                    tunnels: vec![tunnel],
-                    is_open: false,
-                };
+                let port = TargetPort::plain(PortRole::Carrier, tunnel);
                 let bridge = bridges.entry(network).or_insert_with(|| TargetBridge {
                     name: bridge_name(network),
                     network,

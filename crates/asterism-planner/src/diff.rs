@@ -9,7 +9,7 @@ use std::{borrow::Cow, collections::BTreeSet};
 use asterism_model::{
     BondMode, BridgeChange, BridgeOwner, BridgeRemoval, Datapath, HostDiff, HostTarget, InterfaceChange,
     NetworkId, ObservedBridge, ObservedHost, ObservedInterface, ObservedPort, PortAddition, PortChange,
-    PortRemoval, RowUuid, TargetBridge, TargetPort, Tunnel,
+    PortRemoval, PortRole, RowUuid, TargetBridge, TargetPort, Tunnel,
 };
 
 use crate::scope::Scope;
@@ -18,6 +18,7 @@ use matching::Matches;
 mod adopted_bridge;
 mod carriers;
 mod matching;
+mod mesh;
 
 /// The necessary changes, and those that are impossible.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +38,11 @@ pub enum Conflict {
     /// The host can't carry the network yet.
     #[error("bridge {name} is missing: its pool has not connected the host to the network yet")]
     BridgeAwaited { network: NetworkId, name: String },
+    /// The host can't carry the network.
+    #[error(
+        "its Open vSwitch has no protected ports, which the mesh on bridge {name} needs; upgrade it to 2.7 or later"
+    )]
+    NoProtectedPorts { network: NetworkId, name: String },
     #[error("the interface name {name} is taken by a row that is not Asterism's; rename or remove that row")]
     InterfaceNameTaken { network: NetworkId, name: String },
     #[error(
@@ -58,6 +64,7 @@ impl Conflict {
         match self {
             Self::BridgeNameTaken { network, .. }
             | Self::BridgeAwaited { network, .. }
+            | Self::NoProtectedPorts { network, .. }
             | Self::InterfaceNameTaken { network, .. }
             | Self::BridgeInUse { network, .. }
             | Self::EncryptedByOther { network, .. } => *network,
@@ -81,12 +88,14 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
             conflicts: BTreeSet::new(),
         },
     };
-    if observed.encrypted_by_others.is_empty() {
-        differ.run(scope, target);
-    } else {
-        let target = differ.leave_to_others(target);
-        differ.run(scope, &target);
+    let mut target = Cow::Borrowed(target);
+    if !observed.encrypted_by_others.is_empty() {
+        target = Cow::Owned(differ.leave_to_others(&target));
     }
+    if observed.lacks_protected_ports {
+        differ.leave_out_meshes(target.to_mut());
+    }
+    differ.run(scope, &target);
     differ.result
 }
 
@@ -157,7 +166,9 @@ impl Differ<'_> {
             match matches.target_of(*port_uuid) {
                 Some(wanted) => {
                     names.push(Cow::from(&port.name));
-                    self.compare_port(*port_uuid, port, target, wanted);
+                    let was_uplink =
+                        wanted.role == PortRole::Direct && self.may_be_uplink(port, bridge, &matches.missing);
+                    self.compare_port(*port_uuid, port, target, wanted, was_uplink);
                 }
                 None => {
                     self.result.scope.add(target.network);
@@ -189,8 +200,10 @@ impl Differ<'_> {
         port: &ObservedPort,
         bridge: &TargetBridge,
         target: &TargetPort,
+        was_uplink: bool,
     ) {
         let network = bridge.network;
+        let has_new_key = self.compare_interfaces(port, bridge, target);
         let is_protected = target.role.is_protected();
         let is_there = |tunnel: &Tunnel| port.interfaces.values().any(|it| it.name == tunnel.name);
         let missing = target.tunnels.iter().filter(|tunnel| !is_there(tunnel));
@@ -201,12 +214,16 @@ impl Differ<'_> {
             name: String::new(),
             network,
             is_protected: port.is_protected.filter(|it| *it != is_protected).map(|_| is_protected),
-            forgets: false,
+            is_blocked: Some(target.role == PortRole::Probe).filter(|it| *it != port.is_blocked),
+            // The learned addresses are those of the other shape.
+            forgets: has_new_key || was_uplink,
             mode: port.mode.and_then(|mode| next_mode(mode, target)),
             remove_interfaces: superfluous(port, target),
             add_tunnels: missing,
         };
         if change.is_protected.is_some()
+            || change.is_blocked.is_some()
+            || change.forgets
             || change.mode.is_some()
             || !change.add_tunnels.is_empty()
             || !change.remove_interfaces.is_empty()
@@ -214,14 +231,26 @@ impl Differ<'_> {
             self.result.scope.add(network);
             self.result.diff.change_ports.push(PortChange { name: port.name.clone(), ..change });
         }
+    }
+
+    /// Returns whether a tunnel gets another key.
+    fn compare_interfaces(
+        &mut self,
+        port: &ObservedPort,
+        bridge: &TargetBridge,
+        target: &TargetPort,
+    ) -> bool {
+        let mut has_new_key = false;
         for (uuid, interface) in port.interfaces.iter() {
             let tunnel = target.tunnels.iter().find(|tunnel| tunnel.name == interface.name);
             if let Some(tunnel) = tunnel.filter(|tunnel| !same_tunnel(interface, tunnel, bridge.owner)) {
                 let change = InterfaceChange { interface: *uuid, tunnel: tunnel.clone() };
-                self.result.scope.add(network);
+                has_new_key |= !interface.has_key(tunnel.key);
+                self.result.scope.add(bridge.network);
                 self.result.diff.change_interfaces.push(change);
             }
         }
+        has_new_key
     }
 
     fn drop_port(

@@ -44,14 +44,16 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
     for change in &diff.change_ports {
         let gained = change.add_tunnels.iter().map(|tunnel| format!("+{}", tunnel.name));
         let lost = change.remove_interfaces.iter().map(|(_, name)| format!("-{name}"));
-        let turned = change.is_protected.map(|leads_up| if leads_up { "uplink" } else { "downlink" });
+        let turned =
+            change.is_protected.map(|is_protected| if is_protected { "protected" } else { "downlink" });
+        let blocked = change.is_blocked.map(|is_blocked| if is_blocked { "blocked" } else { "unblocked" });
         let mode = change.mode.map(|mode| match mode {
             BondMode::Ready => "standby opened",
             BondMode::Open => "open",
             BondMode::Backup | BondMode::Other => "closed",
         });
         let forgets = change.forgets.then_some("clears its learned addresses");
-        let columns = turned.into_iter().chain(forgets).chain(mode).map(str::to_owned);
+        let columns = turned.into_iter().chain(blocked).chain(forgets).chain(mode).map(str::to_owned);
         let all: Vec<String> = columns.chain(gained).chain(lost).collect();
         lines.push(format!("~ port {}: {}", change.name, all.join(" ")));
     }

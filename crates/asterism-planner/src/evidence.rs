@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use asterism_model::{BfdState, HostId, NetworkId};
+use asterism_model::{BfdState, HostId, NetworkId, Vni};
 use serde::{Deserialize, Serialize};
 
 use crate::{Picture, Tick, scope::Scope};
@@ -46,6 +46,11 @@ impl Evidence {
     /// Whether a host that answers has a bond in the network that is not open, but could be.
     pub fn is_closed(&self, network: NetworkId, host: HostId) -> bool {
         self.view(network, host).is_some_and(View::is_closed)
+    }
+
+    /// Whether a host reports that its switch has no tunnel of the network with another key.
+    pub fn uses_only(&self, network: NetworkId, host: HostId, key: Vni) -> bool {
+        self.view(network, host).is_some_and(|view| !view.picture.lags && view.has_only(key))
     }
 
     fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {

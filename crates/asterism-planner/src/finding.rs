@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use asterism_model::{HostId, NetworkId, NetworkState, PoolId};
+use asterism_model::{HostId, NetworkId, NetworkState, PoolId, Shape, Vni};
 
 /// Why an expected change did not happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,9 +26,26 @@ pub enum Finding {
 /// What is moving.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Motion {
-    Center { pool: PoolId, to: HostId },
-    Standby { pool: PoolId, from: HostId, to: Option<HostId> },
-    PoolCenter { to: PoolId },
+    Center {
+        pool: PoolId,
+        to: HostId,
+    },
+    Standby {
+        pool: PoolId,
+        from: HostId,
+        to: Option<HostId>,
+    },
+    PoolCenter {
+        to: PoolId,
+    },
+    /// A conversion, until traffic uses the new shape.
+    Shape {
+        to: Shape,
+    },
+    /// The rest of a conversion.
+    Vni {
+        to: Vni,
+    },
 }
 
 /// What a move waits for. A move is never forced.
@@ -64,6 +81,16 @@ impl Finding {
             | Self::Waiting { network, .. }
             | Self::NoVni { network } => *network,
         }
+    }
+
+    /// Whether a conversion is in progress. A dead host that has missed it may be away for days, so waiting for
+    /// this host does not count.
+    pub fn delays_conversion(&self) -> bool {
+        matches!(
+            self,
+            Self::Waiting { motion: Motion::Shape { .. }, .. }
+                | Self::Waiting { motion: Motion::Vni { .. }, wait: Wait::Settling { .. }, .. }
+        )
     }
 
     /// Whether the next picture of any host may end the wait.
@@ -148,6 +175,8 @@ impl Described<'_> {
                 let to = to.map_or_else(|| "nobody".to_owned(), host);
                 format!("pool {}'s change of standby from {} to {to}", pool(of), host(from))
             }
+            Motion::Shape { to } => format!("the conversion to {to}"),
+            Motion::Vni { to } => format!("the return to VNI {to} after a conversion"),
             Motion::PoolCenter { to } => format!("the move of the pool-center to {}", pool(to)),
         }
     }

@@ -1,4 +1,5 @@
-//! The tunnels that follow from a network's choices: the uplinks of every host, always to a lower rank.
+//! The tunnels that follow from a network's choices: the uplinks of every host, always to a lower rank, and
+//! the direct tunnels of a mesh.
 
 use std::{
     array,
@@ -10,7 +11,7 @@ use std::{
 };
 
 use asterism_model::{
-    Drain, DrainExtent, Host, HostId, PoolId, PrivateNetwork, Rank, Shape, Star, Topology, Uplinks,
+    Drain, DrainExtent, Host, HostId, PoolId, PrivateNetwork, Rank, Shape, Star, Topology, Uplinks, Wiring,
 };
 
 use crate::participants::Participants;
@@ -176,6 +177,28 @@ impl<'a> Fabric<'a> {
         }
     }
 
+    /// The hosts to which `host` has a tunnel that belongs to no star, in a mesh or while one is probed.
+    pub fn direct_peers(&self, host: &Host) -> Vec<HostId> {
+        if self.topology.wiring == Wiring::Stars || self.takes_part(host.id).is_none() {
+            return Vec::new();
+        }
+        let excluded = [&[host.id], &*self.uplinks(host), &self.downlinks(host)].concat();
+        let all = self.members.of_network(self.network).map(|peer| peer.id);
+        all.filter(|peer| !excluded.contains(peer)).collect()
+    }
+
+    /// All pairs of [direct peers](Self::direct_peers), the lower id first.
+    pub fn direct_links(&self) -> impl Iterator<Item = [HostId; 2]> {
+        self.members.of_network(self.network).flat_map(|host| {
+            self.direct_peers(host).into_iter().filter(|peer| host.id < *peer).map(|peer| [host.id, peer])
+        })
+    }
+
+    /// All hosts to which `host` has a tunnel.
+    pub fn peers(&self, host: &Host) -> Vec<HostId> {
+        [&*self.uplinks(host), &self.downlinks(host), &self.direct_peers(host)].concat()
+    }
+
     pub fn rank(&self, host: &Host) -> Option<Rank> {
         self.takes_part(host.id).and_then(|host| self.topology.rank(host.id, host.pool))
     }
@@ -207,7 +230,7 @@ impl<'a> Fabric<'a> {
         self.topology.stars.values().all(|star| self.takes_part(star.center.holder).is_some())
     }
 
-    /// All links, from each host to its uplinks.
+    /// All links of the stars, from each host to its uplinks.
     pub fn links(&self) -> BTreeMap<HostId, UplinkPeers> {
         self.members.of_network(self.network).map(|host| (host.id, self.uplinks(host))).collect()
     }

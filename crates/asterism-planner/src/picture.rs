@@ -37,6 +37,7 @@ struct Contents {
 #[derive(Debug, Clone, Copy)]
 struct TunnelEnd {
     port: RowUuid,
+    is_protected: bool,
     network: NetworkId,
     peer: HostId,
     state: BfdState,
@@ -154,8 +155,10 @@ impl Contents {
             networks.insert(network);
             let peer = port.active.as_ref().and_then(|name| tunnel_peer(network, name));
             active.extend(peer.map(|peer| (network, peer)));
-            let is_same =
-                |it: &ObservedPort| it.network == port.network && it.interfaces.is_one_with(&port.interfaces);
+            let is_same = |it: &ObservedPort| {
+                (it.network, it.is_protected) == (port.network, port.is_protected)
+                    && it.interfaces.is_one_with(&port.interfaces)
+            };
             if let Some((_, known)) = before.filter(|(bridge, _)| bridge.ports.get(uuid).is_some_and(is_same))
             {
                 let from = known.tunnels.partition_point(|tunnel| tunnel.port < *uuid);
@@ -165,13 +168,21 @@ impl Contents {
             for interface in port.interfaces.values() {
                 let Some(peer) = tunnel_peer(network, &interface.name) else { continue };
                 let remote = interface.options.get("remote_ip").and_then(|text| text.parse().ok());
-                tunnels.push(TunnelEnd { port: *uuid, network, peer, state: interface.bfd_state, remote });
+                tunnels.push(TunnelEnd {
+                    port: *uuid,
+                    is_protected: port.is_protected == Some(true),
+                    network,
+                    peer,
+                    state: interface.bfd_state,
+                    remote,
+                });
             }
         }
         let layout = |network: NetworkId| {
             let ports = tunnels.chunk_by(|one, other| one.port == other.port);
             let ports = ports.filter(|port| port[0].network == network);
-            (network, ports.map(|port| port.iter().map(|tunnel| tunnel.peer)).collect())
+            let ports = ports.map(|port| (port[0].is_protected, port.iter().map(|tunnel| tunnel.peer)));
+            (network, Layout::of_ports(ports))
         };
         Self { layouts: networks.into_iter().map(layout).collect(), tunnels, active }
     }

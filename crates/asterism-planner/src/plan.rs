@@ -14,7 +14,7 @@ use crate::{
     elect::{Election, Load},
     judge,
     participants::Participants,
-    succession::{Step, Succession},
+    succession::{Converted, Step, Succession},
     vni,
 };
 
@@ -60,7 +60,7 @@ struct Planner<'a> {
 impl<'a> Planner<'a> {
     fn new(state: &'a NetworkState, evidence: &'a Evidence, timeouts: &'a HealthTimeouts, now: Tick) -> Self {
         let verdicts = judge(evidence, timeouts, now);
-        let allocated = state.topologies().values().map(|topology| topology.vni);
+        let allocated = state.topologies().values().flat_map(|topology| [topology.vni, topology.key()]);
         let requested = state.networks().values().filter_map(|network| network.requested_vni);
         // If two tunnels have the same key and the same ends, the switch gives the frames of both to one of
         // them.
@@ -107,8 +107,9 @@ impl<'a> Planner<'a> {
             self.plan.findings.push(Finding::NoVni { network: network.id });
             return None;
         };
-        let mut topology = before.map_or_else(|| Cow::Owned(empty(vni)), Cow::Borrowed);
-        if !topology.stars.keys().eq(network.pools.keys()) {
+        let mut topology =
+            before.map_or_else(|| Cow::Owned(Topology::empty(vni, network.shape)), Cow::Borrowed);
+        if !topology.stars.keys().all(|pool| network.pools.contains_key(pool)) {
             topology.to_mut().stars.retain(|pool, _| network.pools.contains_key(pool));
         }
         for _ in 0..MAX_ROUNDS {
@@ -126,9 +127,17 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// One step of each star, and then of the pool-center.
+    /// One step of a conversion, of each star, and then of the pool-center.
     fn round(&mut self, network: &PrivateNetwork, topology: &mut Cow<'_, Topology>) -> Round {
         let mut round = Round::default();
+        let step = self.succession(network, topology).step_conversion(&self.vnis);
+        if let Some(converted) = round.take(step) {
+            round.has_changed = true;
+            self.convert(topology.to_mut(), converted);
+        }
+        if topology.is_mesh() {
+            return round;
+        }
         for pool in network.pools.keys() {
             let nearby = self.members.of_star(network, *pool);
             let step = Succession { nearby, ..self.succession(network, topology) }.step_star(*pool);
@@ -153,6 +162,18 @@ impl<'a> Planner<'a> {
             topology.to_mut().next_pool = middle.next;
         }
         round
+    }
+
+    fn convert(&mut self, topology: &mut Topology, Converted { wiring, temporary_vni }: Converted) {
+        (topology.wiring, topology.temporary_vni) = (wiring, temporary_vni);
+        self.vnis.extend(temporary_vni);
+        if topology.is_mesh() {
+            for star in std::mem::take(&mut topology.stars).values() {
+                self.load.move_star(Some(star), None);
+            }
+            self.load.move_pool(topology.pool_center.take().map(|choice| choice.holder), None);
+            topology.next_pool = None;
+        }
     }
 
     fn choose_vni(&mut self, network: &PrivateNetwork, before: Option<&Topology>) -> Option<Vni> {
@@ -185,10 +206,6 @@ impl Round {
     }
 }
 
-fn empty(vni: Vni) -> Topology {
-    Topology { vni, stars: BTreeMap::new(), pool_center: None, next_pool: None, revision: 0 }
-}
-
 /// The plan that keeps a topology as it is.
 pub fn to_plan(topology: Topology) -> TopologyPlan {
     let stars = topology.stars.into_iter().map(|(pool, star)| {
@@ -207,6 +224,8 @@ pub fn to_plan(topology: Topology) -> TopologyPlan {
         stars: stars.collect(),
         pool_center: topology.pool_center.map(|choice| (choice.holder, choice.cause)),
         next_pool: topology.next_pool,
+        wiring: topology.wiring,
+        temporary_vni: topology.temporary_vni,
     }
 }
 
@@ -218,7 +237,7 @@ fn differs(before: &Topology, planned: &TopologyPlan) -> bool {
         .map(|(pool, star)| (*pool, star.center.holder, star.standby, star.next, star.drained));
     let stars_planned =
         planned.stars.iter().map(|(pool, star)| (*pool, star.center, star.standby, star.next, star.drained));
-    before.vni != planned.vni
+    (before.vni, before.wiring, before.temporary_vni) != (planned.vni, planned.wiring, planned.temporary_vni)
         || before.pool_center.as_ref().map(|choice| choice.holder)
             != planned.pool_center.map(|(pool, _)| pool)
         || before.next_pool != planned.next_pool

@@ -41,6 +41,7 @@
 //! continues; others wait for their [turn](Wait::Turn). A drain whose safety conditions no longer hold is
 //! cancelled and starts again.
 
+mod conversion;
 mod pool_center;
 mod star;
 mod tunnel_states;
@@ -53,6 +54,7 @@ use crate::{
     finding::{Motion, Wait},
     participants::Participants,
 };
+pub use conversion::Converted;
 use tunnel_states::TunnelStates;
 
 /// One network, with choices that may have been made in this plan.

@@ -9,7 +9,7 @@ use asterism_model::{
 };
 
 use crate::{
-    budget::Budget,
+    budget::{BfdClass, Budget},
     links::{Fabric, UplinkPeers},
     participants::Participants,
 };
@@ -97,7 +97,7 @@ impl<'a> Targets<'a> {
     }
 
     fn ports(&self, host: &Host, network: &PrivateNetwork, fabric: &Fabric<'_>) -> Vec<TargetPort> {
-        let end = self.tunnels(host, network, fabric.topology());
+        let end = self.tunnels(host, network, fabric.topology(), network.detection.into());
         let uplinks: Vec<Tunnel> =
             fabric.uplinks(host).into_iter().filter_map(|peer| end(peer, false)).collect();
         let uplink_port = (!uplinks.is_empty()).then(|| TargetPort {
@@ -108,13 +108,15 @@ impl<'a> Targets<'a> {
         });
         let downlinks = fabric.downlinks(host).into_iter();
         let downlinks = downlinks.filter_map(|peer| end(peer, fabric.is_drained(host, peer)));
-        let downlink_port = |tunnel: Tunnel| TargetPort {
-            name: tunnel.name.clone(),
-            role: PortRole::Downlink,
-            tunnels: vec![tunnel],
-            is_open: false,
-        };
-        uplink_port.into_iter().chain(downlinks.map(downlink_port)).collect()
+        let downlinks = downlinks.map(|tunnel| TargetPort::plain(PortRole::Downlink, tunnel));
+        let role = if fabric.topology().is_mesh() { PortRole::Direct } else { PortRole::Probe };
+        let direct_end = self.tunnels(host, network, fabric.topology(), BfdClass::Mesh);
+        // Probes are drained, so that a peer's outdated bond does not use them.
+        let direct = fabric
+            .direct_peers(host)
+            .into_iter()
+            .filter_map(|peer| Some(TargetPort::plain(role, direct_end(peer, role == PortRole::Probe)?)));
+        uplink_port.into_iter().chain(downlinks).chain(direct).collect()
     }
 
     /// Makes the host's end of a tunnel to a peer, drained or not.
@@ -123,9 +125,10 @@ impl<'a> Targets<'a> {
         host: &Host,
         network: &PrivateNetwork,
         topology: &Topology,
+        class: BfdClass,
     ) -> impl Fn(HostId, bool) -> Option<Tunnel> {
         let (transport, level) = (network.transport_of(host), self.members.state().level());
-        let interval_ms = self.budget().host(host.id).interval(network.detection);
+        let interval_ms = self.budget().host(host.id).interval(class);
         move |peer, is_drained| {
             let (peer, local_ip) = (self.members.get(peer)?, transport?.address);
             Some(Tunnel {
@@ -134,7 +137,7 @@ impl<'a> Targets<'a> {
                 kind: TunnelKind::of(network.encapsulation, local_ip, host.datapath, level),
                 local_ip,
                 remote_ip: network.transport_of(peer)?.address,
-                key: topology.vni,
+                key: topology.key(),
                 protection: if network.is_encrypted { Protection::Marked } else { Protection::None },
                 bfd: Some(Bfd { interval_ms, is_drained, has_address: level >= FeatureLevel::GUESTS_BFD }),
             })
@@ -162,13 +165,13 @@ impl Targets<'_> {
     ) -> Option<Tunnel> {
         let state = self.members.state();
         let (network, topology) = (state.networks().get(&network)?, state.topologies().get(&network)?);
-        self.tunnels(self.members.get(host)?, network, topology)(peer, is_drained)
+        self.tunnels(self.members.get(host)?, network, topology, network.detection.into())(peer, is_drained)
     }
 
-    /// The peers of a host in one network, over uplinks and downlinks.
+    /// The peers of a host in one network.
     pub fn peers(&self, host: &Host, network: NetworkId) -> Vec<HostId> {
         let network = self.members.state().networks().get(&network);
         let fabric = network.and_then(|network| Fabric::of(&self.members, network));
-        fabric.map(|fabric| [&*fabric.uplinks(host), &fabric.downlinks(host)].concat()).unwrap_or_default()
+        fabric.map(|fabric| fabric.peers(host)).unwrap_or_default()
     }
 }

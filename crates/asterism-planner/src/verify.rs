@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_model::{
     Encapsulation, Host, HostId, Mode, NetworkId, NetworkState, OvsVersion, PoolId, PrivateNetwork,
-    Resilience, Uplinks,
+    Resilience, Shape, Uplinks,
 };
 
 use crate::{
@@ -297,7 +297,14 @@ impl Inspector<'_> {
     }
 
     fn inspect_network(&mut self, network: &PrivateNetwork) {
-        self.inspect_stars(network);
+        let topology = self.state.topologies().get(&network.id);
+        let has_stars = topology.map_or(network.shape != Shape::Mesh, |topology| !topology.is_mesh());
+        if has_stars {
+            self.inspect_stars(network);
+        } else if topology.is_none() {
+            let text = format!("network {}: its tunnels are not planned yet", network.name);
+            self.report(Severity::ComingUp, Kind::ComingUp, Place::network(network.id), text);
+        }
         self.inspect_left_out(network);
         let (name, place) = (&network.name, Place::network(network.id));
         let targets = self.targets;
@@ -311,7 +318,7 @@ impl Inspector<'_> {
             self.report(Severity::Broken, Kind::NotEncrypting, place, text);
         }
         for host in targets.members().of_network(network) {
-            if network.resilience == Resilience::Dual && host.uplinks == Uplinks::One {
+            if has_stars && network.resilience == Resilience::Dual && host.uplinks == Uplinks::One {
                 let text = format!("network {name}: {} cannot bond: it has one uplink", self.label(host.id));
                 self.report(Severity::Note, Kind::OneUplink, place.at(host.id), text);
             }
@@ -319,6 +326,9 @@ impl Inspector<'_> {
         if let Some(fabric) = Fabric::of(targets.members(), network) {
             for (host, uplinks) in fabric.links() {
                 self.inspect_uplinks(network, host, &uplinks);
+            }
+            for pair in fabric.direct_links() {
+                self.inspect_direct_link(network, pair, !has_stars);
             }
         }
         for finding in self.view.findings.iter().filter(|finding| finding.network() == network.id) {

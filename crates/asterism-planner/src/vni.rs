@@ -9,6 +9,12 @@ use asterism_model::{NetworkId, Vni};
 /// multicast groups use the numbers above.
 pub const BESIDE_FLOWS: u32 = 0x70_0000;
 
+/// The first temporary VNI of networks that have become a mesh.
+pub const TEMPORARY_MESH: u32 = 0xa0_0000;
+/// The same for stars. The ranges differ because a host may miss the end of one conversion and the start of the
+/// next.
+pub const TEMPORARY_STARS: u32 = 0xd0_0000;
+
 /// The VNI of a network: the number of its id, or the next free one, counted from `first`. Ids are never
 /// reused, so a VNI is reused only after millions of networks. A host that missed the deletion of a network
 /// still has its tunnels, and must not find another network under their VNI.

@@ -8,7 +8,7 @@
 //! 3. *Data plane*: BFD has told every host, and bonds use another member.
 //! 4. *Election*: the planner gets the evidence that the leader would have, and hosts use its choices.
 //!
-//! Two hosts reach each other if their paths to the root meet.
+//! Two hosts reach each other if their paths to the root meet. In a mesh, they do if their tunnel works.
 //!
 //! Times are upper bounds. Those of the data plane are BFD intervals. An election adds the timeouts of the
 //! evidence ([`HealthTimeouts`]), the loss of sessions and of the leader ([`Delays`], [`Kill`]),
@@ -164,6 +164,10 @@ impl NetworkFailure<'_> {
         let fabrics = [Fabric::of(self.members, network), Fabric::of(members_after, network)];
         let [fabric, fabric_after] = [fabrics[0].as_ref(), fabrics[1].as_ref()];
 
+        if let Some(mesh) = fabric.filter(|fabric| fabric.topology().is_mesh()) {
+            return self.forecast_mesh(mesh, of_network().filter(died).collect());
+        }
+
         let observed = fabric.zip(evidence).map(|(fabric, seen)| Reach::observed(fabric, network.id, seen));
         let before = Reach::of(fabric, self.members, network, self.before, observed.as_ref());
         let at_once = before.without(self.after);
@@ -200,12 +204,35 @@ impl NetworkFailure<'_> {
         }
     }
 
+    /// A mesh has no roles and no detours: only pairs whose own tunnel fails lose contact.
+    fn forecast_mesh(&self, mesh: &Fabric<'_>, killed: Vec<HostId>) -> NetworkForecast {
+        let living =
+            mesh.direct_links().filter(|pair| !pair.iter().any(|host| self.after.dead.contains(host)));
+        let (mut pairs, mut cut) = (0, Pairs { count: 0, examples: Vec::new() });
+        for pair in living.filter(|pair| !self.before.lost.contains(pair)) {
+            pairs += 1;
+            if self.after.lost.contains(&pair) {
+                cut.count += 1;
+                cut.examples.push(pair);
+            }
+        }
+        cut.examples.truncate(EXAMPLES);
+        NetworkForecast {
+            network: self.network.id,
+            killed,
+            successions: Vec::new(),
+            interruptions: Vec::new(),
+            cut: (cut.count > 0).then_some(cut),
+            pairs,
+        }
+    }
+
     /// How long the slowest of the hosts that change their uplink takes to notice.
     fn detection(&self, before: &Reach, after: &Reach) -> Duration {
         let load = |host: HostId| self.targets.budget().host(host);
         let turned = before.active.iter().filter(|(host, uplink)| after.active.get(host) != Some(uplink));
-        let noticed =
-            turned.map(|(host, uplink)| noticed_within(load(*host), load(*uplink), self.network.detection));
+        let noticed = turned
+            .map(|(host, uplink)| noticed_within(load(*host), load(*uplink), self.network.detection.into()));
         noticed.max().unwrap_or_default()
     }
 }

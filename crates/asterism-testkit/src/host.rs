@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     BfdState, BondMode, BridgeOwner, Guard, HostDiff, HostId, NetworkId, ObservedBridge, ObservedHost,
-    ObservedInterface, ObservedPort, Outcome, RowUuid, Stamp, StoredFence, TargetPort, Tunnel,
+    ObservedInterface, ObservedPort, Outcome, PortRole, RowUuid, Stamp, StoredFence, TargetPort, Tunnel,
     target::{is_carrier_network, tunnel_name, tunnel_peer},
 };
 use asterism_planner::{loop_guard::Layout, reconciler::ClaimOutcome};
@@ -170,11 +170,16 @@ impl FakeHost {
         interfaces.find(|(_, interface)| interface.name == name).map(|(uuid, _)| *uuid)
     }
 
+    /// The tunnel to a peer, with its port.
+    pub fn tunnel(&self, network: NetworkId, peer: HostId) -> Option<(&ObservedPort, &ObservedInterface)> {
+        let row = self.interface(network, peer)?;
+        let mut ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
+        ports.find_map(|port| Some((port, port.interfaces.get(&row)?)))
+    }
+
     /// The local and the remote address of the tunnel to a peer.
     pub fn addresses(&self, network: NetworkId, peer: HostId) -> Option<(String, String)> {
-        let row = self.interface(network, peer)?;
-        let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
-        let options = &ports.into_iter().find_map(|port| port.interfaces.get(&row))?.options;
+        let options = &self.tunnel(network, peer)?.1.options;
         Some((options.get("local_ip")?.clone(), options.get("remote_ip")?.clone()))
     }
 
@@ -182,15 +187,22 @@ impl FakeHost {
     pub fn layout(&self, network: NetworkId) -> Layout {
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
         let ports = ports.filter(|port| port.network == Some(network));
-        ports.map(|port| port.interfaces.values().filter_map(|it| tunnel_peer(network, &it.name))).collect()
+        Layout::of_ports(ports.map(|port| {
+            let peers = port.interfaces.values().filter_map(|it| tunnel_peer(network, &it.name));
+            (port.is_protected == Some(true), peers)
+        }))
     }
 
-    /// The peers of the port that leads toward the root.
+    /// The peers of the port that leads toward the root. A host of a mesh has several such ports, and no uplinks.
     pub fn uplinks(&self, network: NetworkId) -> BTreeSet<HostId> {
+        let mut ports = self.protected_ports(network).filter(|port| !port.is_blocked);
+        let (Some(port), None) = (ports.next(), ports.next()) else { return BTreeSet::new() };
+        port.interfaces.values().filter_map(|it| tunnel_peer(network, &it.name)).collect()
+    }
+
+    pub fn protected_ports(&self, network: NetworkId) -> impl Iterator<Item = &ObservedPort> {
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
-        let ports = ports.filter(|port| port.network == Some(network) && port.is_protected == Some(true));
-        let interfaces = ports.flat_map(|port| port.interfaces.values());
-        interfaces.filter_map(|it| tunnel_peer(network, &it.name)).collect()
+        ports.filter(move |port| port.network == Some(network) && port.is_protected == Some(true))
     }
 
     /// Whether the host drains its tunnel to the peer.
@@ -246,6 +258,7 @@ pub fn empty() -> ObservedHost {
         ovs_version: Some("3.1.0".into()),
         bridges: BTreeMap::new(),
         can_bond: true,
+        lacks_protected_ports: false,
         guard: Guard::Absent,
         certificate: None,
         ipsec_daemon: None,
@@ -327,6 +340,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
             return Err(format!("port {} is not of {}", port.name, change.network));
         }
         port.is_protected = change.is_protected.or(port.is_protected);
+        port.is_blocked = change.is_blocked.unwrap_or(port.is_blocked);
         port.mode = change.mode.or(port.mode);
         for (uuid, name) in &change.remove_interfaces {
             let gone = port.interfaces.remove(uuid).ok_or("an interface to remove is gone")?;
@@ -397,6 +411,7 @@ fn new_port(network: NetworkId, port: &TargetPort, last_row: &mut u128) -> (RowU
             name: port.name.clone(),
             network: Some(network),
             is_protected,
+            is_blocked: port.role == PortRole::Probe,
             mode: Some(BondMode::Backup),
             active: None,
             interfaces,

@@ -8,6 +8,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+pub mod broadcast;
 #[cfg(feature = "servers")]
 pub mod certificates;
 pub mod host;

@@ -82,7 +82,15 @@ impl Rows {
             let PortDraft { name, network, is_protected, mode, .. } = port;
             ports.insert(
                 self.uuid(),
-                ObservedPort { name, network, is_protected, mode, active: None, interfaces },
+                ObservedPort {
+                    name,
+                    network,
+                    is_protected,
+                    is_blocked: false,
+                    mode,
+                    active: None,
+                    interfaces,
+                },
             );
         }
         if !is_ours {

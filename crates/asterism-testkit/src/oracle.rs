@@ -5,10 +5,13 @@ use std::{
     fmt::Write as _,
 };
 
-use asterism_model::{HostId, HostTarget, NetworkId};
+use asterism_model::{HostId, HostTarget, NetworkId, NetworkState, Shape, Wiring};
 use asterism_planner::{check, diff, loop_guard::Layout, target};
 
-use super::{FakeHost, World};
+use super::{
+    FakeHost, World,
+    broadcast::{find_duplicate, flood, has_missed_conversion},
+};
 
 impl World {
     /// P7: live links form no loop. Dead hosts count too, since they may return unchanged.
@@ -21,6 +24,25 @@ impl World {
                     panic!("{ring:?} of {network} is a ring:\n{}", self.describe());
                 }
             }
+        }
+    }
+
+    /// No host gets a broadcast twice. Without direct tunnels, this follows from [`Self::check_loops`].
+    pub fn check_duplicates(&self) {
+        for network in self.state().networks().keys().copied().filter(|_| !self.allows_duplicates) {
+            if self.hosts.values().all(|host| host.protected_ports(network).nth(1).is_none()) {
+                continue;
+            }
+            let Some([from, to]) = find_duplicate(&self.links_in_use(network)) else { continue };
+            let hosts_in = |state: &NetworkState| {
+                let network = state.networks().get(&network).into_iter();
+                network.flat_map(|network| state.participants_of(network)).map(|host| host.id).collect()
+            };
+            assert!(
+                has_missed_conversion(&self.log, network, hosts_in),
+                "{to} gets a broadcast of {from} twice:\n{}",
+                self.describe()
+            );
         }
     }
 
@@ -38,6 +60,17 @@ impl World {
         for network in state.networks().values() {
             let mut groups = Groups::default();
             let members: Vec<HostId> = state.participants_of(network).map(|host| host.id).collect();
+            if network.shape == Shape::Mesh {
+                let topology = &state.topologies()[&network.id];
+                assert_eq!(
+                    (topology.wiring, topology.temporary_vni),
+                    (Wiring::Mesh, None),
+                    "{}",
+                    self.describe()
+                );
+                let (links, all) = (self.links_in_use(network.id), Ok(members.iter().copied().collect()));
+                assert!(members.iter().all(|host| flood(&links, *host) == all), "{}", self.describe());
+            }
             for one in &members {
                 for other in self.hosts[one].peers(network.id) {
                     if self.is_linked(network.id, *one, other) {

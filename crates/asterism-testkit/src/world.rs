@@ -2,9 +2,10 @@
 //!
 //! The log has Raft's guarantees: one order, which leaders see late and in pieces. Leaders are real
 //! reconcilers, and some may not know that they are deposed. After every write on any host, the live links of
-//! each network are checked for a loop.
+//! each network are checked for loops and duplicates.
 
 mod data_plane;
+mod time;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -49,6 +50,8 @@ pub struct World {
     pub active: BTreeMap<(HostId, NetworkId), HostId>,
     /// Interfaces whose BFD was up at some time.
     pub was_up: BTreeSet<(HostId, RowUuid)>,
+    /// Whether a network may have changed its shape without a conversion.
+    pub allows_duplicates: bool,
     /// A readable log of the writes.
     pub fixture: Vec<String>,
 }
@@ -87,6 +90,7 @@ impl World {
             switch_disconnected: BTreeSet::new(),
             active: BTreeMap::new(),
             was_up: BTreeSet::new(),
+            allows_duplicates: false,
             fixture: Vec::new(),
         };
         world.commit(Operation::InitCluster { cluster: CLUSTER, name: "lab".parse().unwrap() });
@@ -143,6 +147,7 @@ impl World {
         }
         self.messages.clear();
         self.log.truncate(entries);
+        self.allows_duplicates = true;
         for host in self.hosts.values_mut() {
             // Epochs continue from the reverted state, and new sessions see the current rows.
             host.last_epoch = 0;
@@ -324,6 +329,7 @@ impl World {
         self.follow_bonds();
         self.changed(host);
         self.check_loops();
+        self.check_duplicates();
     }
 
     fn notify(&mut self, host: HostId, event: &Event) {
@@ -453,43 +459,5 @@ impl World {
         while let Some(place) = self.messages.iter().position(is_for) {
             self.lose(place);
         }
-    }
-
-    /// Advances time and fires the timers that are due.
-    pub fn pass(&mut self, time: Duration) {
-        self.now = self.now + time;
-        for leader in 0..self.leaders.len() {
-            let due = self.leaders[leader].reconciler.poll_deadline().is_some_and(|(at, _)| at <= self.now);
-            if due {
-                self.handle(leader, Event::Wake);
-            }
-        }
-    }
-
-    /// Delivers everything, each kind in its turn.
-    pub fn deliver_all(&mut self) {
-        // Far more than any of these worlds needs; what goes on for ever is a bug.
-        for turn in 0..20_000_usize {
-            let all = self.deliverable();
-            match all.get(turn.checked_rem(all.len()).unwrap_or(0)) {
-                Some(next) => self.deliver(*next),
-                None => return,
-            }
-        }
-        panic!("this does not come to rest:\n{}", self.describe());
-    }
-
-    /// The same, and lets time pass until nothing happens for half a minute.
-    pub fn settle(&mut self) {
-        for _ in 0..20_000 {
-            self.deliver_all();
-            let horizon = self.now + Duration::from_secs(30);
-            let deadlines = self.leaders.iter().filter_map(|leader| leader.reconciler.poll_deadline());
-            match deadlines.map(|(at, _)| at).min() {
-                Some(at) if at <= horizon => self.pass(at.since(self.now).max(Duration::from_millis(1))),
-                Some(_) | None => return,
-            }
-        }
-        panic!("this does not come to rest:\n{}", self.describe());
     }
 }

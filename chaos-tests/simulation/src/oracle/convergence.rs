@@ -2,15 +2,16 @@
 //! connected, no leftovers and no further activity.
 
 use asterism_model::{
-    NetworkId,
+    Wiring,
     clocks::{Gap, runs_ahead},
 };
 use asterism_planner::{
     Targets, check, diff,
     pools::{difference, pool_target},
 };
+use asterism_testkit::broadcast::flood;
 
-use crate::sim::{fabric::Groups, leader_state::LeaderState, world::World};
+use crate::sim::{leader_state::LeaderState, world::World};
 
 /// Counts of log entries and of row changes on hosts and pools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -178,24 +179,25 @@ impl World {
 
     fn all_pairs_reach_one_another(&self) -> Result<(), String> {
         let state = self.consensus.state();
-        let mut groups: Groups<(NetworkId, usize)> = Groups::new();
-        for (one, other) in self.fabric.links_in_use(false) {
-            if let Some(end) = self.fabric.ends.get(&one) {
-                groups.join((end.network, one.0), (end.network, other.0));
-            }
-        }
+        let mut links = self.fabric.broadcast_links(false);
         for network in state.networks().values() {
-            let stars = state.topologies().get(&network.id).map(|topology| &topology.stars);
+            let Some(topology) = state.topologies().get(&network.id) else { continue };
+            if topology.temporary_vni.is_some() || topology.wiring == Wiring::Probing {
+                return Err(format!("the conversion of {} has not ended", network.id));
+            }
             let members = state.participants_of(network);
-            let joined = members.filter(|host| stars.is_some_and(|stars| stars.contains_key(&host.pool)));
+            let joined = members.filter(|host| topology.is_mesh() || topology.stars.contains_key(&host.pool));
             let machines: Vec<usize> = joined.filter_map(|host| self.machine_at(&host.ovsdb)).collect();
-            let Some(first) = machines.first() else { continue };
-            let far = machines
-                .iter()
-                .find(|machine| groups.find((network.id, **machine)) != groups.find((network.id, *first)));
-            if let Some(far) = far {
-                let (from, to) = (&self.machines[*first].label, &self.machines[*far].label);
-                return Err(format!("{from} and {to} don't reach one another in {}", network.id));
+            let links = links.remove(&network.id).unwrap_or_default();
+            for sender in &machines {
+                let reached = flood(&links, *sender).unwrap_or_default();
+                if let Some(far) = machines.iter().find(|machine| !reached.contains(machine)) {
+                    let (from, to) = (&self.machines[*sender].label, &self.machines[*far].label);
+                    return Err(format!(
+                        "a broadcast of {} from {from} does not reach {to} exactly once",
+                        network.id
+                    ));
+                }
             }
         }
         Ok(())

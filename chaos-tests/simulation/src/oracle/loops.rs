@@ -1,24 +1,21 @@
-//! Checks that active links form no loop, which would duplicate frames. Configured tunnels must form no loop
-//! either, whichever hosts are alive.
+//! Checks that no host gets a broadcast twice over active links, and that configured tunnels form no loop,
+//! whichever hosts are alive.
 //!
 //! A restored database may hold anything. Loops through it are tolerated until a leader has brought it to its
 //! target and broken them. A loop through an unreachable host cannot be seen before the host returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{NetworkId, RowUuid};
+use asterism_model::{NetworkId, NetworkState, RowUuid};
+use asterism_testkit::broadcast::{End, find_duplicate, has_missed_conversion};
 
-use crate::sim::{
-    Breakage,
-    fabric::{Groups, Place},
-    world::World,
-};
+use crate::sim::{Breakage, fabric::Place, world::World};
 
 /// The input of the last check: configured links, active links and restored machines.
 #[derive(PartialEq, Eq)]
 pub struct Judged {
     laid: Vec<(Place, Place)>,
-    used: Vec<(Place, Place)>,
+    used: BTreeMap<NetworkId, Vec<[End<usize>; 2]>>,
     restored: Vec<bool>,
 }
 
@@ -30,7 +27,7 @@ impl World {
     pub fn judge_fabric(&mut self) {
         let judged = Judged {
             laid: self.fabric.links_in_use(true).collect(),
-            used: self.fabric.links_in_use(false).collect(),
+            used: self.fabric.broadcast_links(false),
             restored: self.machines.iter().map(|machine| machine.is_restored).collect(),
         };
         if self.oracles.loops.as_ref() == Some(&judged) {
@@ -43,17 +40,19 @@ impl World {
         self.judge("loops", verdict);
     }
 
-    /// A broadcast crosses each active link once, so it is duplicated exactly if these links form a loop.
     fn no_frame_comes_twice(&self) -> Result<(), String> {
-        let mut groups: Groups<(NetworkId, usize)> = Groups::new();
-        for (one, other) in self.fabric.links_in_use(self.broken == Some(Breakage::BondsIgnored)) {
-            let Some(end) = self.fabric.ends.get(&one) else { continue };
-            let network = end.network;
-            if !groups.join((network, one.0), (network, other.0)) && !self.is_any_host_restored(network) {
-                let (from, to) = (&self.machines[one.0].label, &self.machines[other.0].label);
-                return Err(format!(
-                    "a broadcast of {network} arrives twice: {from}-{to} closes a loop of links in use"
-                ));
+        for (network, links) in self.fabric.broadcast_links(self.broken == Some(Breakage::BondsIgnored)) {
+            let Some(pair) = find_duplicate(&links) else { continue };
+            let machines_in = |state: &NetworkState| {
+                let hosts =
+                    state.networks().get(&network).into_iter().flat_map(|it| state.participants_of(it));
+                hosts.filter_map(|host| self.machine_at(&host.ovsdb)).collect()
+            };
+            if !self.is_any_host_restored(network)
+                && !has_missed_conversion(&self.consensus.states, network, machines_in)
+            {
+                let [from, to] = pair.map(|machine| &self.machines[machine].label);
+                return Err(format!("a broadcast of {network} from {from} arrives twice on {to}"));
             }
         }
         Ok(())
@@ -97,7 +96,9 @@ impl World {
         let mut laid = Laid::new();
         for ((machine, _), end) in self.fabric.ends.iter().filter(|(_, end)| end.network == network) {
             if let Some(peer) = end.peer {
-                laid.entry(*machine).or_default().push((end.port, peer));
+                // No frame passes between protected ports, so they count as one.
+                let port = if end.is_protected { RowUuid(0) } else { end.port };
+                laid.entry(*machine).or_default().push((port, peer));
             }
         }
         laid

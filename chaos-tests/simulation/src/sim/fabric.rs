@@ -10,6 +10,7 @@ use std::{
 };
 
 use asterism_model::{BfdState, Encapsulation, NetworkId, ObservedBridge, RowUuid, Shared};
+use asterism_testkit::broadcast;
 
 use super::{
     Breakage,
@@ -40,6 +41,8 @@ pub struct End {
     pub port: RowUuid,
     /// Whether the port has other interfaces.
     pub is_bonded: bool,
+    pub is_protected: bool,
+    is_blocked: bool,
     wire: Wire,
     interval_ms: u64,
     is_draining: bool,
@@ -125,6 +128,7 @@ impl Fabric {
     fn is_used(&self, place: Place) -> bool {
         self.ends
             .get(&place)
+            .filter(|end| !end.is_blocked)
             .is_some_and(|end| !end.is_bonded || self.active.get(&(place.0, end.port)) == Some(&place.1))
     }
 
@@ -134,6 +138,17 @@ impl Fabric {
             let peer = end.peer.filter(|peer| end.is_live && *place < *peer)?;
             (all_members || self.is_used(*place) && self.is_used(peer)).then_some((*place, peer))
         })
+    }
+
+    /// The same links by network, between machines.
+    pub fn broadcast_links(&self, all_members: bool) -> BTreeMap<NetworkId, Vec<[broadcast::End<usize>; 2]>> {
+        let mut links: BTreeMap<NetworkId, Vec<_>> = BTreeMap::new();
+        let end =
+            |place: Place| broadcast::End { host: place.0, is_protected: self.ends[&place].is_protected };
+        for (one, other) in self.links_in_use(all_members) {
+            links.entry(self.ends[&one].network).or_default().push([end(one), end(other)]);
+        }
+        links
     }
 }
 
@@ -281,6 +296,8 @@ fn survey(number: usize, bridges: &Bridges, ignores_keys: bool, ends: &mut BTree
                     network,
                     port: *port_row,
                     is_bonded: port.interfaces.len() > 1,
+                    is_protected: port.is_protected == Some(true),
+                    is_blocked: port.is_blocked,
                     wire: Wire {
                         kind: interface.kind.parse().ok(),
                         key: option("key").parse().ok().filter(|_| !ignores_keys),
@@ -299,29 +316,5 @@ fn survey(number: usize, bridges: &Bridges, ignores_keys: bool, ends: &mut BTree
                 ends.insert((number, *row), end);
             }
         }
-    }
-}
-
-/// A union-find structure.
-#[derive(Default)]
-pub struct Groups<K>(BTreeMap<K, K>);
-
-impl<K: Copy + Ord> Groups<K> {
-    pub fn new() -> Self {
-        Self(BTreeMap::new())
-    }
-
-    pub fn find(&self, of: K) -> K {
-        let mut at = of;
-        while let Some(parent) = self.0.get(&at) {
-            at = *parent;
-        }
-        at
-    }
-
-    /// Merges two groups. Returns whether they were separate.
-    pub fn join(&mut self, one: K, other: K) -> bool {
-        let (one, other) = (self.find(one), self.find(other));
-        one != other && self.0.insert(one, other).is_none()
     }
 }

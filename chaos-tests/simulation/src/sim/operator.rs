@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 use asterism_model::{
     Command, Detection, Effect, Encapsulation, HostChange, HostRef, HostSpec, Name, NetworkChange,
     NetworkSpec, Operation, OvsdbEndpoint, PoolAttachmentSpec, Reply, RequestId, Resilience, SessionId,
-    Transport, TransportChange,
+    Shape, Transport, TransportChange,
 };
 
 use super::{
@@ -25,6 +25,8 @@ const MOST_NETWORKS: usize = 2;
 pub struct Operator {
     pub number: usize,
     pub rng: Rng,
+    /// Whether the operator creates and converts meshes. Most worlds keep their stars, which have more states.
+    uses_meshes: bool,
     session: Option<SessionId>,
     sequence: u64,
     request: Option<Request>,
@@ -77,6 +79,7 @@ impl Operator {
         Self {
             number,
             rng: Rng::of(seed, &format!("operator {number}")),
+            uses_meshes: seed.is_multiple_of(3),
             session: None,
             sequence: 0,
             request: None,
@@ -240,9 +243,18 @@ impl World {
         if its.is_empty() || its.len() < MOST_NETWORKS && rng.chance(30) {
             operator.last_name += 1;
             let name = name(&format!("op{number}-n{}", operator.last_name));
-            return create(rng, name, &pools);
+            let shape = if operator.uses_meshes && rng.chance(40) { Shape::Mesh } else { Shape::Stars };
+            return create(rng, name, shape, &pools);
         }
         let Some(network) = its.get(rng.index(its.len())).cloned() else { return Operation::OpenSession };
+        if operator.uses_meshes && rng.chance(30) {
+            let is_mesh = state.network_named(&network).is_some_and(|it| it.shape == Shape::Mesh);
+            let shape = Some(if is_mesh { Shape::Stars } else { Shape::Mesh });
+            return Operation::UpdateNetwork {
+                network,
+                change: NetworkChange { shape, ..Default::default() },
+            };
+        }
         let hosts: Vec<HostRef> = state
             .hosts()
             .values()
@@ -331,7 +343,7 @@ pub fn name(text: &str) -> Name {
     text.parse().expect("generated names are valid")
 }
 
-fn create(rng: &mut Rng, name: Name, pools: &[Name]) -> Operation {
+fn create(rng: &mut Rng, name: Name, shape: Shape, pools: &[Name]) -> Operation {
     let mut chosen: Vec<Name> = pools.iter().filter(|_| rng.chance(75)).cloned().collect();
     if chosen.is_empty() {
         chosen.extend(pools.first().cloned());
@@ -347,6 +359,7 @@ fn create(rng: &mut Rng, name: Name, pools: &[Name]) -> Operation {
         detection: if rng.chance(80) { Detection::Normal } else { Detection::Fast },
         pools: chosen.into_iter().map(|pool| (pool, attachment())).collect(),
         preferred_pool,
+        shape,
         is_encrypted: false,
         authentication: Default::default(),
     })

@@ -10,7 +10,7 @@ use super::Applied;
 use crate::{
     AdoptedNetwork, AdoptedPoolSpec, Adoption, AdoptionSpec, Authentication, Cause, Choice, Detection,
     Effect, EventKind, HostRef, Name, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachmentSpec, PoolId,
-    Refusal, Resilience, Star, Topology,
+    Refusal, Resilience, Shape, Star, Topology,
 };
 
 /// Longest name of a bridge: a Linux device's, without its end.
@@ -42,6 +42,7 @@ impl NetworkState {
             preferred_host: None,
         };
         self.create_network(&NetworkSpec {
+            shape: Shape::Stars,
             name: spec.name.clone(),
             encapsulation: spec.encapsulation,
             mtu: Some(spec.mtu),
@@ -72,11 +73,10 @@ impl NetworkState {
         let since = self.clock;
         let pool_center = Choice { holder: pool_center, cause: Cause::First, since, evidence: None };
         let topology = Topology {
-            vni: spec.vni,
             stars,
             pool_center: Some(pool_center),
-            next_pool: None,
             revision: self.revision,
+            ..Topology::empty(spec.vni, spec.shape)
         };
         self.topologies.insert(id, topology.clone());
         self.record(EventKind::NetworkAdopted { network: spec.name.clone() });

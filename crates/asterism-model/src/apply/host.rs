@@ -40,6 +40,7 @@ impl NetworkState {
             datapath: spec.datapath,
             transports: spec.transports.clone(),
             standing: Standing::Enabled,
+            lacks_protected_ports: false,
             uplinks: Uplinks::default(),
             guard: Guard::default(),
             certificate: None,
@@ -47,6 +48,7 @@ impl NetworkState {
             revision: self.revision.saturating_add(1),
         };
         self.check_fit_of_newcomer(&host)?;
+        self.check_room_for(&host)?;
         let id = host.id;
         self.last_host = id.0;
         self.bump();

@@ -1,7 +1,5 @@
 //! Gives a new cluster the ids of a lost one, so that it finds its bridges and tunnels on the hosts.
 
-use std::collections::BTreeMap;
-
 use super::timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, next_timeline};
 use crate::{
     Adoption, Effect, Host, HostId, NetworkId, NetworkState, Refusal, TimelineCause, Topology,
@@ -83,9 +81,8 @@ impl NetworkState {
         }
         if let Some(vni) = recorded.vni.filter(|_| network.requested_vni.is_none()) {
             self.check_vni(Some(vni))?;
-            let (stars, revision) = (BTreeMap::new(), self.revision);
-            self.topologies
-                .insert(network.id, Topology { vni, stars, pool_center: None, next_pool: None, revision });
+            let revision = self.revision;
+            self.topologies.insert(network.id, Topology { revision, ..Topology::empty(vni, network.shape) });
         }
         self.networks.insert(network.id, network);
         Ok(())

@@ -88,6 +88,7 @@ impl NetworkState {
             datapath: Datapath::System,
             transports: BTreeMap::new(),
             standing: Standing::Enabled,
+            lacks_protected_ports: false,
             uplinks: Uplinks::default(),
             guard: Guard::default(),
             certificate: None,

@@ -15,6 +15,7 @@ mod inventory;
 mod moves;
 mod network;
 mod pool;
+mod shape;
 pub mod timeline;
 mod topology;
 
@@ -106,6 +107,9 @@ impl NetworkState {
             Operation::DisableHost { host } => self.drain_host(host),
             Operation::RemoveHost { host, force } => self.remove_host(host, *force),
             Operation::ForgetHost { host, epoch } => self.forget_host(*host, *epoch),
+            Operation::RecordProtectedPorts { host, epoch, are_missing } => {
+                self.record_protected_ports(*host, *epoch, *are_missing)
+            }
             Operation::RecordUplinks { host, epoch, uplinks } => self.record_uplinks(*host, *epoch, *uplinks),
             Operation::RecordGuard { host, epoch, guard, certificate } => {
                 self.record_guard(*host, *epoch, *guard, certificate.as_ref())

@@ -12,6 +12,7 @@ use crate::{
 impl NetworkState {
     pub(super) fn move_center(&mut self, network: &Name, host: &HostRef) -> Applied {
         let (id, pool) = (self.find_held_network(network)?.id, self.find_pool(&host.pool)?);
+        self.check_has_centers(self.find_network(network)?)?;
         let found = self.find_host(host)?;
         let is_eligible = self.hosts.get(&found).is_some_and(Host::is_eligible);
         match self.hosts.get(&found).map(|host| host.standing) {
@@ -41,6 +42,7 @@ impl NetworkState {
 
     pub(super) fn move_pool_center(&mut self, network: &Name, pool: &Name) -> Applied {
         let id = self.find_held_network(network)?.id;
+        self.check_has_centers(self.find_network(network)?)?;
         self.check_stars(self.find_network(network)?)?;
         let found = self.find_attached_pool(self.find_network(network)?, pool)?;
         let preferred = self.networks.get(&id).and_then(|network| network.preferred_pool);

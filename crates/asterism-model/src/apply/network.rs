@@ -43,13 +43,14 @@ impl NetworkState {
             detection: spec.detection,
             pools,
             preferred_pool,
-            shape: Shape::default(),
+            shape: spec.shape,
             adoption: None,
             is_encrypted: spec.is_encrypted,
             authentication: spec.authentication,
             revision: self.revision.saturating_add(1),
         };
         self.check_pools(&network)?;
+        self.check_shape(None, &network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
         network.mtu = spec.mtu.unwrap_or_else(|| self.largest_mtu(&network));
@@ -82,6 +83,9 @@ impl NetworkState {
         }
         if let Some(detection) = change.detection {
             network.detection = detection;
+        }
+        if let Some(shape) = change.shape {
+            network.shape = shape;
         }
         if let Some(is_encrypted) = change.is_encrypted {
             network.is_encrypted = is_encrypted;
@@ -119,6 +123,7 @@ impl NetworkState {
             return Ok(Effect::Done);
         }
         self.check_pools(&network)?;
+        self.check_shape(Some(before), &network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
         network.revision = self.bump();
@@ -341,7 +346,7 @@ impl NetworkState {
 
     pub(super) fn check_vni(&self, requested: Option<Vni>) -> Result<(), Refusal> {
         let Some(vni) = requested else { return Ok(()) };
-        match self.networks.values().find(|network| self.vni_of(network) == Some(vni)) {
+        match self.networks.values().find(|network| self.vnis_of(network).any(|used| used == vni)) {
             Some(network) => Err(Refusal::VniTaken { vni, network: network.name.clone() }),
             None => Ok(()),
         }
@@ -350,6 +355,12 @@ impl NetworkState {
     /// The VNI that a network has or is promised.
     pub(crate) fn vni_of(&self, network: &PrivateNetwork) -> Option<Vni> {
         self.topologies.get(&network.id).map(|topology| topology.vni).or(network.requested_vni)
+    }
+
+    /// Its VNI, and the temporary one during a conversion.
+    pub(crate) fn vnis_of(&self, network: &PrivateNetwork) -> impl Iterator<Item = Vni> {
+        let temporary = self.topologies.get(&network.id).and_then(|topology| topology.temporary_vni);
+        self.vni_of(network).into_iter().chain(temporary)
     }
 
     fn resolve_attachment(&self, pool: &Name, spec: &PoolAttachmentSpec) -> Result<PoolAttachment, Refusal> {
@@ -384,7 +395,7 @@ impl NetworkState {
     /// Whether the network's middle can be moved to another pool.
     pub(super) fn check_stars(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
         match network.shape {
-            Shape::Stars => Ok(()),
+            Shape::Stars | Shape::Mesh => Ok(()),
             Shape::OneStar => Err(Refusal::NetworkIsOneStar { network: network.name.clone() }),
         }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Applied;
 use crate::{
     Cause, Choice, Effect, EventKind, HostId, Name, NetworkId, NetworkState, PoolId, PrivateNetwork, Refusal,
-    Star, Topology, TopologyPlan, Vni, topology::MAX_EVIDENCE,
+    Shape, Star, Topology, TopologyPlan, Vni, Wiring, topology::MAX_EVIDENCE,
 };
 
 impl NetworkState {
@@ -37,7 +37,7 @@ impl NetworkState {
 
     fn check_plans(&self, changes: &BTreeMap<NetworkId, TopologyPlan>) -> Result<(), Refusal> {
         let unplanned = self.networks.values().filter(|network| !changes.contains_key(&network.id));
-        let mut vnis: BTreeSet<Vni> = unplanned.filter_map(|network| self.vni_of(network)).collect();
+        let mut vnis: BTreeSet<Vni> = unplanned.flat_map(|network| self.vnis_of(network)).collect();
         for (id, plan) in changes {
             let Some(network) = self.networks.get(id) else {
                 return Err(Refusal::InvalidPlan {
@@ -47,8 +47,9 @@ impl NetworkState {
             };
             let invalid = |what: String| Refusal::InvalidPlan { network: network.name.to_string(), what };
             self.check_plan(network, plan).map_err(invalid)?;
-            if !vnis.insert(plan.vni) {
-                return Err(invalid(format!("VNI {} is in use", plan.vni)));
+            if let Some(vni) = [plan.vni].into_iter().chain(plan.temporary_vni).find(|vni| !vnis.insert(*vni))
+            {
+                return Err(invalid(format!("VNI {vni} is in use")));
             }
         }
         Ok(())
@@ -60,6 +61,9 @@ impl NetworkState {
         }
         if self.topologies.get(&network.id).is_some_and(|topology| topology.vni != plan.vni) {
             return Err("a VNI in use is never changed".into());
+        }
+        if plan.wiring == Wiring::Mesh && !plan.stars.is_empty() {
+            return Err("a mesh has no stars".into());
         }
         for (pool, star) in &plan.stars {
             if !network.pools.contains_key(pool) {
@@ -112,6 +116,8 @@ impl NetworkState {
             stars: stars.collect(),
             pool_center: plan.pool_center.map(|(pool, cause)| self.choice(pool, cause, None, earlier)),
             next_pool: plan.next_pool,
+            wiring: plan.wiring,
+            temporary_vni: plan.temporary_vni,
             revision: before.map_or(0, |topology| topology.revision),
         }
     }
@@ -136,6 +142,12 @@ impl NetworkState {
         if before.is_none() {
             events.push(EventKind::VniAllocated { network: network.clone(), vni: after.vni });
         }
+        if before.is_some_and(|before| before.is_mesh() != after.is_mesh()) {
+            let shape = if after.is_mesh() { Shape::Mesh } else { Shape::Stars };
+            events.push(EventKind::NetworkConverted { network: network.clone(), shape });
+        }
+        // A mesh needs no centers, so their end is no event.
+        let before = before.filter(|_| !after.is_mesh());
         let no_stars = BTreeMap::new();
         let stars_before = before.map_or(&no_stars, |topology| &topology.stars);
         let pools: BTreeSet<PoolId> = stars_before.keys().chain(after.stars.keys()).copied().collect();

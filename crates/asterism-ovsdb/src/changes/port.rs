@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{
     BondMode, BridgeOwner, InterfaceChange, NetworkId, OvsVersion, PortAddition, PortChange, PortRemoval,
-    RowUuid, TargetPort, Tunnel, target::SECRET_OPTION,
+    PortRole, RowUuid, TargetPort, Tunnel, target::SECRET_OPTION,
 };
 use serde_json::{Map, Value, json};
 
@@ -12,8 +12,8 @@ use super::{Builder, ChangeRefusal, mark};
 use crate::{
     fencing::this,
     observe::{
-        BOND_COLUMNS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, carried, has_done_with_primary,
-        ipsec_daemon, is_ours,
+        BLOCKING_VLAN, BOND_COLUMNS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, carried,
+        has_done_with_primary, ipsec_daemon, is_ours,
     },
     plugin::known_name,
     row::Row,
@@ -118,6 +118,10 @@ impl Builder<'_> {
         if let Some(is_protected) = change.is_protected {
             self.require(Table::Port, "protected")?;
             row.insert("protected".to_owned(), json!(is_protected));
+        }
+        if let Some(is_blocked) = change.is_blocked {
+            self.require(Table::Port, "trunks")?;
+            row.insert("trunks".to_owned(), json!(["set", is_blocked.then_some(BLOCKING_VLAN).as_slice()]));
         }
         if let Some(mode) = change.mode {
             for column in BOND_COLUMNS {
@@ -231,6 +235,10 @@ impl Builder<'_> {
         }
         if self.knows(Table::Port, "protected") {
             row["protected"] = json!(port.role.is_protected());
+        }
+        if port.role == PortRole::Probe {
+            self.require(Table::Port, "trunks")?;
+            row["trunks"] = json!(BLOCKING_VLAN);
         }
         Ok(self.insert(Table::Port, &port.name, row))
     }

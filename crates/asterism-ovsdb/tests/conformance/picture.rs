@@ -60,6 +60,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
     let port = |name: &str, network, interface| {
         let interfaces = BTreeMap::from([(uuid(server, "interface", name), interface)]);
         let port = ObservedPort {
+            is_blocked: false,
             name: name.to_owned(),
             network: Some(NetworkId(network)),
             is_protected: Some(false),
@@ -108,6 +109,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         state: None,
         ovs_version: Some("3.1.0".to_owned()),
         can_bond: true,
+        lacks_protected_ports: false,
         guard: Guard::Absent,
         certificate: None,
         ipsec_daemon: None,

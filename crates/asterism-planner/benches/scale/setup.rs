@@ -45,6 +45,7 @@ pub fn add_networks(state: &mut NetworkState, count: usize, resilience: Resilien
         (0..POOLS).map(|pool| (format!("p{pool}").parse().unwrap(), attachment.clone())).collect();
     for number in 0..count {
         let network = NetworkSpec {
+            shape: asterism_model::Shape::Stars,
             name: format!("n{number}").parse().unwrap(),
             encapsulation: Encapsulation::Vxlan,
             mtu: None,

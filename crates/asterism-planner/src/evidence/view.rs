@@ -1,7 +1,7 @@
 //! What one host's picture shows of one network.
 
 use asterism_model::{
-    BfdState, BondMode, HostId, NetworkId, ObservedInterface, ObservedPort, target::tunnel_peer,
+    BfdState, BondMode, HostId, NetworkId, ObservedInterface, ObservedPort, Vni, target::tunnel_peer,
 };
 
 use crate::Picture;
@@ -50,6 +50,11 @@ impl<'a> View<'a> {
     pub fn is_closed(self) -> bool {
         let is_closed = |port: &ObservedPort| port.mode.is_some_and(|mode| mode != BondMode::Open);
         self.ports().any(|port| port.interfaces.len() > 1 && is_closed(port))
+    }
+
+    /// Whether all its tunnels have this key.
+    pub fn has_only(self, key: Vni) -> bool {
+        self.interfaces().all(|interface| interface.has_key(key))
     }
 
     fn bond_of(self, active: HostId) -> Option<&'a ObservedPort> {

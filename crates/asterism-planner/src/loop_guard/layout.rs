@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use asterism_model::HostId;
 
-/// The peers of a host's tunnels, grouped by port.
+/// The peers of a host's tunnels, grouped by port. All protected ports count as one, since the switch
+/// forwards no frames between them.
 #[derive(Debug, Clone, Eq, Default)]
 pub struct Layout {
     /// For each peer, the lowest peer in the same port, so that equal layouts are equal values. Sorted by
@@ -13,6 +14,23 @@ pub struct Layout {
 }
 
 impl Layout {
+    /// Takes, for each port, whether it is protected and its peers.
+    pub fn of_ports(ports: impl Iterator<Item = (bool, impl IntoIterator<Item = HostId>)>) -> Self {
+        let mut entries = Vec::with_capacity(ports.size_hint().0 + 1);
+        let mut add = |peers: &mut dyn Iterator<Item = HostId>| {
+            let start = entries.len();
+            entries.extend(peers.map(|peer| (peer, peer)));
+            let Some((lowest, _)) = entries[start..].iter().min().copied() else { return };
+            entries[start..].iter_mut().for_each(|(_, port)| *port = lowest);
+        };
+        let mut protected = Vec::new();
+        for (is_protected, peers) in ports {
+            if is_protected { protected.extend(peers) } else { add(&mut peers.into_iter()) }
+        }
+        add(&mut protected.into_iter());
+        Self::of(entries)
+    }
+
     /// Of several entries for one peer, the last one counts.
     fn of(mut entries: Vec<(HostId, HostId)>) -> Self {
         entries.reverse();
@@ -96,14 +114,6 @@ impl fmt::Display for Layout {
 
 impl<P: IntoIterator<Item = HostId>> FromIterator<P> for Layout {
     fn from_iter<I: IntoIterator<Item = P>>(ports: I) -> Self {
-        let ports = ports.into_iter();
-        let mut entries = Vec::with_capacity(ports.size_hint().0);
-        for port in ports {
-            let start = entries.len();
-            entries.extend(port.into_iter().map(|peer| (peer, peer)));
-            let Some((lowest, _)) = entries[start..].iter().min().copied() else { continue };
-            entries[start..].iter_mut().for_each(|(_, port)| *port = lowest);
-        }
-        Self::of(entries)
+        Self::of_ports(ports.into_iter().map(|port| (false, port)))
     }
 }

@@ -39,7 +39,7 @@ fn check(script: &str, evidence: &str, now: u64, expected: Expect) {
 
 fn show(state: &NetworkState, plan: &Plan) -> String {
     let mut out = String::new();
-    for (network, TopologyPlan { vni, stars, pool_center, next_pool }) in &plan.changes {
+    for (network, TopologyPlan { vni, stars, pool_center, next_pool, .. }) in &plan.changes {
         out += &format!("{network} vni={vni}");
         for (pool, star) in stars {
             let standby = star.standby.map(|host| format!("+{host}")).unwrap_or_default();

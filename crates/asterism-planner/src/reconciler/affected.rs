@@ -45,7 +45,14 @@ impl Affected {
         let topology_of = |members: &Participants<'_>| {
             members.state().topologies().get(&id).map(|topology| topology.revision)
         };
-        if network_of(before) != network_of(after) {
+        let wiring_of = |members: &Participants<'_>| {
+            members
+                .state()
+                .topologies()
+                .get(&id)
+                .map_or_else(Default::default, |it| (it.wiring, it.temporary_vni))
+        };
+        if network_of(before) != network_of(after) || wiring_of(before) != wiring_of(after) {
             for members in [before, after] {
                 let network = members.state().networks().get(&id);
                 for host in network.into_iter().flat_map(|network| members.of_network(network)) {
@@ -82,7 +89,7 @@ impl Affected {
                         continue;
                     }
                     let Some(fabric) = Fabric::of(members, network) else { continue };
-                    for peer in fabric.uplinks(host).into_iter().chain(fabric.downlinks(host)) {
+                    for peer in fabric.peers(host) {
                         self.add(peer, network.id);
                     }
                 }

@@ -61,7 +61,7 @@ impl Reconciler {
         for (host, report) in expired.reports {
             match report {
                 Report::End => self.lanes.invalidate(Stale::Networks(host, Scope::All)),
-                Report::Uplinks | Report::Guard => {
+                Report::Uplinks | Report::ProtectedPorts | Report::Guard => {
                     self.outbox.report_abilities(&self.context, &self.lanes, host, now)
                 }
             }
@@ -84,6 +84,8 @@ fn report(operation: &Operation) -> Option<(HostId, Report)> {
         Some((*host, Report::End))
     } else if let Operation::RecordUplinks { host, .. } = operation {
         Some((*host, Report::Uplinks))
+    } else if let Operation::RecordProtectedPorts { host, .. } = operation {
+        Some((*host, Report::ProtectedPorts))
     } else if let Operation::RecordGuard { host, .. } = operation {
         Some((*host, Report::Guard))
     } else {

@@ -104,5 +104,8 @@ pub(super) fn layouts(target: &HostTarget) -> Layouts {
 
 /// The same for one bridge.
 pub(super) fn layout(bridge: &TargetBridge) -> Layout {
-    bridge.ports.values().map(|port| port.tunnels.iter().map(|tunnel| tunnel.peer)).collect()
+    let ports = bridge.ports.values();
+    Layout::of_ports(
+        ports.map(|port| (port.role.is_protected(), port.tunnels.iter().map(|tunnel| tunnel.peer))),
+    )
 }

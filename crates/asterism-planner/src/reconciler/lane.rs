@@ -433,6 +433,7 @@ impl Lane {
                 Some((*network, self.awaits_pool.get(network).copied().unwrap_or(now)))
             }
             Conflict::BridgeNameTaken { .. }
+            | Conflict::NoProtectedPorts { .. }
             | Conflict::InterfaceNameTaken { .. }
             | Conflict::BridgeInUse { .. }
             | Conflict::EncryptedByOther { .. } => None,
@@ -442,9 +443,9 @@ impl Lane {
             .conflicts
             .iter()
             .filter_map(|conflict| match conflict {
-                Conflict::BridgeNameTaken { network, .. } | Conflict::BridgeAwaited { network, .. } => {
-                    Some((*network, conflict.to_string()))
-                }
+                Conflict::BridgeNameTaken { network, .. }
+                | Conflict::BridgeAwaited { network, .. }
+                | Conflict::NoProtectedPorts { network, .. } => Some((*network, conflict.to_string())),
                 Conflict::InterfaceNameTaken { .. }
                 | Conflict::BridgeInUse { .. }
                 | Conflict::EncryptedByOther { .. } => None,

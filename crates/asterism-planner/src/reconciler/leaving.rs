@@ -45,14 +45,7 @@ pub(super) fn keep_used(
                 uplink.tunnels.push(tunnel);
                 uplink.is_open = true;
             } else {
-                let name = tunnel.name.clone();
-                let port = TargetPort {
-                    name: name.clone(),
-                    role: PortRole::Downlink,
-                    tunnels: vec![tunnel],
-                    is_open: false,
-                };
-                bridge.ports.insert(name, port);
+                bridge.ports.insert(tunnel.name.clone(), TargetPort::plain(PortRole::Downlink, tunnel));
             }
             kept.entry(network).or_default().insert(peer);
         }

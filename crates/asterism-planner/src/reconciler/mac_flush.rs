@@ -5,9 +5,10 @@
 //! time does not receive this. After a restart of the host's switch no switch does, since the switch knows no
 //! VM yet. Other switches receive it, but learn the old path once more ([`switchover`]). All of them would
 //! then send over the old path, where frames are dropped, until the VMs send something. VMs that only answer
-//! never do.
+//! never do. In a mesh, a VM that moves has the same effect ([`vm_moves`]).
 
 pub(super) mod switchover;
+pub(super) mod vm_moves;
 
 use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
 
@@ -25,6 +26,11 @@ use switchover::{ActiveUplink, Switchover, outdated_ports};
 /// How much later than the host below the upper end may notice that their tunnel is down.
 const NOTICE: Duration = Duration::from_secs(5);
 
+/// Longer than switches need to count the packets from before the change (8 to 84 ms, measured on a busy
+/// machine). Addresses that are cleared earlier are learned again. Pairs of silent VMs are disconnected
+/// during this time.
+const COUNTED: Duration = Duration::from_millis(150);
+
 /// The information about one host, and the addresses that it has to clear.
 #[derive(Debug, Default)]
 pub(super) struct MacFlushes {
@@ -34,6 +40,8 @@ pub(super) struct MacFlushes {
     switchovers: BTreeMap<NetworkId, Switchover>,
     /// Tunnels that were down, and since when, until the consequences are decided.
     dead: BTreeMap<(NetworkId, HostId), Tick>,
+    /// Meshes in which a VM has left this host, and when the other hosts clear their ports to it again.
+    vacated: BTreeMap<NetworkId, Tick>,
     /// Addresses learned on the ports to these peers are to be cleared.
     due: Peers,
     /// A transaction for this is in progress.

@@ -53,7 +53,7 @@ use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};
 use lanes::{Lanes, Stale};
-use mac_flush::switchover;
+use mac_flush::{switchover, vm_moves};
 use outbox::Outbox;
 use planning::Planning;
 use pools::Pools;
@@ -127,6 +127,7 @@ impl Reconciler {
         }
         self.expire(now);
         switchover::follow(&mut self.lanes, &self.context.state, now);
+        vm_moves::follow(&mut self.lanes, now);
         if !self.context.is_held() {
             self.step(now);
         }
@@ -161,6 +162,7 @@ impl Reconciler {
             .chain(self.pools.iter().flat_map(|(_, lane)| lane.deadlines()))
             .chain(self.lanes.values().filter_map(|lane| lane.recall.deadline()))
             .chain(switchover::deadline(&self.lanes))
+            .chain(vm_moves::deadline(&self.lanes))
             .min()
     }
 
@@ -237,23 +239,25 @@ impl Reconciler {
     fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
         let Self { context, lanes, withholding, ipsec, pools, planning, outbox, .. } = self;
         let Some(lane) = lanes.get_mut(host) else { return };
+        let before = lane.picture.clone();
         let is_news = lane.observe(picture, context.leadership, now);
         if let Some(picture) = &lane.picture {
             withholding.observe(picture, &context.state);
             context.losses.observe(&context.state, context.leadership, host, picture);
         }
-        if is_news || planning.findings().iter().any(Finding::waits_for_links) {
-            planning.schedule(now + context.settings.plan_delay);
-        }
         if is_news {
+            planning.schedule(now + context.settings.plan_delay);
             withholding.reconsider(lanes);
         }
         mac_flush::follow_outages(lanes, &context.state, host);
         switchover::observe(lanes, host, now);
+        if let Some(before) = before {
+            vm_moves::observe(lanes, &context.state, host, &before, now);
+        }
         ipsec.repairs.observe(lanes, &context.state, host, now);
         outbox.report_abilities(context, lanes, host, now);
         pools.follow_host(context, host, now);
-        self.follow(host);
+        self.follow(host, now);
     }
 
     fn lose_session(&mut self, host: HostId, why: String, now: Tick) {
@@ -274,7 +278,7 @@ impl Reconciler {
                 if lane.evidence.barred != before {
                     self.planning.schedule(now);
                 }
-                self.follow(host);
+                self.follow(host, now);
             }
             Err(later) => {
                 let label = self.context.state.host_label(host);
@@ -286,11 +290,14 @@ impl Reconciler {
     fn take_outcome(&mut self, host: HostId, fence: Fence, outcome: Outcome, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
         lane.take_outcome(fence, outcome, self.context.leadership, &self.context.settings, now);
-        self.follow(host);
+        self.follow(host, now);
     }
 
     /// Updates everything that depends on a host after an event from it.
-    fn follow(&mut self, host: HostId) {
+    fn follow(&mut self, host: HostId, now: Tick) {
+        if self.planning.findings().iter().any(Finding::waits_for_links) {
+            self.planning.schedule(now + self.context.settings.plan_delay);
+        }
         self.withholding.learn(&mut self.lanes, host, &self.context.state);
         self.lanes.invalidate(Stale::KeptFor(host));
     }

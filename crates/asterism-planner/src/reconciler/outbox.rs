@@ -51,8 +51,7 @@ impl Outbox {
         }
     }
 
-    /// Reports to the log how many uplinks a host can have, and whether it can encrypt, if the log has other
-    /// values.
+    /// Reports to the log what a host's switch supports, if the log has other values.
     pub fn report_abilities(&mut self, context: &Context, lanes: &Lanes, host: HostId, now: Tick) {
         let Some(known) = context.state.hosts().get(&host) else { return };
         // A switch that has never run reports nothing about itself.
@@ -62,16 +61,20 @@ impl Outbox {
         let uplinks = if picture.can_bond { Uplinks::Several } else { Uplinks::One };
         let (guard, epoch) = (picture.guard, context.leadership.epoch);
         let certificate = picture.certificate.clone();
-        let is_known = (guard, &certificate) == (known.guard, &known.certificate);
-        let record_guard = Operation::RecordGuard { host, epoch, guard, certificate };
-        // Older replicas would not understand it, so it is reported after they are gone.
-        let is_guard_known = is_known || context.state.check_open(&record_guard).is_err();
+        let is_guard_known = (guard, &certificate) == (known.guard, &known.certificate);
+        let are_missing = picture.lacks_protected_ports;
         let abilities = [
             (uplinks == known.uplinks, Report::Uplinks, Operation::RecordUplinks { host, epoch, uplinks }),
-            (is_guard_known, Report::Guard, record_guard),
+            (is_guard_known, Report::Guard, Operation::RecordGuard { host, epoch, guard, certificate }),
+            (
+                are_missing == known.lacks_protected_ports,
+                Report::ProtectedPorts,
+                Operation::RecordProtectedPorts { host, epoch, are_missing },
+            ),
         ];
         for (is_known, report, operation) in abilities {
-            if is_known {
+            // What older replicas would not understand is reported after they are gone.
+            if is_known || context.state.check_open(&operation).is_err() {
                 self.proposals.reported(host, report);
             } else if !context.is_held() && self.proposals.try_report(host, report, &context.settings, now) {
                 self.push(Action::Propose(operation));

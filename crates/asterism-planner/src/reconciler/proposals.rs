@@ -64,6 +64,8 @@ pub(super) enum Report {
     End,
     /// How many uplinks it can have.
     Uplinks,
+    /// Whether it has protected ports.
+    ProtectedPorts,
     /// Whether its IPsec guard is active.
     Guard,
 }

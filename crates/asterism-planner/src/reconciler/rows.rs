@@ -85,6 +85,9 @@ pub(super) fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     if names.any(|name| is_spelt_like_ours(name)) {
         return Scope::All;
     }
+    if before.lacks_protected_ports != after.lacks_protected_ports {
+        return Scope::All;
+    }
     // Any of them may belong to an adopted network.
     if before.pool_bridges != after.pool_bridges {
         return Scope::All;
@@ -152,6 +155,7 @@ fn same_port(one: &ObservedPort, other: &ObservedPort) -> bool {
     one.name == other.name
         && one.network == other.network
         && one.is_protected == other.is_protected
+        && one.is_blocked == other.is_blocked
         && one.mode == other.mode
         && (one.interfaces.is_one_with(&other.interfaces) || same_interfaces(one, other))
 }

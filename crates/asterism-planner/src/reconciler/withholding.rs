@@ -31,8 +31,10 @@ impl Withholding {
         let mut withheld = Peers::new();
         for bridge in target.bridges.values_mut() {
             let network = bridge.network;
-            // No loop goes through a host with one port.
-            if bridge.ports.len() < 2 && !self.contested.contains(&network) {
+            // No loop goes through a host that forwards between no two ports.
+            let forwards =
+                bridge.ports.len() > 1 && bridge.ports.values().any(|port| !port.role.is_protected());
+            if !forwards && !self.contested.contains(&network) {
                 continue;
             }
             let ledger = self.ledger.within(network);
@@ -188,7 +190,7 @@ fn want(lanes: &Lanes, ledger: Within<'_>, host: HostId, role: PortRole, peer: H
     match ledger.has(host, peer) {
         true if works() => match role {
             PortRole::Uplink => Want::Lead,
-            PortRole::Downlink | PortRole::Carrier => Want::Keep,
+            PortRole::Downlink | PortRole::Direct | PortRole::Probe | PortRole::Carrier => Want::Keep,
         },
         true => Want::Spare,
         false if answers => Want::Link,

@@ -120,7 +120,7 @@ impl Succession<'_> {
     /// the root. The other centers would be root if the root's pool failed completely, and are replaced at
     /// once.
     fn has_hosts_below(&self, pool: PoolId) -> bool {
-        self.network.shape == Shape::Stars || self.is_root_pool(pool)
+        self.network.shape != Shape::OneStar || self.is_root_pool(pool)
     }
 
     /// Whether a host can still take the role that it was chosen for.

@@ -30,7 +30,7 @@ impl TunnelStates<'_> {
     }
 
     /// Whether the tunnel is alive, even if it is drained.
-    fn lives(&self, one: HostId, other: HostId) -> bool {
+    pub fn lives(&self, one: HostId, other: HostId) -> bool {
         let lives = |state| matches!(state, Some(BfdState::Up | BfdState::Drained));
         lives(self.link(one, other)) && lives(self.link(other, one))
     }

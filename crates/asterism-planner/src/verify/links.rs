@@ -1,4 +1,4 @@
-//! Whether a network's tunnels work: those that a host has toward the root.
+//! Checks whether a network's tunnels work: the uplinks of stars, and the direct tunnels of a mesh.
 
 use asterism_model::{BfdState, HostId, PrivateNetwork};
 
@@ -55,15 +55,7 @@ impl Inspector<'_> {
         for (uplink, link) in links {
             match link {
                 Link::Up | Link::Unseen => {}
-                Link::ComingUp => {
-                    let text = format!(
-                        "network {}: the tunnel between {label} and {} is coming up",
-                        network.name,
-                        self.label(uplink)
-                    );
-                    let place = Place { peer: Some(uplink), ..place };
-                    self.report(Severity::ComingUp, Kind::ComingUp, place, text);
-                }
+                Link::ComingUp => self.report_coming_up(network, host, uplink),
                 Link::Down(end, other) => {
                     let severity = if is_cut_off { Severity::Broken } else { Severity::Degraded };
                     let (near, far) = (self.label(end), self.label(other));
@@ -73,6 +65,50 @@ impl Inspector<'_> {
                 }
             }
         }
+    }
+
+    /// A direct tunnel has no alternative. It is not in use yet while a future mesh is probed.
+    pub(super) fn inspect_direct_link(
+        &mut self,
+        network: &PrivateNetwork,
+        [host, peer]: [HostId; 2],
+        is_in_use: bool,
+    ) {
+        self.found.links += 1;
+        // A failed host is reported once, not for each of its peers.
+        let works = |host: HostId| {
+            let seen = self.view.evidence.hosts.get(&host).filter(|seen| seen.answers());
+            seen.is_some_and(|seen| !seen.blocked.contains_key(&network.id))
+                && !self.verdicts.of(host).is_dead()
+        };
+        if !works(host) || !works(peer) {
+            return;
+        }
+        match self.link(network, host, peer) {
+            Link::Up | Link::Unseen => {}
+            Link::ComingUp => self.report_coming_up(network, host, peer),
+            Link::Down(..) => {
+                let (name, one, other) = (&network.name, self.label(host), self.label(peer));
+                let (severity, effect) = match is_in_use {
+                    true => (Severity::Broken, "their VMs can't reach each other"),
+                    false => (Severity::Degraded, "the network can't become a mesh"),
+                };
+                let text = format!("network {name}: {one} and {other} have no direct path, so {effect}");
+                let remedy = format!(
+                    "check routes and firewalls between the two hosts, or run `asterctl network update {name} \
+                    --shape stars`"
+                );
+                let place = Place { peer: Some(peer), ..Place::network(network.id).at(host) };
+                self.report_with(severity, Kind::LinkDown, place, text, remedy);
+            }
+        }
+    }
+
+    fn report_coming_up(&mut self, network: &PrivateNetwork, host: HostId, peer: HostId) {
+        let (name, one, other) = (&network.name, self.label(host), self.label(peer));
+        let text = format!("network {name}: the tunnel between {one} and {other} is coming up");
+        let place = Place { peer: Some(peer), ..Place::network(network.id).at(host) };
+        self.report(Severity::ComingUp, Kind::ComingUp, place, text);
     }
 
     fn link(&self, network: &PrivateNetwork, host: HostId, uplink: HostId) -> Link {

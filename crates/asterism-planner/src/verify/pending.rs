@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use asterism_model::{HostId, NetworkId, NetworkState};
 
-use super::{Problem, Severity, View, verify_within};
-use crate::scope::Scope;
+use super::{Kind, Problem, Severity, View, verify_within};
+use crate::{Finding, scope::Scope};
 
 /// The problems that block traffic in networks and hosts changed at or after `revision`. Hosts that don't
-/// answer are left out, since their state is unknown.
+/// answer are left out, since their state is unknown. A conversion of such a network counts until it ends.
 pub fn pending(state: &NetworkState, view: View<'_>, revision: u64) -> Vec<Problem> {
     let networks = state.networks().values().filter(|network| network.revision >= revision);
     let networks: BTreeSet<NetworkId> = networks.map(|network| network.id).collect();
@@ -37,9 +37,14 @@ pub fn pending(state: &NetworkState, view: View<'_>, revision: u64) -> Vec<Probl
             && problem.peer.is_none_or(answers)
             && problem.pool.is_none_or(|pool| state.hosts_of(pool).any(|host| answers(host.id)))
     };
+    let is_converting = |network: NetworkId| {
+        let mut findings = view.findings.iter().filter(|finding| finding.network() == network);
+        networks.contains(&network) && findings.any(Finding::delays_conversion)
+    };
     let mut found = verify_within(state, view, &scope).problems;
     found.retain(|problem| match problem.severity {
         Severity::Broken | Severity::ComingUp => is_about(problem) && is_seen(problem),
+        Severity::Note if problem.kind == Kind::Moving => problem.network.is_some_and(is_converting),
         Severity::Degraded | Severity::Note => false,
     });
     found

@@ -100,7 +100,8 @@ impl Inspector<'_> {
             .push(Problem { ports: ports.iter().map(|&port| port.into()).collect(), ..problem });
     }
 
-    /// A switch forwards nothing from one protected port to another, and uplinks are protected.
+    /// A switch forwards nothing from one protected port to another, and uplinks and mesh tunnels
+    /// are protected.
     fn inspect_protected(&mut self, label: &str, bridge: &ObservedBridge, place: Place) {
         if !bridge.ports.values().any(|port| port.is_protected == Some(true)) {
             return;

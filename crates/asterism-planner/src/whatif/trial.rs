@@ -16,8 +16,11 @@ use super::{
     reach::{Damage, way},
 };
 use crate::{
-    Budget, Evidence, HostEvidence, Path, SessionEvidence, Tick, budget::noticed_within, links::Fabric,
-    participants::Participants, plan,
+    Budget, Evidence, HostEvidence, Path, SessionEvidence, Tick,
+    budget::{BfdClass, noticed_within},
+    links::Fabric,
+    participants::Participants,
+    plan,
 };
 
 /// When the failure happens: every grace since the beginning is over by then.
@@ -99,7 +102,7 @@ impl Trial {
     fn note(&mut self, earlier: &NetworkState, now: Tick) {
         for (id, after) in self.state.topologies() {
             let before = earlier.topologies().get(id);
-            if before == Some(after) {
+            if before == Some(after) || after.is_mesh() {
                 continue;
             }
             let found = successions(before, after);
@@ -121,13 +124,14 @@ fn peers(state: &NetworkState) -> Peers {
     let mut peers = Peers::new();
     for network in state.networks().values() {
         let Some(fabric) = Fabric::of(&members, network) else { continue };
-        for (host, uplinks) in fabric.links() {
-            for uplink in uplinks {
-                let noticed = noticed_within(budget.host(host), budget.host(uplink), network.detection);
-                for (near, far) in [(host, uplink), (uplink, host)] {
-                    let slowest = peers.entry(near).or_default().entry(far).or_default();
-                    *slowest = noticed.max(*slowest);
-                }
+        let links = fabric.links();
+        let uplinks = links.iter().flat_map(|(host, uplinks)| uplinks.iter().map(|uplink| [*host, *uplink]));
+        let uplinks = uplinks.map(|pair| (pair, network.detection.into()));
+        for ([host, peer], class) in uplinks.chain(fabric.direct_links().map(|pair| (pair, BfdClass::Mesh))) {
+            let noticed = noticed_within(budget.host(host), budget.host(peer), class);
+            for (near, far) in [(host, peer), (peer, host)] {
+                let slowest = peers.entry(near).or_default().entry(far).or_default();
+                *slowest = noticed.max(*slowest);
             }
         }
     }

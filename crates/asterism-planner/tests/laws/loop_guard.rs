@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use asterism_model::{
     Cause, Drain, DrainExtent, HostId, NextCenter, NextPool, Operation, Resilience, StarPlan, TopologyPlan,
+    Wiring,
 };
 use asterism_testkit::World;
 use proptest::{collection, prelude::*};
@@ -55,6 +56,8 @@ enum Verb {
     PutPoolIn,
     Single,
     Dual,
+    Mesh,
+    Stars,
     MoveCenter,
     MovePoolCenter,
     Bonds,
@@ -76,6 +79,8 @@ fn step() -> impl Strategy<Value = Step> {
         2 => Just(Verb::PutPoolIn),
         1 => Just(Verb::Single),
         2 => Just(Verb::Dual),
+        3 => Just(Verb::Mesh),
+        3 => Just(Verb::Stars),
         5 => Just(Verb::MoveCenter),
         4 => Just(Verb::MovePoolCenter),
         1 => Just(Verb::Bonds),
@@ -230,7 +235,23 @@ fn choose(world: &mut World, dice: &[u8]) {
                 is_announced: roll().is_multiple_of(2),
                 is_drained: roll().is_multiple_of(2),
             });
-        changes.insert(network.id, TopologyPlan { vni: topology.vni, stars, pool_center, next_pool });
+        let wiring = [Wiring::Probing, Wiring::Mesh, Wiring::Stars]
+            .get(roll() % 12)
+            .copied()
+            .unwrap_or(topology.wiring);
+        let plan = TopologyPlan {
+            wiring,
+            temporary_vni: topology.temporary_vni,
+            ..TopologyPlan::empty(topology.vni)
+        };
+        // Without a new key, hosts of both shapes exchange frames.
+        world.allows_duplicates |= (wiring == Wiring::Mesh) != topology.is_mesh();
+        let plan = if wiring == Wiring::Mesh {
+            plan
+        } else {
+            TopologyPlan { stars, pool_center, next_pool, ..plan }
+        };
+        changes.insert(network.id, plan);
     }
     let (epoch, based_on) = (state.epoch(), state.revision());
     world.commit(Operation::AdoptTopology { epoch, based_on, changes });
@@ -277,6 +298,8 @@ impl Verb {
             Self::PutPoolIn => format!("update {} set={}", network?, pool?),
             Self::Single => format!("update {} resilience=single", network?),
             Self::Dual => format!("update {} resilience=dual", network?),
+            Self::Mesh => format!("update {} shape=mesh", network?),
+            Self::Stars => format!("update {} shape=stars", network?),
             Self::MoveCenter => format!("move {} {}", network?, host?),
             Self::MovePoolCenter => format!("move-pool {} {}", network?, pool?),
             Self::Bonds => {
@@ -288,6 +311,28 @@ impl Verb {
 }
 
 proptest! {
+    /// Each round starts where hosts are about to change their shape, which random steps seldom reach.
+    #[test]
+    fn no_order_of_events_in_conversions_creates_a_loop_or_a_duplicate(
+        pools in pools(),
+        is_dual in prop::bool::weighted(0.7),
+        rounds in collection::vec((any::<bool>(), collection::vec(step(), 0..40)), 1..4),
+    ) {
+        let mut world = world(&pools, if is_dual { Resilience::Dual } else { Resilience::Single });
+        world.settle();
+        for ((is_repaired, steps), shape) in rounds.iter().zip(["mesh", "stars", "mesh"]) {
+            world.operate(&format!("update n0 shape={shape}"));
+            world.settle_until(|state| state.topologies().values().any(|it| it.is_mesh() == (shape == "mesh")));
+            for step in steps {
+                step.happen(&mut world);
+            }
+            if *is_repaired {
+                heal(&mut world);
+            }
+        }
+        heal(&mut world);
+    }
+
     #[test]
     fn no_order_of_events_creates_a_loop_and_answering_hosts_converge(
         pools in pools(),

@@ -218,6 +218,7 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::NetworkCreated { .. }
             | EventKind::NetworkUpdated { .. }
             | EventKind::NetworkExtended { .. }
+            | EventKind::NetworkConverted { .. }
             | EventKind::NetworkDeleted { .. } => {}
         }
     }

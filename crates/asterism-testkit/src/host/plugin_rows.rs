@@ -39,6 +39,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
             name: seen.name,
             network: Some(claim.network),
             is_protected: Some(claim.is_protected),
+            is_blocked: false,
             mode: Some(BondMode::Backup),
             active: None,
             interfaces: Shared::from_iter([(

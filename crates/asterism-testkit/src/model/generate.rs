@@ -13,8 +13,8 @@ use asterism_model::{
     HostInventory, HostRef, HostSpec, Invitation, MemberChange, MemberRole, Mode, Name, NetworkId,
     NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation, OvsdbEndpoint, PoolAttachmentSpec,
     PoolId, PoolInventory, PoolReport, PrivateNetwork, RequestId, Resilience, SealedSecret, SessionId,
-    SettingsChange, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, TransportName, Uplinks,
-    Vni, XapiUuid, encode_state,
+    SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, TransportName,
+    Uplinks, Vni, XapiUuid, encode_state,
 };
 use networks::{network_change, network_spec, vni};
 use proptest::{collection, option, prelude::*, sample};
@@ -169,7 +169,7 @@ impl PlanDraft {
                 is_announced: self.is_drained,
                 is_drained: self.is_drained,
             });
-        Some((network.id, TopologyPlan { vni, stars, pool_center, next_pool }))
+        Some((network.id, TopologyPlan { stars, pool_center, next_pool, ..TopologyPlan::empty(vni) }))
     }
 
     fn star(&self, members: &[HostId], center: usize) -> Option<StarPlan> {
@@ -192,7 +192,7 @@ impl PlanDraft {
             Some((PoolId(id(pool)), StarPlan { standby, ..StarPlan::around(center, self.cause) }))
         });
         let pool_center = (self.pool_center < 4).then(|| (PoolId(id(self.pool_center)), self.cause));
-        let plan = TopologyPlan { vni: self.vni, stars: stars.collect(), pool_center, next_pool: None };
+        let plan = TopologyPlan { stars: stars.collect(), pool_center, ..TopologyPlan::empty(self.vni) };
         (NetworkId(id(self.network)), plan)
     }
 }
@@ -452,6 +452,7 @@ fn plain_network(network: &str, pools: &[&str]) -> NetworkSpec {
         || PoolAttachmentSpec { transport: transport_named(TRANSPORTS[0]), preferred_host: None };
     NetworkSpec {
         name: name(network),
+        shape: Shape::Stars,
         encapsulation: Encapsulation::Vxlan,
         mtu: None,
         vni: None,

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use asterism_model::{
     Authentication, Choice, ClusterSettings, Detection, Drain, DrainExtent, Effect, Guard, Host,
-    NetworkState, PrivateNetwork, Reply, Shape, Topology, Uplinks, XapiTrust,
+    NetworkState, PrivateNetwork, Reply, Shape, Topology, Uplinks, Wiring, XapiTrust,
 };
 
 pub fn reply(reply: &Reply) -> String {
@@ -131,7 +131,7 @@ fn networks(state: &NetworkState, out: &mut String) {
                 format!(" {star}{pool}:{}{host}{adopted}", attachment.transport)
             })
             .collect();
-        let shape = if network.shape == Shape::OneStar { " one star" } else { "" };
+        let shape = if network.shape == Shape::Stars { String::new() } else { format!(" {}", network.shape) };
         let origin = network.adoption.map(|adoption| {
             let end = if adoption.is_releasing { " releasing" } else { "" };
             format!(" adopted {}{end}", adoption.plugin.0)
@@ -147,7 +147,9 @@ fn networks(state: &NetworkState, out: &mut String) {
 }
 
 fn topologies(state: &NetworkState, out: &mut String) {
-    for (id, Topology { vni, stars, pool_center, next_pool, revision }) in state.topologies() {
+    for (id, Topology { vni, stars, pool_center, next_pool, wiring, temporary_vni, revision }) in
+        state.topologies()
+    {
         let stars: String = stars
             .iter()
             .map(|(pool, star)| {
@@ -161,7 +163,13 @@ fn topologies(state: &NetworkState, out: &mut String) {
         let next =
             next_pool.map(|next| format!(" next {}{}", next.pool, if next.is_drained { "~" } else { "" }));
         let (center, next) = (center.unwrap_or_default(), next.unwrap_or_default());
-        line(out, format_args!("topology {id} vni {vni}{stars}{center}{next} r{revision}"));
+        let wiring =
+            if *wiring == Wiring::Stars { String::new() } else { format!(" {wiring:?}").to_lowercase() };
+        let temporary = temporary_vni.map(|vni| format!(" temporary {vni}")).unwrap_or_default();
+        line(
+            out,
+            format_args!("topology {id} vni {vni}{temporary}{wiring}{stars}{center}{next} r{revision}"),
+        );
     }
 }
 

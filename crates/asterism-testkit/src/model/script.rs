@@ -5,16 +5,17 @@
 //! init lab | session | claim c1 | pool p1 | remove-pool p1 [force]
 //! host p1/a 10.0.0.1 | host p1/a lan=10.0.0.1/9000 san=10.1.0.1 ovsdb=ssl:10.0.0.1 datapath=netdev
 //! change-host p1/a lan=10.0.0.9 san=-/9000 remove=wan ovsdb=tcp:10.0.0.9 (`-` leaves the address, and what has no `/` the MTU)
-//! guard h1 present|absent [certificate=a] [epoch=1] | keys HEX [first]
+//! guard h1 present|absent [certificate=a] [epoch=1] | keys HEX [first] | protected-ports h1 missing|present
 //! enable p1/a | disable p1/a | remove p1/a [force] | forget h1 [epoch=1] | uplinks h1 one|several [epoch=1]
 //! network n p1 p2:san:host encap=gre mtu=1400 vni=7 prefer=p2 resilience=dual detection=fast encrypted=yes by=certificates
-//! update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2 prefer=- mtu=1400 detection=normal
+//! update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2 prefer=- mtu=1400 detection=normal shape=mesh
 //! invite c4 10.0.0.4:7400 [learner] [replaces=c1] | join c4 | retire c4 | drain-node c1 | undrain-node c1
 //! renew c3 10.0.0.3:7400 | readmit c3 DIRECTORY
 //! batch JSON (its stored form)
 //! restore [c1 c2 ...] (of the state itself) | recover c1 c2 ...
 //! delete n | move n p1/a | move-pool n p1 | settings bfd=4000 mode=read-only | level 2 | reseal KEY [KEY:HEX>KEY:HEX ...]
 //! adopt [epoch=1] [based=5] n1:vni=7:p1=h1:p2=h4+h5~h5>h6:center=p1:next=p2~:cause=dead
+//! adopt n1:vni=7:wiring=mesh:temporary=9
 //! ```
 //! In a plan, `+` is before the standby, `~` before who is drained (of its standby alone with `/standby`),
 //! `>` before the next center; `~` after the next pool says that the root is drained.
@@ -34,8 +35,8 @@ use asterism_model::{
     Encapsulation, Guard, HostChange, HostId, HostSpec, Invitation, MemberChange, MemberRole, Mode, Name,
     NetworkChange, NetworkId, NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation,
     OvsdbEndpoint, PoolAttachmentSpec, PoolId, RequestId, ResealedSecret, Resilience, SealedSecret,
-    SessionId, SettingsChange, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, TransportName,
-    Uplinks, Vni,
+    SessionId, SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange,
+    TransportName, Uplinks, Vni, Wiring,
 };
 
 use super::{adopted_network, xapi};
@@ -108,6 +109,11 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
             host: HostId(parse_id(first(), 'h')),
             epoch: option(words, "epoch").map_or(state.epoch(), parse_as),
             uplinks: if words.contains(&"one") { Uplinks::One } else { Uplinks::Several },
+        },
+        "protected-ports" => Operation::RecordProtectedPorts {
+            host: HostId(parse_id(first(), 'h')),
+            epoch: option(words, "epoch").map_or(state.epoch(), parse_as),
+            are_missing: words.contains(&"missing"),
         },
         "guard" => Operation::RecordGuard {
             host: HostId(parse_id(first(), 'h')),
@@ -276,6 +282,7 @@ fn parse_network(name: &str, words: &[&str]) -> NetworkSpec {
         vni: option(words, "vni").map(parse_vni),
         resilience: option(words, "resilience").map_or(Resilience::Single, parse_resilience),
         detection: option(words, "detection").map_or(Detection::Normal, parse_detection),
+        shape: option(words, "shape").map_or(Shape::Stars, parse_shape),
         pools: pools.collect(),
         preferred_pool: option(words, "prefer").map(parse_as),
         is_encrypted: option(words, "encrypted") == Some("yes"),
@@ -296,6 +303,7 @@ fn parse_change(words: &[&str]) -> NetworkChange {
         mtu: option(words, "mtu").map(parse_as),
         resilience: option(words, "resilience").map(parse_resilience),
         detection: option(words, "detection").map(parse_detection),
+        shape: option(words, "shape").map(parse_shape),
         is_encrypted: option(words, "encrypted").map(|word| word == "yes"),
         authentication: option(words, "by").map(parse_authentication),
         set_pools: all_options(words, "set").map(parse_attachment).collect(),
@@ -343,6 +351,9 @@ fn parse_plan(word: &str) -> (NetworkId, TopologyPlan) {
             is_announced: pool.ends_with("~~"),
             is_drained: pool.ends_with('~'),
         }),
+        wiring: option(&parts, "wiring")
+            .map_or(Wiring::Stars, |text| serde_json::from_value(text.into()).unwrap()),
+        temporary_vni: option(&parts, "temporary").map(parse_vni),
     };
     (NetworkId(parse_id(parts[0], 'n')), plan)
 }
@@ -381,6 +392,10 @@ fn parse_resilience(text: &str) -> Resilience {
         .into_iter()
         .find(|resilience| resilience.as_str() == text)
         .unwrap_or_else(|| panic!("there is no resilience `{text}`"))
+}
+
+fn parse_shape(text: &str) -> Shape {
+    serde_json::from_value(text.into()).unwrap_or_else(|_| panic!("there is no shape `{text}`"))
 }
 
 fn parse_detection(text: &str) -> Detection {

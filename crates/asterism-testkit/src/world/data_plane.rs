@@ -1,6 +1,7 @@
 //! What the switches of a world do by themselves: BFD, bonds, and whether a path carries frames.
 
 use super::*;
+use crate::broadcast::End;
 
 impl World {
     pub(super) fn with_bfd(&self, host: HostId, rows: &ObservedHost) -> ObservedHost {
@@ -55,7 +56,11 @@ impl World {
         let is_cut = self.cut_links.contains(&[one.min(other), one.max(other)]);
         let find_one_another = || {
             let ends = |host: HostId, peer: HostId| self.hosts.get(&host)?.addresses(network, peer);
+            let key = |host: HostId, peer: HostId| {
+                self.hosts.get(&host)?.tunnel(network, peer)?.1.options.get("key")
+            };
             ends(one, other) == ends(other, one).map(|(near, far)| (far, near))
+                && key(one, other) == key(other, one)
         };
         carries(one) && carries(other) && !is_cut && self.is_linked(network, one, other) && find_one_another()
     }
@@ -68,6 +73,22 @@ impl World {
             })
         };
         self.is_up(network, one, other) && uses(one, other) && uses(other, one)
+    }
+
+    /// The links that carry broadcasts: up, not blocked, and active in their bonds.
+    pub fn links_in_use(&self, network: NetworkId) -> Vec<[End<HostId>; 2]> {
+        let end = |host: HostId, peer: HostId| {
+            let (port, _) = self.hosts.get(&host)?.tunnel(network, peer)?;
+            let is_active = port.interfaces.len() == 1 || self.active.get(&(host, network)) == Some(&peer);
+            (is_active && !port.is_blocked)
+                .then_some(End { host, is_protected: port.is_protected == Some(true) })
+        };
+        let pairs =
+            self.hosts.iter().flat_map(|(host, it)| it.peers(network).into_iter().map(|peer| (*host, peer)));
+        let links = pairs
+            .filter(|(one, other)| one < other)
+            .filter_map(|(one, other)| Some([end(one, other)?, end(other, one)?]));
+        links.filter(|[one, other]| self.is_up(network, one.host, other.host)).collect()
     }
 
     /// Whether both ends have their port. This suffices for the loop check: addresses that don't match yet

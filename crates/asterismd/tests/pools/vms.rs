@@ -25,6 +25,7 @@ fn attachment(pool: &str) -> (Name, PoolAttachmentSpec) {
 
 fn create(network: &str, pool: &str) -> Operation {
     Operation::CreateNetwork(NetworkSpec {
+        shape: Default::default(),
         name: name(network),
         encapsulation: Encapsulation::Vxlan,
         mtu: None,

@@ -6,17 +6,12 @@
 //! really down, nothing has arrived over it since BFD last received a packet, and everything is counted long
 //! before the bond changes.
 
-use std::{cell::LazyCell, time::Duration};
+use std::cell::LazyCell;
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
-use super::{Lanes, NOTICE, has_tunnel, schedule};
+use super::{COUNTED, Lanes, NOTICE, has_tunnel, schedule};
 use crate::{Tick, target::Targets};
-
-/// Longer than switches need to count the packets from before the change (8 to 84 ms, measured on a busy
-/// machine). Addresses that are cleared earlier are learned again. Pairs of silent VMs are disconnected
-/// during this time.
-const COUNTED: Duration = Duration::from_millis(150);
 
 /// The tunnel that a bond uses.
 #[derive(Debug, Clone, Copy)]

@@ -1,7 +1,8 @@
 //! Generators of networks, and of changes of them.
 
 use asterism_model::{
-    Authentication, Detection, Encapsulation, NetworkChange, NetworkSpec, PoolAttachmentSpec, Resilience, Vni,
+    Authentication, Detection, Encapsulation, NetworkChange, NetworkSpec, PoolAttachmentSpec, Resilience,
+    Shape, Vni,
 };
 use proptest::{collection, option, prelude::*, sample};
 
@@ -16,13 +17,13 @@ pub fn network_spec() -> impl Strategy<Value = NetworkSpec> {
         sample::select(Encapsulation::ALL.to_vec()),
         option::weighted(0.3, mtu()),
         option::weighted(0.3, vni()),
-        resilience(),
+        (resilience(), shape()),
         pools,
         (option::weighted(0.3, 0..3_usize), option::weighted(0.03, pool_name())),
         (prop::bool::weighted(0.2), authentication()),
     )
         .prop_map(
-            |(name, encapsulation, mtu, vni, resilience, pools, (preferred, stray), encryption)| {
+            |(name, encapsulation, mtu, vni, (resilience, shape), pools, (preferred, stray), encryption)| {
                 let preferred = preferred.and_then(|place| pick(pools.keys().cloned(), place));
                 NetworkSpec {
                     name,
@@ -31,6 +32,7 @@ pub fn network_spec() -> impl Strategy<Value = NetworkSpec> {
                     vni,
                     resilience,
                     detection: Detection::default(),
+                    shape,
                     pools,
                     preferred_pool: stray.or(preferred),
                     is_encrypted: encryption.0,
@@ -44,27 +46,30 @@ pub fn network_change() -> impl Strategy<Value = NetworkChange> {
     let few = 0..2_usize;
     (
         option::weighted(0.2, mtu()),
-        option::weighted(0.2, resilience()),
+        (option::weighted(0.2, resilience()), option::weighted(0.2, shape())),
         collection::btree_map(pool_name(), attachment(), few.clone()),
         collection::vec(pool_name(), few.clone()),
         collection::btree_map(pool_name(), option::of(host_name()), few),
         option::weighted(0.3, option::of(pool_name())),
         (option::weighted(0.1, any::<bool>()), option::weighted(0.1, authentication())),
     )
-        .prop_map(|(mtu, resilience, set_pools, remove_pools, prefer_hosts, prefer_pool, encryption)| {
-            let detection = resilience.map(|_| Detection::Fast);
-            NetworkChange {
-                mtu,
-                resilience,
-                detection,
-                is_encrypted: encryption.0,
-                authentication: encryption.1,
-                set_pools,
-                remove_pools,
-                prefer_hosts,
-                prefer_pool,
-            }
-        })
+        .prop_map(
+            |(mtu, (resilience, shape), set_pools, remove_pools, prefer_hosts, prefer_pool, encryption)| {
+                let detection = resilience.map(|_| Detection::Fast);
+                NetworkChange {
+                    mtu,
+                    resilience,
+                    detection,
+                    shape,
+                    is_encrypted: encryption.0,
+                    authentication: encryption.1,
+                    set_pools,
+                    remove_pools,
+                    prefer_hosts,
+                    prefer_pool,
+                }
+            },
+        )
 }
 
 fn authentication() -> impl Strategy<Value = Authentication> {
@@ -86,6 +91,10 @@ fn mtu() -> impl Strategy<Value = u16> {
 pub fn vni() -> impl Strategy<Value = Vni> {
     let few = (1..6_u32).prop_map(|number| Vni::new(number).unwrap());
     prop_oneof![8 => few, 1 => Just(Vni::MIN), 1 => Just(Vni::MAX)]
+}
+
+fn shape() -> impl Strategy<Value = Shape> {
+    prop_oneof![4 => Just(Shape::Stars), 1 => Just(Shape::Mesh)]
 }
 
 fn resilience() -> impl Strategy<Value = Resilience> {

@@ -1,0 +1,33 @@
+//! The parts of a comparison that concern only meshes.
+
+use asterism_model::{HostTarget, ObservedBridge, ObservedPort, PortRole, TargetPort};
+
+use super::{Conflict, Differ};
+
+impl Differ<'_> {
+    /// Removes the direct tunnels from the target of a host without protected ports, where they would form
+    /// loops.
+    pub(super) fn leave_out_meshes(&mut self, target: &mut HostTarget) {
+        for bridge in target.bridges.values_mut() {
+            if bridge.ports.values().any(|port| port.role == PortRole::Direct) {
+                let (network, name) = (bridge.network, bridge.name.clone());
+                self.result.conflicts.insert(Conflict::NoProtectedPorts { network, name });
+            }
+            bridge.ports.retain(|_, port| !matches!(port.role, PortRole::Direct | PortRole::Probe));
+        }
+    }
+
+    /// Whether a port of a mesh may still be the uplink of a star: it is the only protected one, and others are
+    /// being added. This happens without a conversion when an old database or snapshot is restored.
+    pub(super) fn may_be_uplink(
+        &self,
+        port: &ObservedPort,
+        bridge: &ObservedBridge,
+        missing: &[&TargetPort],
+    ) -> bool {
+        let is_protected = |port: &ObservedPort| port.is_protected == Some(true);
+        missing.iter().any(|port| !self.observed.foreign_names.contains(&port.name))
+            && is_protected(port)
+            && bridge.ports.values().filter(|port| is_protected(port)).nth(1).is_none()
+    }
+}

@@ -1,13 +1,13 @@
 # Each target is one line of cargo or of a script. `make` alone lists them.
 
 # Where build output goes: CARGO_TARGET_DIR if that is set, else ASTERISM_BUILD_CACHE, else target/. A directory outside
-# of the clone keeps the compiled dependencies for the next clone. Two that are worked in side by side need one each: cargo
-# goes by the sources' times, and would take one's programs for the other's.
+# of the clone keeps the compiled dependencies for the next clone. Clones that are used at the same time need one each:
+# cargo compares modification times, and would mix up their programs.
 ifdef ASTERISM_BUILD_CACHE
 export CARGO_TARGET_DIR ?= $(ASTERISM_BUILD_CACHE)
 endif
 
-# What makes an emulated machine of Debian's packages.
+# Tools that build an emulated machine from Debian packages.
 EMULATION := mmdebstrap genext2fs
 # What the laboratory's tests of libvirt and of the router guide run.
 VM_TOOLS := libvirt-daemon libvirt-clients qemu-system-x86 ipxe-qemu dnsmasq-base keepalived busybox
@@ -31,29 +31,29 @@ setup: ## install or name what is missing, and compile RocksDB once
 build: setup ## build the programs, optimised
 	cargo build --release --workspace --bins
 
-deb: ## Debian packages of the daemon and of the CLI, in target/deb
+deb: ## build Debian packages of the daemon and the CLI, in target/deb
 	@scripts/setup.sh dpkg-dev
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
 	scripts/deb.sh --binaries $(PACKAGED)
 
-rpm: ## RPM packages with the same files, in target/rpm
+rpm: ## build RPM packages with the same files, in target/rpm
 	@scripts/setup.sh rpm
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
 	scripts/rpm.sh --binaries $(PACKAGED)
 
-demo: setup ## three controllers, nine hosts, and what they survive, in the laboratory
+demo: setup ## run three controllers and nine hosts in the laboratory, and inject failures
 	cargo build --bin asterismd --bin asterctl --bin asterism-lab
 	$(or $(CARGO_TARGET_DIR),target)/debug/asterism-lab demo
 
-check: ## lint, and the tests that need no laboratory
+check: ## run lint and the tests that need no laboratory
 	@scripts/setup.sh dpkg-dev rpm
 	scripts/test.sh --quick
 
-test: ## all that CI runs: lint, then every test there is
+test: ## run lint and all tests, as CI does
 	@scripts/setup.sh $(EMULATION) $(VM_TOOLS) $(BROWSER_PACKAGES) dpkg-dev rpm
 	scripts/test.sh
 
-upgrade-test: setup ## roll from an older version to this one and back, under probing: make upgrade-test FROM=COMMIT
+upgrade-test: setup ## test a rolling upgrade and rollback while VMs send traffic: make upgrade-test FROM=COMMIT
 	scripts/upgrade-test.sh $(FROM)
 
 install-test: deb ## as root: install, upgrade and purge the packages on new Debian 12 and 13 systems; BUILD=1 also builds there
@@ -63,13 +63,13 @@ install-test: deb ## as root: install, upgrade and purge the packages on new Deb
 audit: ## compare Cargo.lock with RustSec's advisories; ADVISORY_DB=DIR names a clone of them
 	scripts/audit.sh $(ADVISORY_DB)
 
-lint: setup ## formatting, clippy, documentation, licences and the last audit, without a single warning
+lint: setup ## check formatting, clippy, documentation, licences and the last audit
 	scripts/lint.sh
 
 fmt: ## format all code
 	cargo fmt --all
 
-e2e-kernel: build ## plain and encrypted networks in an emulated machine with a kernel of its own: make e2e-kernel IKE=libreswan TIMES=10
+e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
 	@scripts/setup.sh $(EMULATION)
 	e2e-kernel/run.sh plain
 	e2e-kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
@@ -77,19 +77,19 @@ e2e-kernel: build ## plain and encrypted networks in an emulated machine with a 
 bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale web" selects
 	scripts/bench.sh $(ONLY)
 
-cost: setup ## three asterismd beside three etcd: writes, reads, failover, memory (two minutes)
+cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)
 	scripts/bench.sh cost
 
-chaos: build ## whole clusters in virtual time, then real ones in the laboratory: eight minutes of seeds that nobody has tried
+chaos: build ## inject faults into simulated and real clusters, with new seeds (eight minutes)
 	cargo run --release --bin asterism-chaos -- sim --fresh 300
 	cargo run --release --bin asterism-chaos -- run --for 180
 
-chaos-long: build ## real controllers and hosts under all faults, for two hours or SECONDS=N
+chaos-long: build ## inject all faults into real controllers and hosts, for two hours or SECONDS=N
 	cargo run --release --bin asterism-chaos -- run --for $(or $(SECONDS),7200)
 
-chaos-self-test: build ## break the chaos harness's own fakes and what is around real processes, and see that its oracles notice
+chaos-self-test: build ## check that the chaos tests detect deliberate bugs
 	cargo run --release --bin asterism-chaos -- self-test
 	cargo run --release --bin asterism-chaos -- self-test --processes
 
-fuzz: setup ## feed garbage to all that reads bytes of strangers, a minute each (needs cargo-fuzz)
+fuzz: setup ## fuzz the parsers of untrusted input, a minute each (needs cargo-fuzz)
 	scripts/fuzz.sh 60

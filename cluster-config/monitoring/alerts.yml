@@ -5,7 +5,7 @@
 #       static_configs: [{ targets: ["10.0.0.1:9464", "10.0.0.2:9464", "10.0.0.3:9464"] }]
 #   rule_files: [alerts.yml]
 #
-# Each annotation names the chapter of docs/OPERATIONS.md, or the command, that tells what to do.
+# Each `action` names a section of docs/OPERATIONS.md, a command, or the remedy.
 groups:
   - name: asterism-cluster
     rules:
@@ -15,34 +15,34 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Replica {{ $labels.instance }} does not answer"
-          action: "One more failure of three costs the quorum: `asterctl cluster status`, then start it again"
+          action: "Run `asterctl cluster status` and restart the replica; a cluster of three tolerates no second failure"
       - alert: AsterismNoLeader
         expr: sum(asterism_leader_active) < 1
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "No replica leads: nothing can be changed, nothing is mended on hosts; networks go on"
+          summary: "No replica leads: changes and repairs are impossible; networks keep working"
           action: "OPERATIONS: `no quorum`, or no leader"
       - alert: AsterismQuorumCritical
         expr: count(asterism_raft_leader > 0) <= floor(max(asterism_raft_voters) / 2) + 1 and max(asterism_raft_voters) > 2
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The next replica that fails costs the quorum"
+          summary: "The quorum is lost if one more replica fails"
           action: "`asterctl check quorum-critical`"
       - alert: AsterismLeaderChanges
         expr: sum(increase(asterism_leaderships_total[15m])) > 3
         labels: { severity: warning }
         annotations:
-          summary: "Leadership changed more than three times in a quarter of an hour"
-          action: "Look how long syncs take, and at the network between replicas"
+          summary: "Leadership changed more than three times in 15 minutes"
+          action: "Check the disk sync times and the network between replicas"
       - alert: AsterismReplicaBehind
         expr: max by (node) (asterism_raft_member_lag_entries) > 1000
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "Node {{ $labels.node }} is more than 1000 entries behind"
-          action: "`asterctl cluster status`; its disk, its network"
+          action: "Run `asterctl cluster status`; check the node's disk and network"
       - alert: AsterismReplicasDiverged
         expr: max(asterism_replicas_diverged) > 0
         labels: { severity: critical }
@@ -53,7 +53,7 @@ groups:
         expr: max(asterism_lost_changes_hosts) > 0
         labels: { severity: critical }
         annotations:
-          summary: "Acknowledged changes are lost, {{ $value }} hosts have them, and nothing is changed until an operator decides"
+          summary: "The cluster lost acknowledged changes that {{ $value }} hosts still have; changes are blocked until an operator decides"
           action: "`asterctl doctor`; OPERATIONS: Acknowledged changes were lost"
       - alert: AsterismSlowDisk
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(asterism_raft_sync_seconds_bucket[5m]))) > 0.1
@@ -73,21 +73,21 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} does not keep the snapshots that its configuration asks for"
+          summary: "{{ $labels.instance }} has not written its scheduled backup"
           action: "`asterctl check backups`"
       - alert: AsterismCertificateEnds
         expr: asterism_certificate_end_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.key }} of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.key }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           action: "`asterctl check certs`"
       - alert: AsterismMemory
         expr: process_resident_memory_bytes{job="asterism"} > 1e9
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B"
-          action: "`asterctl support-bundle`, and tell us"
+          summary: "{{ $labels.instance }} uses {{ $value | humanize1024 }}B of memory"
+          action: "Run `asterctl support-bundle FILE` and attach the file to a bug report"
   - name: asterism-hosts
     rules:
       - alert: AsterismHostUnreachable
@@ -116,21 +116,21 @@ groups:
         labels: { severity: info }
         annotations:
           summary: "{{ $labels.host }} refused a write of a deposed leader"
-          action: "Nothing: this is what fences are for. Often: look why leaders are paused"
+          action: "None: the fence worked. If this happens often, find out why leaders are paused"
       - alert: AsterismTunnelsDown
         expr: asterism_host_tunnels - asterism_host_tunnels_up > 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.host }} has {{ $value }} tunnels without BFD"
+          summary: "{{ $labels.host }} has {{ $value }} tunnels whose BFD is down"
           action: "`asterctl verify`"
       - alert: AsterismPoolUnreachable
         expr: asterism_pool_session_up == 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The XAPI of pool {{ $labels.pool }} does not answer; its networks go on"
-          action: "OPERATIONS: A XCP-ng pool does not answer, or is refused"
+          summary: "The XAPI of pool {{ $labels.pool }} does not answer; its networks keep working"
+          action: "OPERATIONS: An XCP-ng pool does not answer, or is refused"
   - name: asterism-networks
     rules:
       - alert: AsterismNoCenter
@@ -145,7 +145,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "A pool of a dual network has no standby: the next death costs seconds"
+          summary: "A pool of a dual network has no standby: a failure of its center interrupts traffic for seconds"
           action: "`asterctl plan`"
       - alert: AsterismNetworkDegraded
         expr: asterism_network_links - asterism_network_links_up > 0

@@ -79,7 +79,7 @@ impl History {
             let is_behind = later.index < latest.index || (later.is_write && later.index == latest.index);
             if is_behind {
                 return Err(format!(
-                    "{later:?} came after {latest:?} was answered, and is before it in the log"
+                    "{later:?} was sent after {latest:?} was answered, but precedes it in the log"
                 ));
             }
         }

@@ -46,7 +46,7 @@ impl Names {
             return Err(format!("acknowledged and lost: {lost:?}"));
         }
         let risen: Vec<&String> = self.absent.intersection(there).collect();
-        if risen.is_empty() { Ok(()) } else { Err(format!("refused for good and there: {risen:?}")) }
+        if risen.is_empty() { Ok(()) } else { Err(format!("refused but present: {risen:?}")) }
     }
 }
 

@@ -89,7 +89,7 @@ impl Register {
 
 fn describe_overlap(one: Zone, other: Zone) -> String {
     format!(
-        "{} was there until {} at least, and {} in between, at {} to {}",
+        "{} was the value until at least {}, but {} was seen in between, from {} to {}",
         one.value, one.last_begin, other.value, other.first_end, other.last_begin
     )
 }
@@ -157,6 +157,9 @@ mod tests {
         register.wrote(8, 10, Some(20));
         register.read(7, 30, 40);
         let problem = register.judge().unwrap_err();
-        assert!(problem.starts_with("7 was there until 30 at least, and 8 in between"), "{problem}");
+        assert!(
+            problem.starts_with("7 was the value until at least 30, but 8 was seen in between"),
+            "{problem}"
+        );
     }
 }

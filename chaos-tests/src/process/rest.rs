@@ -39,7 +39,7 @@ pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
     world.record.judge("heals", whole.map_err(|error| error.chain()));
     let calm = probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true);
     world.record.judge("all pairs", calm.map(drop).map_err(|error| error.chain()));
-    let quiet = wait::until_every("nobody writes", TIMEOUT, POLL_INTERVAL, || is_quiet(world));
+    let quiet = wait::until_every("no more writes occur", TIMEOUT, POLL_INTERVAL, || is_quiet(world));
     world.record.judge("rests", quiet.map_err(|error| error.chain()));
     let targets = has_targets(world);
     world.record.judge("targets", targets);
@@ -66,7 +66,7 @@ fn replace_lost(world: &mut World) -> Result<(), String> {
             continue;
         }
         if world.spares.is_empty() {
-            return Err(format!("c{node} has lost its data, and there is none to replace it"));
+            return Err(format!("c{node} has lost its data, and no spare controller is left"));
         }
         let new = world.spares.remove(0);
         world.start(new).map_err(|error| error.chain())?;
@@ -89,13 +89,13 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
         .ask(world.record.leader(), request, ANSWER)
         .map_err(|failure| failure.to_string())?;
     if let Some(invited) = status.invited.first() {
-        return Err(format!("c{} is to become a member: {}", invited.node, invited.waiting_for));
+        return Err(format!("c{} is not a member yet: {}", invited.node, invited.waiting_for));
     }
     // The voter list resolves replacements whose outcome was unknown.
     let voters = status.replicas.iter().filter(|it| it.is_voter).filter_map(|it| u8::try_from(it.node).ok());
     world.set_members(voters.collect());
     if world.members().len() != usize::from(world.options.nodes) {
-        return Err(format!("{:?} vote, and {} should", world.members(), world.options.nodes));
+        return Err(format!("the voters are {:?}; expected {}", world.members(), world.options.nodes));
     }
     let mut states = BTreeSet::new();
     let mut leaders = 0;

@@ -138,9 +138,9 @@ fn cut(rng: &mut Rng, replicas: u64) -> FaultKind {
         all.filter(|(from, to)| from != to && is_cut(*from, *to)).collect()
     };
     let (ways, shape) = match rng.below(5) {
-        0 => (pairs(&|from, to| from == one || to == one), "one alone"),
-        1 => (pairs(&|from, _| from == one), "one is not heard"),
-        2 => (pairs(&|_, to| to == one), "one does not hear"),
+        0 => (pairs(&|from, to| from == one || to == one), "one is isolated"),
+        1 => (pairs(&|from, _| from == one), "one can't send"),
+        2 => (pairs(&|_, to| to == one), "one can't receive"),
         3 => {
             let side: BTreeSet<u64> = all.iter().copied().filter(|_| rng.chance(50)).collect();
             (pairs(&|from, to| side.contains(&from) != side.contains(&to)), "two sides")

@@ -376,7 +376,7 @@ impl World<'_> {
 
     /// Repairs all links and disks, and boots all machines.
     async fn repair(&mut self) {
-        self.recorder.note(format_args!("all is mended"));
+        self.recorder.note(format_args!("all faults are repaired"));
         self.stop_copy().await;
         self.cluster.links.cut([]);
         self.cluster.links.set_quality(LinkQuality::HEALTHY);

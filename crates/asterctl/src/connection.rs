@@ -136,7 +136,8 @@ fn require_valid(path: &Path, certificate: &Certificate, now: i64) -> Result<()>
         )
     } else {
         format!(
-            "--cert: {file}, the certificate of `{name}`, is valid from {} on, and this machine's clock says {}: set the clock",
+            "--cert: {file}, the certificate of `{name}`, is not valid before {}, but this machine's time \
+             is {}: correct the clock",
             date(certificate.starts()),
             date(now)
         )

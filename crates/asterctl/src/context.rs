@@ -188,6 +188,6 @@ pub async fn interruptible<T>(
 pub fn only<T>(mut things: Vec<T>) -> Result<T> {
     match (things.pop(), things.is_empty()) {
         (Some(thing), true) => Ok(thing),
-        _ => Err(anyhow!("expected one item in the answer, found another number")),
+        _ => Err(anyhow!("expected exactly one item in the answer")),
     }
 }

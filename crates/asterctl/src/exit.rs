@@ -111,7 +111,7 @@ pub fn report(error: &anyhow::Error, as_json: bool) -> ExitCode {
 fn hint(error: &anyhow::Error) -> &'static str {
     match failure_in(error) {
         Some(failure) if failure.is(Reason::NoQuorum) => {
-            "\n`asterctl cluster status` shows who is missing; reads with --stale need no quorum"
+            "\n`asterctl cluster status` shows which replicas are missing; reads with --stale need no quorum"
         }
         Some(_) | None => "",
     }

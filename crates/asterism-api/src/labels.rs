@@ -95,7 +95,7 @@ pub fn choose<'a>(
             Err(ApiError::LabelsUnknown { pool: pool.to_owned(), bridges: listed(transports.iter()) })
         }
         [] => Err(ApiError::NotFound(format!(
-            "no network `{network}` of pool `{pool}` can carry tunnels; those that can: {}",
+            "no network `{network}` of pool `{pool}` can carry tunnels; usable networks: {}",
             listed(transports.iter())
         ))),
         several => {

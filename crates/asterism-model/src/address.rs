@@ -125,7 +125,7 @@ impl HostPort {
         match read.host {
             Machine::Ip(address) if address.is_unspecified() || address.is_multicast() => Err(AddressError {
                 text: read.text,
-                problem: "reaches nobody".to_owned(),
+                problem: "is a wildcard or multicast address".to_owned(),
                 expected: "HOST:PORT at which the other replicas reach this one".to_owned(),
             }),
             Machine::Ip(_) | Machine::Name(_) => Ok(read),
@@ -273,7 +273,12 @@ mod tests {
     fn wildcard_addresses_are_not_reachable() {
         for text in ["0.0.0.0:7400", "[::]:7400", "[ff02::1]:7400"] {
             assert!(text.parse::<HostPort>().is_ok());
-            assert!(HostPort::reachable(text).unwrap_err().to_string().contains("reaches nobody"));
+            assert!(
+                HostPort::reachable(text)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("is a wildcard or multicast address")
+            );
         }
         assert!(HostPort::reachable("node1:7400").is_ok());
     }

@@ -44,7 +44,7 @@ impl Guard {
         match self {
             Self::Absent => "absent",
             Self::Present => "present",
-            Self::PartialCertificate => "present, with a part of a certificate",
+            Self::PartialCertificate => "present, with an incomplete certificate",
         }
     }
 }
@@ -114,24 +114,25 @@ impl fmt::Display for Authentication {
 #[serde(rename_all = "snake_case")]
 pub enum EncryptionObstacle {
     /// Its tunnels leave the switch without passing the kernel.
-    #[error("its bridges run in userspace, where no IPsec reaches; it needs the datapath `system`")]
+    #[error("its bridges run in userspace, which bypasses IPsec; it needs the datapath `system`")]
     Datapath,
     #[error(
-        "it does not say that its guard is in force; install IPsec and the guard there (`cluster-config/host/README.md`)"
+        "it reports no active IPsec guard; install IPsec and the guard (`cluster-config/host/README.md`)"
     )]
     Guard,
     #[error(
-        "it has a part of a certificate for IPsec, which rules keys out too; set all of `other_config:certificate`, `private_key` \
-         and `ca_cert` and `external_ids:system-id` in its root row, or none of the first three"
+        "its IPsec certificate settings are incomplete, which also disables keys; in table Open_vSwitch, set \
+         `other_config:certificate`, `private_key`, `ca_cert` and `external_ids:system-id`, or remove the first \
+         three"
     )]
     PartialCertificate,
     /// The network authenticates with certificates, and the host has none.
-    #[error("it has no certificate for IPsec; install one there (`cluster-config/host/README.md`)")]
+    #[error("it has no certificate for IPsec; install one (`cluster-config/host/README.md`)")]
     NoCertificate,
     /// The network authenticates with keys, and the host has a certificate.
     #[error(
-        "it has a certificate for IPsec, and takes no keys beside it; when all hosts of the network have one, `asterctl network \
-         update NETWORK --authentication certificates`"
+        "it has a certificate for IPsec, so it accepts no keys; when all hosts of the network have one, run \
+         `asterctl network update NETWORK --authentication certificates`"
     )]
     Certificate,
 }
@@ -203,7 +204,7 @@ impl FromStr for SecretId {
     /// Accepts only the form that `Display` writes.
     fn from_str(text: &str) -> Result<Self, String> {
         let id = u64::from_str_radix(text, 16).map(Self).ok().filter(|id| id.to_string() == text);
-        id.ok_or_else(|| format!("`{text}` is no secret's id: expected 16 hexadecimal digits"))
+        id.ok_or_else(|| format!("`{text}` is not a secret id: expected 16 hexadecimal digits"))
     }
 }
 

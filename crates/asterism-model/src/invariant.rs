@@ -56,7 +56,10 @@ impl NetworkState {
                 let Some(preferred) = attachment.preferred_host else { continue };
                 if !self.hosts.get(&preferred).is_some_and(|host| host.pool == *pool && host.is_participant())
                 {
-                    found.push(format!("network {} prefers {preferred}, no member of {pool}", network.id));
+                    found.push(format!(
+                        "network {} prefers {preferred}, which is not a host of {pool}",
+                        network.id
+                    ));
                 }
             }
             // What a pool lists of its hosts is a fact, fit or not.
@@ -75,7 +78,7 @@ impl NetworkState {
                 continue;
             };
             if network.requested_vni.is_some_and(|requested| requested != topology.vni) {
-                found.push(format!("network {id} has another VNI than asked for"));
+                found.push(format!("network {id} does not have the requested VNI"));
             }
             match &topology.pool_center {
                 Some(choice) if !topology.stars.contains_key(&choice.holder) => {
@@ -99,7 +102,7 @@ impl NetworkState {
             if let Some(next) = topology.next_pool {
                 let is_there = topology.pool_center.as_ref().is_some_and(|choice| choice.holder == next.pool);
                 if is_there || !topology.stars.contains_key(&next.pool) {
-                    found.push(format!("network {id} is to move to {}, where it is or can't be", next.pool));
+                    found.push(format!("network {id} has an invalid next pool-center, {}", next.pool));
                 }
             }
         }

@@ -36,7 +36,7 @@ impl fmt::Display for PoolReport {
             }
             Self::TrustsOther(other) => write!(
                 f,
-                "somebody replaced the cluster's CA by another SDN controller's, with fingerprint {other}"
+                "the cluster's CA was replaced by another SDN controller's, with fingerprint {other}"
             ),
             Self::RefusesAccount => f.write_str("it refuses the cluster's user name or password"),
             Self::AcceptsAccount => f.write_str("it accepts the cluster's user name and password again"),

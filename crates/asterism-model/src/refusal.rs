@@ -1,4 +1,7 @@
 //! Why the state refused a command. Each sentence names what is wrong and what would be valid.
+//!
+//! The audit trail stores these sentences, so they are replicated state. Changing one would make the states
+//! of replicas differ during an upgrade.
 
 use std::{fmt, net::IpAddr};
 
@@ -165,7 +168,7 @@ pub enum Refusal {
          expected vxlan or geneve"
     )]
     GreOverIpv6NotEncrypted { network: Name, host: HostRef },
-    #[error("host `{host}` can't be in network `{network}`, which is encrypted: {obstacle}")]
+    #[error("host `{host}` can't be in network `{network}`, which is encrypted: {}", stored_text(*.obstacle))]
     HostNotEncrypting { network: Name, host: HostRef, obstacle: EncryptionObstacle },
     #[error(
         "encapsulation: pool `{pool}` is behind a XAPI, which has no tunnels of {encapsulation}; expected vxlan or gre"
@@ -299,6 +302,31 @@ impl<T: fmt::Display> fmt::Display for Listing<T> {
 
 fn and_ipsec(is_encrypted: &bool) -> &'static str {
     if *is_encrypted { " and IPsec" } else { "" }
+}
+
+/// The wording that the audit trail stores. Unlike the obstacle's own text, it must not change.
+fn stored_text(obstacle: EncryptionObstacle) -> &'static str {
+    match obstacle {
+        EncryptionObstacle::Datapath => {
+            "its bridges run in userspace, where no IPsec reaches; it needs the datapath `system`"
+        }
+        EncryptionObstacle::Guard => {
+            "it does not say that its guard is in force; install IPsec and the guard there \
+             (`cluster-config/host/README.md`)"
+        }
+        EncryptionObstacle::PartialCertificate => {
+            "it has a part of a certificate for IPsec, which rules keys out too; set all of \
+             `other_config:certificate`, `private_key` and `ca_cert` and `external_ids:system-id` in its \
+             root row, or none of the first three"
+        }
+        EncryptionObstacle::NoCertificate => {
+            "it has no certificate for IPsec; install one there (`cluster-config/host/README.md`)"
+        }
+        EncryptionObstacle::Certificate => {
+            "it has a certificate for IPsec, and takes no keys beside it; when all hosts of the network have \
+             one, `asterctl network update NETWORK --authentication certificates`"
+        }
+    }
 }
 
 fn or_update(host: &HostRef, can_be_updated: bool) -> String {

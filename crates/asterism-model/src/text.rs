@@ -10,7 +10,7 @@ use std::borrow::Cow;
 pub enum TextError {
     #[error("line 1 is in UTF-16; save it as UTF-8")]
     Utf16,
-    #[error("line {line} is in another encoding than UTF-8; save it as UTF-8")]
+    #[error("line {line} is not in UTF-8; save it as UTF-8")]
     Encoding { line: usize },
 }
 

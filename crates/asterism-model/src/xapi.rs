@@ -135,7 +135,7 @@ pub struct CertificateFingerprint(pub [u8; 32]);
 /// An invalid fingerprint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{0}` is not a fingerprint: expected the 32 bytes of a SHA-256 in hexadecimal, with colons or without"
+    "`{0}` is not a fingerprint: expected the 32 bytes of a SHA-256 in hexadecimal, with or without colons"
 )]
 pub struct FingerprintError(String);
 

@@ -45,7 +45,7 @@ pub enum ChangeRefusal {
     Foreign { what: String },
     #[error("bridge {bridge} has port {port}, which is not Asterism's")]
     InUse { bridge: String, port: String },
-    #[error("{what} is not one of port {port}")]
+    #[error("{what} does not belong to port {port}")]
     NoMember { what: String, port: String },
     #[error("the server's schema has no column {column} in table {table}")]
     NoColumn { table: &'static str, column: &'static str },
@@ -79,7 +79,7 @@ pub fn transaction(
     }
     if changes_any && schema.has(Table::OpenVswitch, "next_cfg") {
         let count = mutate(Table::OpenVswitch, this(root), json!([["next_cfg", "+=", 1]]));
-        transaction.push("asking the switch to say when it has taken this over", count);
+        transaction.push("requesting the switch's confirmation", count);
     }
     Ok(transaction)
 }
@@ -166,7 +166,7 @@ impl Builder<'_> {
 
     /// Requires that the row exists with the name that the diff expects.
     fn check_name(&mut self, table: Table, row: RowUuid, name: &str) {
-        let purpose = format!("that {} {name} is there", table.name());
+        let purpose = format!("that {} {name} exists", table.name());
         self.check(purpose, wait(table, this(row), json!({ "name": name })));
     }
 
@@ -175,7 +175,7 @@ impl Builder<'_> {
         let carries = json!([["_uuid", "==", uuid_json(row)], ["external_ids", "includes", mark(network)]]);
         let what = table.name().to_lowercase();
         self.check(
-            format!("that {what} {name} is there and carries network {network}"),
+            format!("that {what} {name} exists and carries network {network}"),
             wait(table, carries, json!({ "name": name })),
         );
     }

@@ -62,7 +62,7 @@ pub enum ConnectError {
     },
     #[error("the TLS handshake with {endpoint} timed out after {after:?}")]
     HandshakeTimedOut { endpoint: OvsdbEndpoint, after: Duration },
-    #[error("no TLS with {endpoint}")]
+    #[error("the TLS connection to {endpoint} failed")]
     Tls {
         endpoint: OvsdbEndpoint,
         #[source]

@@ -118,7 +118,9 @@ impl Context<'_> {
                     self.known(copy, uuid)?.change(self.columns, difference);
                     Ok(())
                 }
-                other => Err(ReplicaError::Malformed(format!("row {uuid}: `{other}` is no kind of update"))),
+                other => {
+                    Err(ReplicaError::Malformed(format!("row {uuid}: unknown kind of update `{other}`")))
+                }
             },
             _ => Err(ReplicaError::Malformed(format!("row {uuid}: expected one kind of update"))),
         }

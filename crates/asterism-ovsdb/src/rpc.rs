@@ -66,7 +66,7 @@ pub enum RpcEnd {
     Meaningless(#[source] MessageError),
     #[error("the server answered request {id}, which was never made")]
     UnknownReply { id: Value },
-    #[error("the session was dropped here")]
+    #[error("the controller closed the session")]
     Dropped,
 }
 

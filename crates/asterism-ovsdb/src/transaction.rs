@@ -69,7 +69,7 @@ impl Transaction {
     /// failed.
     pub fn verdict(&self, result: &Value) -> Verdict {
         let Some(results) = result.as_array() else {
-            return Verdict::Unintelligible("the result is no array".to_owned());
+            return Verdict::Unintelligible("the result is not an array".to_owned());
         };
         let failed = results
             .iter()
@@ -96,7 +96,9 @@ impl Transaction {
             (Some(Purpose::Fence), false) => {
                 Verdict::Failed(format!("the fence condition failed: {}", words(error, details)))
             }
-            (Some(Purpose::Other(purpose)), true) => Verdict::Failed(format!("{purpose} does not hold")),
+            (Some(Purpose::Other(purpose)), true) => {
+                Verdict::Failed(format!("the condition {purpose} does not hold"))
+            }
             (Some(Purpose::Other(purpose)), false) => {
                 Verdict::Failed(format!("{purpose} failed: {}", words(error, details)))
             }

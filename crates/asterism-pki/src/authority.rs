@@ -171,7 +171,7 @@ fn set_validity(params: &mut CertificateParams, starts: i64, ends: i64) -> Resul
     params.not_after = until;
     let mut serial = [0; SERIAL];
     rand_bytes(&mut serial)
-        .map_err(|source| PkiError::OpenSsl { doing: "drawing a serial number", source })?;
+        .map_err(|source| PkiError::OpenSsl { doing: "generating a serial number", source })?;
     serial[0] &= 0x7f;
     params.serial_number = Some(SerialNumber::from(serial.to_vec()));
     Ok(())
@@ -179,12 +179,12 @@ fn set_validity(params: &mut CertificateParams, starts: i64, ends: i64) -> Resul
 
 fn make_key(keys: Keys) -> Result<KeyPair, PkiError> {
     match keys {
-        Keys::Ecdsa => KeyPair::generate().map_err(make("making a key")),
+        Keys::Ecdsa => KeyPair::generate().map_err(make("generating a key")),
         Keys::Rsa { bits } => {
             let pem = Rsa::generate(bits)
                 .and_then(PKey::from_rsa)
                 .and_then(|key| key.private_key_to_pem_pkcs8())
-                .map_err(|source| PkiError::OpenSsl { doing: "making an RSA key", source })?;
+                .map_err(|source| PkiError::OpenSsl { doing: "generating an RSA key", source })?;
             KeyPair::from_pem(&String::from_utf8_lossy(&pem)).map_err(make("reading an RSA key"))
         }
     }

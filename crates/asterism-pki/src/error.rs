@@ -55,7 +55,7 @@ pub enum PkiError {
     MayNotSign { lacks: &'static str },
     #[error(transparent)]
     Address(#[from] MachineError),
-    #[error("{days} days are not valid; expected 1 to {most}, when the CA itself expires")]
+    #[error("a validity of {days} days is out of range; expected 1 to {most}, when the CA itself expires")]
     Days { days: i64, most: i64 },
     #[error("the CA's certificate has expired")]
     AuthorityEnded,

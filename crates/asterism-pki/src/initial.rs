@@ -63,6 +63,6 @@ fn require_free(dir: &Path, names: &[String]) -> Result<(), PkiError> {
 fn cluster_key() -> Result<String, PkiError> {
     let mut key = [0; CLUSTER_KEY_BYTES];
     rand_bytes(&mut key)
-        .map_err(|source| PkiError::OpenSsl { doing: "drawing the cluster's key", source })?;
+        .map_err(|source| PkiError::OpenSsl { doing: "generating the cluster's key", source })?;
     Ok(hex::encode(&key) + "\n")
 }

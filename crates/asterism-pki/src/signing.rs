@@ -18,7 +18,7 @@ pub(crate) fn require_may_sign(authority: &X509, signed: &X509) -> Result<(), Pk
         return Err(PkiError::MayNotSign { lacks: "`keyCertSign` in its key usage" });
     }
     let verified = verify(authority, signed);
-    match verified.map_err(|source| PkiError::OpenSsl { doing: "looking at an authority", source })? {
+    match verified.map_err(|source| PkiError::OpenSsl { doing: "examining a CA", source })? {
         INVALID_CA => Err(PkiError::MayNotSign { lacks: "`CA:TRUE` in its basic constraints" }),
         // Other checks report the remaining errors.
         _ => Ok(()),

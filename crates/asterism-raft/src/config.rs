@@ -78,7 +78,11 @@ impl ReplicaConfig {
             return Err(invalid("node", "0 is not a node id", "1 or more"));
         }
         if self.advertise.parse::<HostPort>().is_err() {
-            return Err(invalid("advertise", &format!("`{}` is none", self.advertise), "host:port"));
+            return Err(invalid(
+                "advertise",
+                &format!("`{}` is not an address", self.advertise),
+                "host:port",
+            ));
         }
         if self.snapshot_every == 0 {
             return Err(invalid("snapshot_every", "0 entries", "1 or more"));
@@ -163,7 +167,10 @@ mod tests {
     #[test]
     fn a_bad_field_is_named_with_what_would_be_valid() {
         assert_eq!(refusal(|c| c.node = NodeId(0)), "node: 0 is not a node id; expected 1 or more");
-        assert_eq!(refusal(|c| c.advertise = "here".into()), "advertise: `here` is none; expected host:port");
+        assert_eq!(
+            refusal(|c| c.advertise = "here".into()),
+            "advertise: `here` is not an address; expected host:port"
+        );
         let election = refusal(|c| c.timing.election_max = c.timing.election_min);
         assert_eq!(election, "election_max: 225ms; expected more than election_min (225ms)");
         assert!(refusal(|c| c.timing.election_min = c.timing.heartbeat).starts_with("election_min: 100ms"));

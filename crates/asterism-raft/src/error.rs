@@ -89,7 +89,7 @@ pub enum ProposeError {
     #[error("this node doesn't lead; {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer> },
     /// Not proposed: this node leads but didn't hear from a majority for a while.
-    #[error("no quorum: the leader doesn't hear from a majority of the replicas")]
+    #[error("no quorum: the leader can't reach a majority of the replicas")]
     NoQuorum,
     /// Not proposed.
     #[error("the command is too large: {size} bytes; expected {max} at most")]
@@ -114,7 +114,7 @@ pub enum ReadError {
     /// No leader could be asked; `leader` is who it seems to be.
     #[error("this node doesn't lead and couldn't ask the leader ({reason}); {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer>, reason: String },
-    #[error("no quorum: the leader doesn't hear from a majority of the replicas")]
+    #[error("no quorum: the leader can't reach a majority of the replicas")]
     NoQuorum,
     #[error("the read wasn't answered within {} ms: {waited_for}", deadline.as_millis())]
     Deadline { deadline: Duration, waited_for: String },

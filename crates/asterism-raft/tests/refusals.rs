@@ -120,7 +120,10 @@ async fn bad_members_are_refused_with_what_would_be_valid() {
         cluster.replica(1).initialise(members, DEADLINE).await.unwrap_err().to_string()
     };
     let own = cluster.addresses[&1].to_string();
-    assert_eq!(refusal(&[(2, "h:1")]).await, "node c1 is not among them; expected this node, too");
+    assert_eq!(
+        refusal(&[(2, "h:1")]).await,
+        "node c1 is not among them; expected a list that includes this node"
+    );
     let elsewhere = refusal(&[(1, "h:1")]).await;
     assert!(elsewhere.contains(&format!("a node with that id answers at {own}")), "{elsewhere}");
     assert!(refusal(&[(0, "h:1"), (1, &own)]).await.contains("0 is not a node id"));

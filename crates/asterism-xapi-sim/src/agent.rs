@@ -204,7 +204,7 @@ impl fmt::Debug for AgentCall {
 impl RecordingAgent {
     /// All calls, in order.
     pub fn calls(&self) -> Vec<AgentCall> {
-        self.0.lock().expect("nobody panics while recording").clone()
+        self.0.lock().expect("no thread panics while recording").clone()
     }
 
     /// The calls for one host, in order.
@@ -214,12 +214,12 @@ impl RecordingAgent {
 
     /// Clears the recorded calls.
     pub fn clear(&self) {
-        self.0.lock().expect("nobody panics while recording").clear();
+        self.0.lock().expect("no thread panics while recording").clear();
     }
 
     fn note(&self, host: &AgentHost, what: String) {
         let call = AgentCall { host: host.name.clone(), what };
-        self.0.lock().expect("nobody panics while recording").push(call);
+        self.0.lock().expect("no thread panics while recording").push(call);
     }
 }
 

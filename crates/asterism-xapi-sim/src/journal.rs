@@ -39,29 +39,29 @@ pub(crate) struct Journal {
 
 impl Journal {
     pub(crate) fn begin(&self, method: &str) {
-        self.under_way.lock().expect("nobody panics while writing the journal").push(method.to_owned());
+        self.under_way.lock().expect("no thread panics while writing the journal").push(method.to_owned());
     }
 
     pub(crate) fn end(&self, call: CallRecord) {
         tracing::trace!(?call, "served");
-        let mut under_way = self.under_way.lock().expect("nobody panics while writing the journal");
+        let mut under_way = self.under_way.lock().expect("no thread panics while writing the journal");
         if let Some(index) = under_way.iter().position(|method| *method == call.method) {
             under_way.swap_remove(index);
         }
         drop(under_way);
-        self.ended.lock().expect("nobody panics while writing the journal").push(call);
+        self.ended.lock().expect("no thread panics while writing the journal").push(call);
     }
 
     pub(crate) fn all(&self) -> Vec<CallRecord> {
-        self.ended.lock().expect("nobody panics while writing the journal").clone()
+        self.ended.lock().expect("no thread panics while writing the journal").clone()
     }
 
     pub(crate) fn under_way(&self, method: &str) -> usize {
-        let under_way = self.under_way.lock().expect("nobody panics while writing the journal");
+        let under_way = self.under_way.lock().expect("no thread panics while writing the journal");
         under_way.iter().filter(|name| *name == method).count()
     }
 
     pub(crate) fn clear(&self) {
-        self.ended.lock().expect("nobody panics while writing the journal").clear();
+        self.ended.lock().expect("no thread panics while writing the journal").clear();
     }
 }

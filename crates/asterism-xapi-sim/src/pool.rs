@@ -91,7 +91,7 @@ impl Pool {
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("nobody panics while holding the pool")
+        self.state.lock().expect("no thread panics while holding the pool")
     }
 
     /// Reads the database.
@@ -130,7 +130,8 @@ impl Pool {
             if left.is_zero() || state.is_closing {
                 return None;
             }
-            state = self.changed.wait_timeout(state, left).expect("nobody panics while holding the pool").0;
+            state =
+                self.changed.wait_timeout(state, left).expect("no thread panics while holding the pool").0;
         }
     }
 

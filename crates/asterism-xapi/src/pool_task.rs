@@ -122,7 +122,7 @@ impl PoolTask {
             trusted.extend(&self.known.certificates);
         }
         let search = find_master(&config, self.known.master.as_ref(), &self.known.members, refusals);
-        let found = refusing(&mut self.commands, "its master is being searched", search).await?;
+        let found = refusing(&mut self.commands, "searching for the pool's master", search).await?;
         Ok(found.map_err(|error| refusals.judge(error, &config)))
     }
 

@@ -162,7 +162,7 @@ struct Kept {
 /// Writes a file atomically, and removes surplus and expired files.
 fn keep(plan: &SnapshotPlan, backup: &Backup, now: Timestamp) -> anyhow::Result<PathBuf> {
     let shown = plan.dir.display();
-    fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: making {shown}"))?;
+    fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: creating {shown}"))?;
     let file = plan.dir.join(name(backup.head.taken_at));
     write(&file, &backup.encode()).with_context(|| format!("writing {}", file.display()))?;
     prune(plan, now).with_context(|| format!("removing old snapshots of {shown}"))?;

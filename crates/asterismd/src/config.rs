@@ -418,9 +418,9 @@ mod tests {
             ("[tls]", "[limits]\nwrites = 3\n[tls]", "writes", "writes_per_second"),
             ("key.pem\"", "key.pem\"\nreload_interval = \"5\"", "tls.reload_interval", "100ms"),
             ("[tls]", "[raft]\nheartbeat_interval = 100\n[tls]", "heartbeat_interval", "\"100ms\""),
-            ("\"data\"", "\"~/data\"", "data_dir", "whole path"),
-            ("\"data\"", "\"$HOME/data\"", "data_dir", "whole path"),
-            ("[tls]", "[record]\ndir = \"~\"\n[tls]", "record.dir", "whole path"),
+            ("\"data\"", "\"~/data\"", "data_dir", "absolute path"),
+            ("\"data\"", "\"$HOME/data\"", "data_dir", "absolute path"),
+            ("[tls]", "[record]\ndir = \"~\"\n[tls]", "record.dir", "absolute path"),
             ("cluster = \"prod\"", "", "`cluster`", "is missing"),
             ("ca = \"ca.pem\"", "", "`ca`", "is missing in [tls]"),
         ] {

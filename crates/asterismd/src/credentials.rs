@@ -163,8 +163,8 @@ impl Credentials {
     pub fn ending(&self, now: i64) -> Vec<String> {
         let ending = self.certificates.iter().filter(|(_, certificate)| certificate.ends_soon(now));
         let told = ending.map(|(key, certificate)| match certificate.days_left(now) {
-            days if days < 0 => format!("{key} has ended"),
-            days => format!("{key} ends in {days} days"),
+            days if days < 0 => format!("{key} has expired"),
+            days => format!("{key} expires in {days} days"),
         });
         told.collect()
     }
@@ -246,7 +246,7 @@ impl Reloader {
             return Ok(());
         }
         if let Some(problem) = validity::unusable(&credentials.certificates, self.now()) {
-            bail!("{problem}; if that is not the time, correct this machine's clock");
+            bail!("{problem}; if that time is wrong, correct this machine's clock");
         }
         let TlsTexts { ca, certificate, key } = &credentials.texts.tls;
         self.peers.update_credentials(ca, certificate, key)?;

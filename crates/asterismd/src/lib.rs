@@ -194,8 +194,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         }
         diverged = &mut agreement => {
             let exit = if diverged.is_ok() { Exit::Failed } else { Exit::Restart };
-            error!(error = diverged.unwrap_or_else(|failed| failed.to_string()), "this replica's state is wrong, and \
-                it stops");
+            error!(error = diverged.unwrap_or_else(|failed| failed.to_string()), "this replica's state is invalid; stopping");
             End::Exit(exit)
         }
     };

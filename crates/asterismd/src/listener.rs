@@ -152,11 +152,11 @@ impl Ledger {
         let from = from.to_canonical();
         let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
         if open.values().sum::<usize>() >= self.limits.total {
-            return Err("`limits.connections` are open");
+            return Err("`limits.connections` is reached");
         }
         let own = open.entry(from).or_insert(0);
         if *own >= self.limits.per_address {
-            return Err("`limits.connections_per_address` are open from there");
+            return Err("`limits.connections_per_address` is reached for this address");
         }
         *own += 1;
         Ok(Permit { ledger: self.clone(), from })

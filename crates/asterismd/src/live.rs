@@ -108,7 +108,7 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
         Phase::BackingOff { .. } | Phase::Unclaimed { .. } => reasons.extend(lane.last_error.clone()),
         Phase::Claiming { .. } => reasons.push("the answer to a claim".into()),
         Phase::InFlight { .. } => reasons.push("the answer to a transaction".into()),
-        Phase::Looking { .. } => reasons.push("a picture of what was applied".into()),
+        Phase::Looking { .. } => reasons.push("the host to show the applied changes".into()),
         Phase::Ready { .. } => {}
     }
     let labels = |peers: &BTreeSet<HostId>| {
@@ -123,7 +123,7 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
             true => format!("IPsec with {peers}, to restart when both ends can"),
             false => {
                 let network = name(network);
-                format!("network {network}: no tunnel to {peers} until it certainly creates no loop")
+                format!("network {network}: the tunnel to {peers} is delayed until it can't create a loop")
             }
         });
     }

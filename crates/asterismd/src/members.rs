@@ -166,7 +166,9 @@ impl MembershipTask {
         Electorate::ask(&self.replica, self.failover).await.after(Some(node), &leaving)?;
         if leaving.contains(&self.node) {
             let taken = self.replica.transfer_leadership(None, STEP).await;
-            return taken.map(drop).map_err(|error| format!("node {node} is to replace the leader: {error}"));
+            return taken.map(drop).map_err(|error| {
+                format!("node {node} replaces the leader, which must hand over first: {error}")
+            });
         }
         if let Some(old) = invitation.replaces {
             // First, so that the old node is known as retired even if this leader fails.
@@ -179,7 +181,9 @@ impl MembershipTask {
         Electorate::ask(&self.replica, self.failover).await.after(None, &BTreeSet::from([node]))?;
         if node == self.node {
             let taken = self.replica.transfer_leadership(None, STEP).await;
-            return taken.map(drop).map_err(|error| format!("node {node} is to leave, and leads: {error}"));
+            return taken.map(drop).map_err(|error| {
+                format!("node {node} must hand over the leadership before it leaves: {error}")
+            });
         }
         self.replica.remove_member(node, STEP).await.map_err(said)?;
         info!(%node, "member removed");

@@ -19,7 +19,7 @@ pub async fn run(config: Config, is_confirmed: bool) -> anyhow::Result<ExitCode>
     let findings = survivor.findings()?;
     eprint!("{}", report(&findings, survivor.state(), &shown));
     if !is_confirmed {
-        eprintln!("\nNothing was changed. To do it: asterismd recover --config FILE --yes");
+        eprintln!("\nNothing was changed. To recover: asterismd recover --config FILE --yes");
         return Ok(ExitCode::SUCCESS);
     }
     let state =
@@ -42,19 +42,15 @@ fn report(findings: &Findings, state: &NetworkState, dir: &str) -> String {
     let seen =
         humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + std::time::Duration::from_millis(clock.0));
     format!(
-        "\
-{dir}: node {node} of cluster {cluster}
+        "{dir}: node {node} of cluster {cluster}
 
-Certain: all up to entry {committed} was committed, and is kept. The state has pools: {pools}, hosts: {hosts}, networks: \
-{networks}; its last change is of {seen}, term {term}, epoch {epoch}.
-Kept, too: {doubtful} entries behind that, up to {last}. They may or may not have been acknowledged to anybody.
-May be lost: whatever the others acknowledged after entry {last} without this node. If one of them has a higher last \
-entry, recover that one instead: compare this output of each directory that is left.
+Kept: all entries up to {committed}, which were committed. The state has pools: {pools}, hosts: {hosts}, networks: {networks}; its last change is from {seen}, term {term}, epoch {epoch}.
+Also kept: {doubtful} later entries, up to {last}. They may or may not have been acknowledged.
+May be lost: changes that other nodes acknowledged after entry {last} without this node. Compare this output on all remaining nodes, and recover the node with the highest last entry.
 
-This makes node {node} the only voter, with everything that it holds, under epochs that no leader before can reach. All \
-others are out for good, dead or not; their ids never come back:
+Recovery makes node {node} the only voter, with a higher epoch than any earlier leader. All other nodes are removed permanently, and their ids can't be used again:
 {others}
-Stop them where you can. One that goes on is refused by this node and, once it has claimed them, by every host.
+Stop them if you can. This node refuses any that keep running, and so does every host that it has claimed.
 ",
         pools = state.pools().len(),
         hosts = state.hosts().len(),
@@ -68,8 +64,7 @@ fn done(findings: &Findings, state: &NetworkState) -> String {
     let retired: Vec<String> = state.membership().retired().iter().map(|node| node.0.to_string()).collect();
     format!(
         "
-Done: node {node} is a cluster of its own, and its next epoch is {epoch}. Start asterismd; then add nodes with empty data \
-directories and new ids (used up: {used}):
+Done: node {node} is the only member of the cluster, and its next epoch is {epoch}. Start asterismd; then add nodes with empty data directories and new ids (already used: {used}):
   asterctl member add ID=HOST:PORT
 ",
         node = findings.node,

@@ -74,16 +74,13 @@ impl MembershipTask {
         let peer = Peer { node, address: invitation.address.clone() };
         let found = self.replica.inspect(&peer, self.failover).await;
         let found = found.map_err(|why| {
-            format!(
-                "node {node} is to restart with an empty data directory, and does not answer: \
-                {why}"
-            )
+            format!("node {node} must restart with an empty data directory, but does not answer: {why}")
         })?;
         // A node that has lost nothing keeps its directory.
         if found.refused.is_some() || !found.is_empty && found.loss.is_some() {
             let renewed = self.replica.renew_member(&peer, found.loss.as_deref(), STEP).await;
             return renewed
-                .map_err(|why| format!("node {node} is to restart with an empty data directory: {why}"));
+                .map_err(|why| format!("node {node} must restart with an empty data directory: {why}"));
         }
         info!(%node, directory = %found.directory, is_empty = found.is_empty, "member readmitted");
         self.propose(MemberChange::Readmit { node, directory: found.directory }).await

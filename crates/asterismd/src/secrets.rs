@@ -72,13 +72,15 @@ pub struct Keyring {
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
     #[error(
-        "it needs the cluster key {needed}, and this replica has {ours}: the file of `[secrets] key` must have the \
-        same keys on every replica; or enter the secret again, a pool's password with `asterctl pool update`"
+        "it needs the cluster key {needed}, but this replica has {ours}: put the same keys into the file of \
+         `[secrets] key` on every replica, or enter the secret again (for a pool's password: `asterctl pool \
+         update`)"
     )]
     OtherKey { needed: String, ours: String },
     /// It was changed, cut, or sealed for another owner.
     #[error(
-        "it is damaged, or from another cluster; enter it again, a pool's password with `asterctl pool update`"
+        "it is damaged, or from another cluster; enter it again (for a pool's password: `asterctl pool \
+         update`)"
     )]
     Damaged,
     #[error("OpenSSL can't encrypt it")]

@@ -93,7 +93,7 @@ impl Findings {
 }
 
 fn rehearsal(config: &Config) -> anyhow::Result<()> {
-    let scratch = tempfile::tempdir().context("making a directory to open a copy of data_dir in")?;
+    let scratch = tempfile::tempdir().context("creating a directory for a copy of data_dir")?;
     Ok(rehearse(&config.replica(), scratch.path())?)
 }
 

@@ -37,9 +37,8 @@ pub fn secrets_for(
         return Ok(TunnelSecrets::new());
     }
     let sealed = state.tunnel_secret().ok_or("the state has no secret for encrypted networks")?;
-    let keys = keys.ok_or(
-        "this replica has no cluster key, from which keys of encrypted networks come: set `[secrets] key`",
-    )?;
+    let keys =
+        keys.ok_or("this replica has no cluster key, which encrypted networks need: set `[secrets] key`")?;
     let secret = keys.open(SecretOwner::Tunnels, sealed).map_err(|error| {
         format!("the secret of encrypted networks can't be decrypted; `asterctl network rotate-keys` creates another: \
             {error}")

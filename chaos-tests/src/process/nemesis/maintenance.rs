@@ -35,7 +35,7 @@ pub(super) const DISABLE: Nemesis = Nemesis {
 
 pub(super) const HA: Nemesis = Nemesis {
     name: "pool-ha",
-    about: "a pool has high availability, so that XAPI takes no network off a host",
+    about: "a pool has high availability, so that XAPI removes no network from a host",
     weight: 3,
     lasts_ms: (1_000, 10_000),
     available: pool::has_xapi,
@@ -96,7 +96,7 @@ fn back_up(world: &mut World, rng: &mut Rng) -> Result<Injected> {
         }
         Ok(())
     };
-    Ok(Installed::without_target(format!("a VM on {label} of p{pool} is to be restored"), heal))
+    Ok(Installed::without_target(format!("a VM on {label} of p{pool} will be restored"), heal))
 }
 
 fn bond(world: &mut World, rng: &mut Rng) -> Result<Injected> {

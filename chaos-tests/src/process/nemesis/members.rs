@@ -42,7 +42,7 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
             })
         }
         Err((may_be_so, why)) => {
-            let what = format!("{title} was to be replaced by c{new}: {why}");
+            let what = format!("replacing {title} by c{new} failed: {why}");
             if may_be_so {
                 let heal = Box::new(move |world: &mut World| find_out(world, old, new));
                 let (controllers, hosts) = ([old].into(), std::collections::BTreeSet::new());

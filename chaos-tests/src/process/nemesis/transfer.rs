@@ -27,9 +27,9 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
         Ok(taken) => {
             Injected::Installed(Installed::passed(format!("leadership handed to c{}", taken.leader)))
         }
-        Err((true, why)) => {
-            Injected::Indeterminate(Installed::passed(format!("leadership was to go to {whom}: {why}")))
-        }
-        Err((false, why)) => Injected::Skipped(format!("leadership was to go to {whom}: {why}")),
+        Err((true, why)) => Injected::Indeterminate(Installed::passed(format!(
+            "transferring leadership to {whom} failed: {why}"
+        ))),
+        Err((false, why)) => Injected::Skipped(format!("transferring leadership to {whom} failed: {why}")),
     })
 }

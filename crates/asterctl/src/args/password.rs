@@ -170,6 +170,6 @@ mod tests {
         let refused = |content: &[u8]| first_line(VARIABLE, content).unwrap_err().to_string();
         assert_eq!(refused(b""), "ASTERISM_XAPI_PASSWORD has no password in the first line");
         assert!(refused(b"\nhunter2").contains("first line"));
-        assert!(refused(b"caf\xe9").contains("line 1 is in another encoding than UTF-8; save it as UTF-8"));
+        assert!(refused(b"caf\xe9").contains("line 1 is not in UTF-8; save it as UTF-8"));
     }
 }

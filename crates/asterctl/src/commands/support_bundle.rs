@@ -145,7 +145,7 @@ impl Bundle {
         let index = match &facts.seen {
             Ok(seen) => index_of(seen.verification.mark),
             Err(why) => {
-                self.record_error("what the leader sees", why);
+                self.record_error("the leader's view", why);
                 0
             }
         };

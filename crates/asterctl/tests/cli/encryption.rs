@@ -21,7 +21,7 @@ async fn a_network_is_encrypted_and_its_keys_are_rotated() {
     let shown = String::from_utf8(setup.run("network show blue").await.stdout).unwrap();
     assert!(shown.contains("yes, by IPsec") && shown.contains("1413 bytes"), "{shown}");
     let host = String::from_utf8(setup.run("host show p1/a").await.stdout).unwrap();
-    assert!(host.contains("its guard is in force"), "{host}");
+    assert!(host.contains("no active IPsec guard"), "{host}");
     let plain = setup.run("network update blue --encrypted off --mtu 1450 --wait committed").await;
     assert!(plain.status.success(), "{}", String::from_utf8_lossy(&plain.stderr));
     let refused = setup.run("network update blue --encrypted on --wait committed").await;

@@ -195,7 +195,7 @@ async fn the_exit_code_of_verify_follows_the_severity() {
             expect![[r#"
         exit 0
         stdout:
-        all is well: looked at 0 networks, 0 hosts, 0 links
+        all is well: checked 0 networks, 0 hosts, 0 links
     "#]],
         )
         .await;
@@ -216,7 +216,7 @@ async fn the_exit_code_of_verify_follows_the_severity() {
                 stdout:
                 SEVERITY  NETWORK  WHERE  WHAT
                 broken    -        p1/a   p1/a does not answer
-                there are problems: 1 broken, 0 degraded, 0 coming up, 0 notes; looked at 0 networks, 1 host, 0 links
+                there are problems: 1 broken, 0 degraded, 0 coming up, 0 notes; checked 0 networks, 1 host, 0 links
                 stderr:
                 asterctl: 1 broken, 0 degraded, 0 coming up, 0 notes
             "#]],
@@ -236,7 +236,7 @@ async fn the_exit_code_of_verify_follows_the_severity() {
         stdout:
         SEVERITY   NETWORK  WHERE  WHAT
         coming up  blue     -      network blue: the tunnel between p1/b and p1/a is coming up
-        some tunnels are still coming up: 0 broken, 0 degraded, 1 coming up, 0 notes; looked at 0 networks, 2 hosts, 0 links
+        some tunnels are still coming up: 0 broken, 0 degraded, 1 coming up, 0 notes; checked 0 networks, 2 hosts, 0 links
         stderr:
         asterctl: 0 broken, 0 degraded, 1 coming up, 0 notes
     "#]]).await;

@@ -273,9 +273,9 @@ test!(no_quorum_is_unavailable, 1, |setup| {
             expect![[r#"
                 exit 5
                 stderr:
-                no replica could do it yet, trying for 2s (REPLICA1: no quorum: 1 of 3 replicas answers)
-                asterctl: no replica could do it within 2s (REPLICA1: no quorum: 1 of 3 replicas answers)
-                `asterctl cluster status` shows who is missing; reads with --stale need no quorum
+                no replica has completed the request yet, retrying for 2s (REPLICA1: no quorum: 1 of 3 replicas answers)
+                asterctl: no replica completed the request within 2s (REPLICA1: no quorum: 1 of 3 replicas answers)
+                `asterctl cluster status` shows which replicas are missing; reads with --stale need no quorum
             "#]],
         )
         .await;

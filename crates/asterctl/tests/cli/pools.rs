@@ -203,7 +203,7 @@ test!(a_transport_is_named_as_its_pool_knows_it, |setup| {
     setup.check(&format!("{create} xcp:network=Storage"), expect![[r#"
         exit 4
         stderr:
-        asterctl: no network `Storage` of pool `xcp` can carry tunnels; those that can: none, since no host has an address on any of them
+        asterctl: no network `Storage` of pool `xcp` can carry tunnels; usable networks: none, since no host has an address on any of them
     "#]]).await;
     setup.cluster.apply(Operation::ClaimEpoch { node: NodeId(1) });
     setup.cluster.apply(inventory(&setup));
@@ -291,7 +291,7 @@ test!(a_check_tells_what_would_stop_a_network, v1::Severity::Blocking, |setup| {
         hosts:   a, b
         SEVERITY  ABOUT    WHAT                               DO
         blocking  backend  b do not switch with Open vSwitch  xe-switch-network-backend openvswitch
-        no private network can be made here yet: 1 blocking, 0 warnings, 0 notes
+        no private network can be created here yet: 1 blocking, 0 warnings, 0 notes
         stderr:
         asterctl: 1 blocking, 0 warnings, 0 notes
     "#]],

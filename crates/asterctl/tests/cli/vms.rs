@@ -307,7 +307,7 @@ async fn the_path_between_two_vms_is_traced() {
         web         p1/a  vif1.0  -    unknown  -    -
         db          p1/a  vif2.0  -    unknown  -    -
         path: p1/a
-        no problem on this path. If the VMs do not reach each other, look at their addresses, firewalls and MTU (at most 1430; 1426 with a VLAN tag)
+        no problem on this path. If the VMs do not reach each other, check their addresses, firewalls and MTU (at most 1430; 1426 with a VLAN tag)
     "#]]).await;
     setup
         .check(

@@ -254,7 +254,7 @@ impl History {
                 "the certificates of this client and of the replicas do not match".to_owned()
             }
             Class::Unavailable | Class::Refused | Class::NotFound | Class::Internal => {
-                format!("no replica could do it within {timeout:?}")
+                format!("no replica completed the request within {timeout:?}")
             }
         };
         Failure { reason, ..Failure::local(class, format_args!("{what} ({})", self.describe())) }

@@ -110,7 +110,7 @@ impl Client {
     /// There is no endpoint, or an endpoint or a certificate is malformed.
     pub fn new(config: ClientConfig) -> Result<Self, Failure> {
         if config.endpoints.is_empty() {
-            return Err(Failure::local(Class::Refused, "endpoints: there are none; expected HOST:PORT"));
+            return Err(Failure::local(Class::Refused, "endpoints: none given; expected HOST:PORT"));
         }
         for endpoint in &config.endpoints {
             config.security.endpoint(endpoint)?;
@@ -228,7 +228,7 @@ impl Client {
             }
             if let Some(notify) = on_delay.take_if(|_| start.elapsed() >= SILENCE) {
                 notify(&format!(
-                    "no replica could do it yet, trying for {timeout:?} ({})",
+                    "no replica has completed the request yet, retrying for {timeout:?} ({})",
                     history.describe()
                 ));
             }

@@ -27,7 +27,10 @@ impl Client {
         let operation = operation_to_proto(&Operation::OpenSession);
         let receipt = self.call(v1::WriteRequest { request_id: None, operation }).await?;
         let Effect::Session(session) = effect_of(&receipt) else {
-            return Err(Failure::local(Class::Internal, "a session was asked for and the answer holds none"));
+            return Err(Failure::local(
+                Class::Internal,
+                "the answer to opening a session contains no session",
+            ));
         };
         let next = RequestId { session, sequence: 1 };
         self.session = Some(OpenedSession { next });
@@ -45,7 +48,7 @@ impl Client {
         operation: &Operation,
     ) -> Result<v1::Receipt, Failure> {
         let Some(operation) = operation_to_proto(operation) else {
-            return Err(Failure::local(Class::Internal, "this operation is not one for operators"));
+            return Err(Failure::local(Class::Internal, "operators can't request this operation"));
         };
         self.write_message(request_id, operation).await
     }

@@ -15,10 +15,7 @@ use crate::v1::{self, write_request::Operation as Message};
 /// A field is malformed, or there is no operation.
 pub fn operation_from_request(request: &v1::WriteRequest) -> Result<Operation, FieldError> {
     let Some(message) = &request.operation else {
-        return Err(FieldError::new(
-            "operation",
-            "there is none: expected one of those that WriteRequest lists",
-        ));
+        return Err(FieldError::new("operation", "missing: expected one of the operations of WriteRequest"));
     };
     match message {
         Message::OpenSession(v1::OpenSession {}) => Ok(Operation::OpenSession),

@@ -48,18 +48,20 @@ impl AccessRequest {
     /// # Errors
     /// Something is left out.
     pub fn whole(self) -> Result<WholeAccess, FieldError> {
-        let absent =
-            |field, expected| FieldError::new(field, format_args!("there is none: expected {expected}"));
+        let absent = |field, expected| FieldError::new(field, format_args!("missing: expected {expected}"));
         if self.addresses.is_empty() {
-            return Err(absent("access.addresses", "that of the pool's master, as https://10.0.0.1"));
+            return Err(absent(
+                "access.addresses",
+                "the address of the pool's master, for example https://10.0.0.1",
+            ));
         }
         Ok(WholeAccess {
             addresses: self.addresses,
-            user: self.user.ok_or_else(|| absent("access.user", "a user of the pool, as root"))?,
+            user: self.user.ok_or_else(|| absent("access.user", "a user of the pool, for example root"))?,
             password: self.password.ok_or_else(|| absent("access.password", "the user's password"))?,
             trust: self
                 .trust
-                .ok_or_else(|| absent("access.trust", "an authority, fingerprints, or trust on first use"))?,
+                .ok_or_else(|| absent("access.trust", "a CA, fingerprints, or trust on first use"))?,
         })
     }
 }
@@ -92,7 +94,7 @@ fn trust_from_proto(by: &By) -> Result<TrustRequest, FieldError> {
         By::AuthorityPem(pem) => {
             at_most("access.trust.authority_pem", pem.len(), MAX_PEM)?;
             if !pem.contains("-----BEGIN CERTIFICATE-----") {
-                let problem = "it holds no certificate: expected one or more in PEM";
+                let problem = "it contains no certificate: expected one or more in PEM";
                 return Err(FieldError::new("access.trust.authority_pem", problem));
             }
             Ok(TrustRequest::Given(XapiTrust::Authority(pem.clone())))
@@ -103,7 +105,7 @@ fn trust_from_proto(by: &By) -> Result<TrustRequest, FieldError> {
             let fingerprints = sha256.iter().map(|text| parse(field, text));
             let fingerprints: BTreeSet<CertificateFingerprint> = fingerprints.collect::<Result<_, _>>()?;
             if fingerprints.is_empty() {
-                return Err(FieldError::new(field, "there is none: expected one at least"));
+                return Err(FieldError::new(field, "missing: expected at least one"));
             }
             Ok(TrustRequest::Given(XapiTrust::Fingerprints(fingerprints)))
         }
@@ -115,7 +117,7 @@ fn at_most(field: &str, length: usize, most: usize) -> Result<(), FieldError> {
     if length <= most {
         return Ok(());
     }
-    Err(FieldError::new(field, format_args!("{length} are too many: expected at most {most}")))
+    Err(FieldError::new(field, format_args!("length {length} is over the limit: expected at most {most}")))
 }
 
 pub(super) fn trust_to_proto(trust: &XapiTrust) -> v1::XapiTrust {

@@ -49,7 +49,7 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
     }
     let vni = lab.network(BLUE)?.vni.context("the network has no VNI")?;
     let everybody = lab.vms().next().context("there are no VMs")?.spec().cidr.broadcast();
-    let frame = broadcast_frame([192, 168, 7, 200].into(), everybody, BROADCAST_PORT, b"from a stranger");
+    let frame = broadcast_frame([192, 168, 7, 200].into(), everybody, BROADCAST_PORT, b"from an intruder");
     for host in lab.hosts() {
         lab.intruder().send_vxlan(host.name().transport(), vni, &frame, 3)?;
     }
@@ -65,7 +65,7 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
                 wrong.push(format!("{} received the broadcast of {} {copies} times", to.name(), from.name()));
             }
         }
-        if heard[to.name()].contains_key(b"from a stranger".as_slice()) {
+        if heard[to.name()].contains_key(b"from an intruder".as_slice()) {
             wrong.push(format!("{} received the intruder's frame", to.name()));
         }
     }

@@ -64,7 +64,7 @@ impl Topology {
                 return of(format!("the star of {pool} moves"));
             }
             if candidates > 0 && !star.center.as_ref().is_some_and(|center| is_in(&center.holder, able)) {
-                return of(format!("{pool} has no able star-center"));
+                return of(format!("{pool} has no available star-center"));
             }
             let wants_standby = self.resilience == "dual" && candidates > 1;
             if wants_standby != star.standby.as_ref().is_some_and(|standby| is_in(standby, able)) {
@@ -226,7 +226,7 @@ mod tests {
         assert_eq!(topology().unsettled(&living, &living), Some("blue: p1/h2 - p2/h1 is down".into()));
         let without_root = hosts(&["p1/h1", "p1/h2", "p1/h3", "p2/h2", "p2/h3"]);
         let problem = topology().unsettled(&without_root, &without_root);
-        assert_eq!(problem, Some("blue: p2 has no able star-center".into()));
+        assert_eq!(problem, Some("blue: p2 has no available star-center".into()));
         let mut up = topology();
         up.links[1].state = "up".into();
         assert_eq!(up.unsettled(&living, &living), None);

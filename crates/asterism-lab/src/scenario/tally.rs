@@ -81,7 +81,7 @@ impl Tally {
                 if twice > most {
                     most = twice;
                     let (from, to) = (&self.vms[*sender].0, &self.vms[*listener].0);
-                    sum.worst = Some(format!("{to} heard {from} {twice} times too often"));
+                    sum.worst = Some(format!("{to} received duplicates from {from}: {twice}"));
                 }
             }
         }
@@ -118,7 +118,7 @@ mod tests {
         tally.heard(2, 0, 3);
         let heard = tally.since(0, |_| true);
         assert_eq!((heard.twice, heard.most, heard.strange), (1, 2, 1));
-        assert_eq!(heard.worst.as_deref(), Some("b heard a 1 times too often"));
+        assert_eq!(heard.worst.as_deref(), Some("b received duplicates from a: 1"));
         assert_eq!(tally.since(3, |_| true).twice, 0, "frames before are another event's");
         assert_eq!(tally.since(0, |vm| vm != "b").twice, 0, "the dead are not asked");
     }

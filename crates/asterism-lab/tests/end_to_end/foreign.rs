@@ -72,7 +72,7 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_th
         let frame =
             |words: &[u8]| broadcast_frame([192, 168, 7, 200].into(), everybody, BROADCAST_PORT, words);
         for host in lab.hosts() {
-            lab.intruder().send_vxlan(host.name().transport(), vni, &frame(b"from a stranger"), 3)?;
+            lab.intruder().send_vxlan(host.name().transport(), vni, &frame(b"from an intruder"), 3)?;
         }
         // The same frame from where a tunnel does lead to: it is the sender's address that keeps the stranger
         // out.
@@ -92,7 +92,7 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_th
                     "{from} -> {to}: {heard:?}"
                 );
             }
-            assert_eq!(copies(b"from a stranger"), 0, "{to}: {heard:?}");
+            assert_eq!(copies(b"from an intruder"), 0, "{to}: {heard:?}");
         }
         let at_root = &heard[&format!("blue-{}", root.flat())];
         assert_eq!(at_root.get(b"from a host".as_slice()), Some(&1), "the witness is heard: {heard:?}");

@@ -159,7 +159,7 @@ fn a_pools_trust_causes_an_event_only_when_it_changes() {
             2 @0 the cluster's feature level is 3
             3 @0 pool x1 added
             4 @0 pool x1: its hosts trust the cluster's CA, with fingerprint AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB
-            5 @0 pool x1: somebody replaced the cluster's CA by another SDN controller's, with fingerprint CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD
+            5 @0 pool x1: the cluster's CA was replaced by another SDN controller's, with fingerprint CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD
             6 @0 pool x1: it refuses the cluster's user name or password
             7 @0 pool x1: access to its XAPI changed
             8 @0 pool x1: it refuses the cluster's user name or password

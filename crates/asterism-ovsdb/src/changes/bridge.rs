@@ -30,7 +30,7 @@ impl Builder<'_> {
         // Exactly these ports: one that an operator plugs in at this moment keeps the bridge.
         let ports: Vec<Value> = ports.into_iter().map(uuid_json).collect();
         self.check(
-            format!("that {what} holds the ports that were seen and no other"),
+            format!("that the ports of {what} are unchanged"),
             wait(
                 Table::Bridge,
                 this(removal.bridge),
@@ -80,7 +80,7 @@ impl Builder<'_> {
         }
         if change.ends_secure {
             self.write(
-                format!("having {what} forward by itself"),
+                format!("enabling standalone forwarding on {what}"),
                 update(Table::Bridge, this(change.bridge), json!({ "fail_mode": ["set", []] })),
             );
         }

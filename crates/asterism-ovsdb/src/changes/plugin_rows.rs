@@ -29,7 +29,7 @@ impl Builder<'_> {
         // All that it carries: an unmarked row of that pool's network, as it was seen.
         let ids = map_json(row.pairs("external_ids").map(|(key, value)| (key, value.to_owned())));
         self.check(
-            format!("that {what} is as it was seen"),
+            format!("that {what} is unchanged"),
             wait(Table::Bridge, this(claim.bridge), json!({ "name": claim.name, "external_ids": ids })),
         );
         self.claimed.insert(claim.bridge);
@@ -58,7 +58,7 @@ impl Builder<'_> {
         );
         let options = map_json(seen.options.iter().map(|(key, value)| (key.as_str(), value.clone())));
         self.check(
-            format!("that interface {} is as it was seen", seen.interface_name),
+            format!("that interface {} is unchanged", seen.interface_name),
             wait(
                 Table::Interface,
                 this(seen.interface),
@@ -112,7 +112,7 @@ impl Builder<'_> {
             self.release_port(release, port)?;
         }
         let unmarking = json!([["external_ids", "delete", ["set", [NETWORK_KEY]]]]);
-        let what = format!("taking our mark off bridge {}", release.name);
+        let what = format!("unmarking bridge {}", release.name);
         self.write(what, mutate(Table::Bridge, this(release.bridge), unmarking));
         Ok(())
     }
@@ -151,10 +151,7 @@ impl Builder<'_> {
         let row = json!({ "bfd": ["map", []] });
         self.write(format!("changing {what}"), update(Table::Interface, this(port.interface), row));
         let unmarking = json!([["external_ids", "delete", ["set", [NETWORK_KEY, TUNNEL_KEY]]]]);
-        self.write(
-            format!("taking our mark off {what}"),
-            mutate(Table::Interface, this(port.interface), unmarking),
-        );
+        self.write(format!("unmarking {what}"), mutate(Table::Interface, this(port.interface), unmarking));
         Ok(())
     }
 

@@ -134,13 +134,18 @@ impl Builder<'_> {
         }
         let row = self.replica.row(Table::Port, change.port);
         if change.mode.is_some() && row.is_some_and(|row| has_done_with_primary(self.replica, row)) {
-            self.configure(change.port, PRIMARY_KEY, None, format!("taking the primary member from {what}"));
+            self.configure(change.port, PRIMARY_KEY, None, format!("clearing the primary member of {what}"));
         }
         if change.forgets && self.knows(Table::Port, "other_config") {
             // Either value will do; it is the change that counts.
             let is_set = row.is_some_and(|row| row.get("other_config", FORGETTING_KEY).is_some());
             let value = (!is_set).then_some("802.1q");
-            self.configure(change.port, FORGETTING_KEY, value, format!("forgetting addresses on {what}"));
+            self.configure(
+                change.port,
+                FORGETTING_KEY,
+                value,
+                format!("clearing learned addresses on {what}"),
+            );
         }
         Ok(())
     }

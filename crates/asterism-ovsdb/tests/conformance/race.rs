@@ -110,7 +110,7 @@ async fn a_bridge_that_vanished_takes_no_half_of_a_transaction_with_it() {
     let made = look.make(&diff);
     server.vsctl(&["del-br", "ast7"]);
     let verdict = look.fails(&server, &made).await;
-    assert_eq!(verdict, failed("that bridge ast7 is there and carries network n7 does not hold"));
+    assert_eq!(verdict, failed("that bridge ast7 exists and carries network n7 does not hold"));
 }
 
 #[tokio::test]
@@ -133,7 +133,7 @@ async fn a_port_plugged_in_at_the_last_moment_keeps_its_bridge() {
     let made = look.make(&HostDiff { remove_bridges: vec![removal], ..no_diff() });
     server.vsctl(&["add-port", "ast7", "vif1.0"]);
     let verdict = look.fails(&server, &made).await;
-    assert_eq!(verdict, failed("that bridge ast7 holds the ports that were seen and no other does not hold"));
+    assert_eq!(verdict, failed("that the ports of bridge ast7 are unchanged does not hold"));
 }
 
 #[tokio::test]
@@ -152,8 +152,8 @@ async fn a_port_that_is_gone_already_is_named() {
 #[tokio::test]
 async fn a_port_that_changed_hands_or_members_is_left_alone() {
     for (edit, reason) in [
-        ("set port at7-2 external_ids:asterism-network=8", "that port at7-2 is there and carries network n7"),
-        ("del-port at7-2", "that port at7-2 is there and carries network n7"),
+        ("set port at7-2 external_ids:asterism-network=8", "that port at7-2 exists and carries network n7"),
+        ("del-port at7-2", "that port at7-2 exists and carries network n7"),
         ("remove port at7-2 interfaces at7-4", "that port at7-2 holds interface at7-4"),
     ] {
         let server = server().await;

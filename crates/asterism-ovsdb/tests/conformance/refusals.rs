@@ -65,17 +65,20 @@ async fn what_is_not_a_member_is_not_taken_off() {
     let foreign = (uuid("interface", "eth0"), "eth0".to_owned());
     let misnamed = (member(port, 2).0, "at7-3".to_owned());
     let cases = [
-        (off(au7, "au7", foreign.clone()), "interface eth0 is not one of port au7"),
-        (off(au7, "au7", member(port_named(&seen, "at7-4").1, 4)), "interface at7-4 is not one of port au7"),
-        (off(au7, "au7", misnamed), "interface at7-3 is not one of port au7"),
+        (off(au7, "au7", foreign.clone()), "interface eth0 does not belong to port au7"),
+        (
+            off(au7, "au7", member(port_named(&seen, "at7-4").1, 4)),
+            "interface at7-4 does not belong to port au7",
+        ),
+        (off(au7, "au7", misnamed), "interface at7-3 does not belong to port au7"),
         (off(uuid("port", "eth0"), "eth0", foreign), "port eth0 is not Asterism's"),
         (
             PortChange { network: NetworkId(8), ..change(&seen, "au7", &[5], &[]) },
-            "that port au7 is there and carries network n8 does not hold",
+            "that port au7 exists and carries network n8 does not hold",
         ),
         (
             PortChange { name: "au8".into(), ..change(&seen, "au7", &[5], &[]) },
-            "that port au8 is there and carries network n7 does not hold",
+            "that port au8 exists and carries network n7 does not hold",
         ),
     ];
     let before = server.dump();

@@ -133,7 +133,7 @@ async fn other_certificates_are_shown_from_the_next_session_on() {
     let ours = certificates.config(certificates.authority());
     let session = open_tls(&server, TlsConfig { identity: Some(identity.clone()), ..ours.clone() });
     let error = last_error(&session).await;
-    assert!(error.contains("no TLS") || error.contains("ended"), "{error}");
+    assert!(error.contains("the TLS connection") || error.contains("ended"), "{error}");
 
     session.update_credentials(Some(&ours)).unwrap();
     picture(&session, |_| true).await;
@@ -151,7 +151,7 @@ async fn a_host_that_speaks_no_tls_is_named() {
     let tls = TlsConfig { trust, identity: None, required_name: None };
     let session = open(OvsdbEndpoint::Ssl(address), &SessionConfig { tls: Some(tls), ..config() });
     let error = last_error(&session).await;
-    assert!(error.contains("no TLS with ssl:127.0.0.1"), "{error}");
+    assert!(error.contains("the TLS connection to ssl:127.0.0.1"), "{error}");
 }
 
 #[tokio::test]

@@ -116,9 +116,7 @@ fn record_number(key: &[u8]) -> io::Result<u64> {
         [RECORD, number @ ..] => number.try_into().map(u64::from_be_bytes).ok(),
         _ => None,
     }
-    .ok_or_else(|| {
-        io::Error::new(io::ErrorKind::InvalidData, "a record stands under a key that is no number")
-    })
+    .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a record has a key that is not a number"))
 }
 
 fn value_key(slot: Slot) -> [u8; 2] {

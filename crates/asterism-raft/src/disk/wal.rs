@@ -39,7 +39,7 @@ pub fn check(dir: &Path) -> io::Result<()> {
         }
         if let Some(place) = find_damage(File::open(&path)?)? {
             let file = path.file_name().unwrap_or_default().display().to_string();
-            let problem = format!("{file} is damaged at byte {place}, and not cut off there");
+            let problem = format!("{file} is damaged at byte {place}, before its end");
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
         }
     }

@@ -214,7 +214,7 @@ impl LogStore {
     /// anything later is durable.
     pub fn note<T: Serialize>(&self, slot: Slot, value: &T) -> io::Result<()> {
         let values = vec![(slot, encode_value(slot, value))];
-        self.write(format_args!("note the {slot:?}"), Batch { values, ..Batch::default() })
+        self.write(format_args!("buffer the {slot:?}"), Batch { values, ..Batch::default() })
     }
 
     /// The same, and syncs it: for a value after which nothing may follow.
@@ -237,7 +237,7 @@ impl LogStore {
                 sleep(PATIENCE).await;
                 if let Some(shared) = shared.upgrade() {
                     // A failure is latched, and ends the replica.
-                    let _ = Self { shared }.write("write what is noted", Batch::default());
+                    let _ = Self { shared }.write("write buffered values", Batch::default());
                 }
             });
         }
@@ -260,7 +260,7 @@ impl LogStore {
     /// Syncs what was written and closes the disk; later calls fail.
     pub fn close(&self) {
         // A failure is latched.
-        let _ = self.write("write what is noted", Batch::default());
+        let _ = self.write("write buffered values", Batch::default());
         self.shared.flusher.submit(Box::new(|_| ()));
         self.shared.flusher.close();
         self.shared.disk.write().expect(POISON).take();

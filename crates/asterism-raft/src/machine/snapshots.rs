@@ -168,7 +168,7 @@ fn gap(purged: u64, damaged: &[(Name, String)]) -> String {
         None => "and there is none".to_owned(),
         Some((name, problem)) => format!("and {} can't be used: {problem}", name.file()),
     };
-    format!("the log begins after entry {purged}, so a snapshot up to there is needed, {reason}")
+    format!("the log begins after entry {purged}, so a snapshot up to that entry is needed, {reason}")
 }
 
 #[cfg(test)]

@@ -136,7 +136,7 @@ impl PeerService {
         while data.len() < length {
             match next(&mut parts).await? {
                 Part::Chunk(chunk) => data.extend_from_slice(&chunk),
-                Part::Head(_) => return Err(Status::invalid_argument("a second head in a snapshot")),
+                Part::Head(_) => return Err(Status::invalid_argument("a second header in a snapshot")),
             }
         }
         if data.len() > length {
@@ -302,11 +302,11 @@ impl raft_server::Raft for PeerService {
         let certificates = request.peer_certs();
         let mut parts = request.into_inner();
         let Part::Head(envelope) = next(&mut parts).await? else {
-            return Err(Status::invalid_argument("a snapshot without a head"));
+            return Err(Status::invalid_argument("a snapshot without a header"));
         };
         let (from, head): (_, SnapshotHead) = self.admit(certificates.as_deref(), &envelope, true).await?;
         let Ok(_receiving) = self.inner.receiving.try_lock() else {
-            return Err(Status::resource_exhausted("another snapshot is coming in"));
+            return Err(Status::resource_exhausted("another snapshot is being received"));
         };
         let snapshot = self.receive(parts, head.length).await?;
         if let Err(problem) = check_snapshot(&head, &snapshot) {

@@ -53,7 +53,10 @@ impl Replica {
             return refuse("0 is not a node id".to_owned(), "1 or more".to_owned());
         }
         match members.get(&own.node) {
-            None => refuse(format!("node {} is not among them", own.node), "this node, too".to_owned()),
+            None => refuse(
+                format!("node {} is not among them", own.node),
+                "a list that includes this node".to_owned(),
+            ),
             Some(address) if !HostPort::are_same(address, &own.advertise) => refuse(
                 format!(
                     "{address} is given for node {}, and a node with that id answers at {}",
@@ -66,7 +69,10 @@ impl Replica {
                 addresses.sort_unstable();
                 let twice = addresses.windows(2).find(|pair| pair[0] == pair[1]);
                 match twice {
-                    Some(pair) => refuse(format!("{} is given twice", pair[0]), "an address each".to_owned()),
+                    Some(pair) => refuse(
+                        format!("{} is given twice", pair[0]),
+                        "a different address for each node".to_owned(),
+                    ),
                     None => Ok(()),
                 }
             }
@@ -97,9 +103,10 @@ impl Replica {
         match self.inner.raft.initialize(members).await {
             // It was done before, by this node or another.
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
-            Err(RaftError::APIError(InitializeError::NotInMembers(error))) => {
-                Err(InitError::Members { problem: error.to_string(), expected: "this node, too".to_owned() })
-            }
+            Err(RaftError::APIError(InitializeError::NotInMembers(error))) => Err(InitError::Members {
+                problem: error.to_string(),
+                expected: "a list that includes this node".to_owned(),
+            }),
             Err(RaftError::Fatal(fatal)) => Err(InitError::Stopped(self.stopped(&fatal))),
         }
     }

@@ -219,7 +219,7 @@ impl Replica {
         self.inner.changing_members.try_lock().map_err(|_| MembershipError::Refused {
             node,
             problem: "another change of the members is in progress".to_owned(),
-            expected: "it to be done first".to_owned(),
+            expected: "one change at a time".to_owned(),
         })
     }
 
@@ -239,7 +239,7 @@ impl Replica {
                 Err(MembershipError::NotLeader { leader })
             }
             Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
-                Err(refused(node, error.to_string(), "another change of the members to be done first"))
+                Err(refused(node, error.to_string(), "one change of the members at a time"))
             }
             Ok(Err(RaftError::APIError(error))) => {
                 Err(MembershipError::Unknown { reason: error.to_string() })

@@ -48,7 +48,7 @@ impl Replica {
                 Ok(Ok(Attempt::NoQuorum)) => return Err(ReadError::NoQuorum),
                 Ok(Ok(Attempt::NoLeader { leader, reason })) => (leader, reason),
                 Ok(Err(error)) => return Err(error),
-                Err(_) => return Err(late(deadline, "the leader's word that it still leads")),
+                Err(_) => return Err(late(deadline, "the leader to confirm its leadership")),
             };
             // The watching task lives as long as `self`, and ends with a last change.
             if timeout_at(start + deadline, leadership.changed()).await.is_err() {

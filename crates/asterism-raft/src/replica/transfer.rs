@@ -93,7 +93,7 @@ impl Replica {
         let view = self.read_stale();
         let drained = view.state.membership().drained();
         if let Some(node) = to.filter(|node| drained.contains(node)) {
-            let (problem, expected) = ("it is drained".to_owned(), "one that may lead".to_owned());
+            let (problem, expected) = ("it is drained".to_owned(), "a voter that is not drained".to_owned());
             return Err(TransferError::Target { node, problem, expected });
         }
         let alive = self.inner.config.timing.election_min;
@@ -109,7 +109,7 @@ fn not_ready(node: NodeId, status: &Status) -> TransferError {
     let problem = match lag {
         Some(0) => "it doesn't answer".to_owned(),
         Some(lag) => format!("it lacks {lag} entries or doesn't answer"),
-        None => "it was never heard of".to_owned(),
+        None => "it has never answered".to_owned(),
     };
     TransferError::Target { node, problem, expected: "a voter that is caught up and answers".to_owned() }
 }

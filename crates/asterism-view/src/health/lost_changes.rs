@@ -26,8 +26,8 @@ pub fn describe(lost: &v1::LostChanges) -> String {
         hosts => format!("{} hosts were", hosts.len()),
     };
     format!(
-        "acknowledged changes are lost: {hosts} written from changes up to {} (revision {}), and the cluster has those up to {} \
-         (revision {}); hosts are left as they are, and nothing can be changed",
+        "acknowledged changes are lost: {hosts} written from changes up to {} (revision {}), but the \
+         cluster's state ends at {} (revision {}); hosts are left as they are, and nothing can be changed",
         time(lost.newest_at_ms),
         lost.newest_revision,
         time(lost.kept_at_ms),

@@ -101,7 +101,7 @@ impl Clocks {
             return None;
         };
         let direction = if ahead > 0 { "ahead of" } else { "behind" };
-        let consequence = if is_off { ": it does not lead while another can" } else { "" };
+        let consequence = if is_off { ": it leads only if no other replica can" } else { "" };
         let what =
             format!("its clock is {} {direction} {}{consequence}", Gap(ahead.unsigned_abs()), self.reference);
         Some(

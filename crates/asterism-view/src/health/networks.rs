@@ -134,7 +134,7 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
     if status.session() == v1::Session::Lost {
         let what = format!("its XAPI does not answer; networks keep working: {}", status.last_error);
         let remedy = format!(
-            "`asterctl pool check {}`; OPERATIONS: A XCP-ng pool does not answer, or is refused",
+            "`asterctl pool check {}`; OPERATIONS: An XCP-ng pool does not answer, or is refused",
             pool.name
         );
         return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));

@@ -49,7 +49,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             between them";
         found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if left < all && left == majority {
-        let what = format!("{}: one more failure costs the quorum", voters_text(left, all));
+        let what = format!("{}: one more failure loses the quorum", voters_text(left, all));
         found.push(symptom(Warning, "cluster", what).remedy("restart the replicas that don't answer"));
     } else if all % 2 == 0 {
         let tolerated = (all - 1) / 2;

@@ -81,7 +81,7 @@ fn symptoms_have_remedies_and_the_worst_comes_first() {
                 do: free disk space there; a full disk stops the replica
             critical  network blue: p1/b has no way up in blue
                 do: check the transport network and its firewall; `asterctl topology blue`
-            warning  cluster: 2 of 3 voters answer: one more failure costs the quorum
+            warning  cluster: 2 of 3 voters answer: one more failure loses the quorum
                 do: restart the replicas that don't answer
             warning  replica 3: does not answer at 10.0.0.3:7400: connection refused
                 do: OPERATIONS: A controller is down
@@ -147,7 +147,7 @@ fn every_replica_names_the_same_wrong_clock() {
         check(
             &facts,
             expect![[r#"
-                critical  replica 2: its clock is 20 days ahead of the majority's: it does not lead while another can
+                critical  replica 2: its clock is 20 days ahead of the majority's: it leads only if no other replica can
                     do: run chrony or another NTP client on every node
                 1 critical
             "#]],
@@ -178,7 +178,7 @@ fn lost_changes_are_reported_with_time_and_remedies() {
     check(
         &facts,
         expect![[r#"
-        critical  cluster: acknowledged changes are lost: 2 hosts were written from changes up to 2026-02-25T06:13:20.000Z (revision 812), and the cluster has those up to 2026-02-24T06:13:20.000Z (revision 790); hosts are left as they are, and nothing can be changed
+        critical  cluster: acknowledged changes are lost: 2 hosts were written from changes up to 2026-02-25T06:13:20.000Z (revision 812), but the cluster's state ends at 2026-02-24T06:13:20.000Z (revision 790); hosts are left as they are, and nothing can be changed
             do: to keep them, recover from a controller whose disk still has them, or restore a newer snapshot; to continue without them, run `asterctl cluster accept-data-loss`; OPERATIONS: Acknowledged changes were lost
         1 critical
     "#]],
@@ -378,7 +378,7 @@ fn a_cluster_fits_on_a_screen() {
         SEVERITY  ABOUT         WHAT
         critical  replica 2     100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
         critical  network blue  p1/b has no way up in blue
-        warning   cluster       2 of 3 voters answer: one more failure costs the quorum
+        warning   cluster       2 of 3 voters answer: one more failure loses the quorum
         warning   replica 3     does not answer at 10.0.0.3:7400: connection refused
         warning   replica 2     the certificate `tls.cert` expires in 9 days
         warning   replica 2     its clock is 2500 ms behind the clock of the contacted replica

@@ -195,7 +195,7 @@ fn remarks(topology: &v1::Topology, member: &v1::Member) -> Vec<String> {
     for link in topology.links.iter().filter(|link| link.from == member.host) {
         match link.state() {
             v1::LinkState::Down => remarks.push(format!("✗ link to {} is down", link.to)),
-            v1::LinkState::Unknown => remarks.push(format!("? link to {} is not seen", link.to)),
+            v1::LinkState::Unknown => remarks.push(format!("? link to {} is unknown", link.to)),
             v1::LinkState::Up | v1::LinkState::Drained => {}
         }
         if link.is_backup && link.is_active() {
@@ -236,7 +236,7 @@ mod tests {
             │  └─ p2/c  10.20.2.3  [✗ dead, ✗ link to p2/a is down]
             └─ ✦ p3/b  10.20.3.2  star-center of p3 (the first, since 2026-02-25T06:13:20Z)
                ├─ p3/a  10.20.3.1
-               └─ p3/c  10.20.3.3  [? unreachable, ? link to p3/b is not seen]
+               └─ p3/c  10.20.3.3  [? unreachable, ? link to p3/b is unknown]
         "#]]
         .assert_eq(&render(&three_pools()));
     }

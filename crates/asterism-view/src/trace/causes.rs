@@ -33,7 +33,7 @@ pub fn find(
 
     let is_truncated = (found.broken + found.degraded + found.coming_up) as usize > found.problems.len();
     if problems.is_empty() && is_broken {
-        let text = format!("no tunnels that are up connect {} and {}", ends[0].host, ends[1].host);
+        let text = format!("no working tunnels connect {} and {}", ends[0].host, ends[1].host);
         problems.push(broken(Kind::CutOff, None, text, ""));
     } else if problems.is_empty() && is_truncated {
         let text = "the network has too many problems to check this path".into();

@@ -136,9 +136,9 @@ impl View for PoolCheckView {
             })
             .collect();
         let verdict = match self.severity.as_str() {
-            "blocking" => "no private network can be made here yet",
-            "warning" => "private networks can be made here, but may not work everywhere",
-            _ => "private networks can be made here",
+            "blocking" => "no private network can be created here yet",
+            "warning" => "private networks can be created here, but may not work everywhere",
+            _ => "private networks can be created here",
         };
         format!("{seen}{}{verdict}: {}\n", table(&["SEVERITY", "ABOUT", "WHAT", "DO"], &rows), self.summary())
     }

@@ -92,8 +92,8 @@ impl View for TraceView {
         let path = or_none(&self.path.join(" - "));
         let verdict = if self.problems.is_empty() {
             format!(
-                "no problem on this path. If the VMs do not reach each other, look at their addresses, firewalls and MTU \
-                (at most {}; {} with a VLAN tag)\n",
+                "no problem on this path. If the VMs do not reach each other, check their addresses, \
+                 firewalls and MTU (at most {}; {} with a VLAN tag)\n",
                 self.mtu,
                 self.mtu.saturating_sub(4)
             )

@@ -98,7 +98,7 @@ impl View for VerificationView {
     fn text(&self) -> String {
         let Self { networks, hosts, links, .. } = self;
         let looked = format!(
-            "looked at {}, {}, {}",
+            "checked {}, {}, {}",
             counted(*networks, "network"),
             counted(*hosts, "host"),
             counted(*links, "link")

@@ -89,7 +89,7 @@ pub(crate) fn notify_host(pool: &Pool, host: &str) {
     let agent_host = match pool.host(host) {
         Ok(agent_host) => agent_host,
         Err(failure) => {
-            tracing::debug!(host, %failure, "not told of the SDN controller");
+            tracing::debug!(host, %failure, "SDN controller not configured on a host");
             return;
         }
     };
@@ -104,6 +104,6 @@ pub(crate) fn notify_host(pool: &Pool, host: &str) {
         Some(SdnController { mode, authority })
     });
     if let Err(error) = pool.agent.sdn_controller(&agent_host, controller.as_ref()) {
-        tracing::warn!(host = %agent_host.name, %error, "the host was not told of the SDN controller");
+        tracing::warn!(host = %agent_host.name, %error, "the SDN controller could not be configured on the host");
     }
 }

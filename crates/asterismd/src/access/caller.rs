@@ -17,12 +17,12 @@ const HEADER: &str = "asterism-caller-bin";
 /// `NotPermitted`: it is a node's own call.
 pub fn of<T>(request: &Request<T>) -> Result<Caller, ApiError> {
     let caller = request.extensions().get::<Caller>().cloned();
-    caller.ok_or_else(|| ApiError::NotPermitted("a node changes nothing in its own name".to_owned()))
+    caller.ok_or_else(|| ApiError::NotPermitted("a node can't request changes on its own behalf".to_owned()))
 }
 
 /// Names the caller in a request to another replica.
 pub fn attach(metadata: &mut MetadataMap, caller: &Caller) {
-    let text = serde_json::to_vec(caller).expect("two texts and a word have a stored form");
+    let text = serde_json::to_vec(caller).expect("a caller is serializable");
     metadata.insert_bin(HEADER, MetadataValue::from_bytes(&text));
 }
 
@@ -37,7 +37,7 @@ pub fn from_headers(headers: &HeaderMap) -> Result<Option<Caller>, ApiError> {
     let caller = bytes.and_then(|bytes| serde_json::from_slice(&bytes).ok());
     match caller {
         Some(caller) => Ok(Some(caller)),
-        None => Err(ApiError::NotPermitted("the caller that a node names can't be read".to_owned())),
+        None => Err(ApiError::NotPermitted("the caller of the forwarded request can't be read".to_owned())),
     }
 }
 

@@ -78,7 +78,7 @@ impl Gate {
         match self.inner.authenticate(request)? {
             (Party::Caller(Caller { name, role, .. }), expires) => Ok(Identity { name, role, expires }),
             (Party::Node(node), _) => Err(ApiError::NotPermitted(format!(
-                "the certificate is that of node {node}; expected a person's"
+                "the certificate belongs to node {node}; expected a user certificate"
             ))),
         }
     }
@@ -148,8 +148,9 @@ impl Inner {
             },
             Holder::Ovsdb | Holder::Host { .. } | Holder::Authority | Holder::Other => {
                 Err(ApiError::NotPermitted(format!(
-                    "the client certificate is for {:?}; expected exactly one of viewer.asterism, operator.asterism and \
-                     admin.asterism among its alternative names, or a node's two",
+                    "the client certificate is for {:?}; expected exactly one of viewer.asterism, \
+                     operator.asterism and admin.asterism among its alternative names, or the two names of \
+                     a node",
                     seen.names
                 )))
             }
@@ -171,7 +172,8 @@ impl Inner {
         match (party, need) {
             (Party::Node(_), Need::Node | Need::NodeOr(_)) => Ok(()),
             (Party::Node(node), Need::Role(role)) => Err(ApiError::NotPermitted(format!(
-                "the certificate is that of node {node}; expected a person's for {}, with the role {role}",
+                "the certificate belongs to node {node}; expected a user certificate for {}, with the role \
+                 {role}",
                 table::method(path)
             ))),
             (Party::Caller(caller), Need::Role(role) | Need::NodeOr(role)) if caller.role >= role => Ok(()),

@@ -146,7 +146,7 @@ impl Health {
         let peer = Peer { node, address: invitation.address.clone() };
         match self.statuses.ask(&peer).await {
             Ok(_) => "it answers, and the leader adds it".to_owned(),
-            Err(why) => format!("its start: {why}"),
+            Err(why) => format!("its process to start: {why}"),
         }
     }
 }

@@ -44,11 +44,11 @@ impl Members {
         caller: &Caller,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, ApiError> {
-        let change = request.change.ok_or_else(|| FieldError::new("change", "there is none"))?;
+        let change = request.change.ok_or_else(|| FieldError::new("change", "missing"))?;
         let warnings = match change {
             Change::Add(add) => self.add_member(caller, &add, None).await?,
             Change::Replace(v1::ReplaceMember { node, by }) => {
-                let by = by.ok_or_else(|| FieldError::new("replace.by", "there is none"))?;
+                let by = by.ok_or_else(|| FieldError::new("replace.by", "missing"))?;
                 self.add_member(caller, &by, Some(NodeId(node))).await?
             }
             Change::Promote(node) => self.promote_member(caller, NodeId(node)).await?,
@@ -239,8 +239,8 @@ impl Members {
         let most = (voters.len() - 1) / 2;
         if drained > most {
             let problem = format!(
-                "{drained} of {} voters would be drained, and then a majority might have no replica that may lead; \
-                expected {most} at most",
+                "{drained} of {} voters would be drained, so a majority might consist of drained replicas \
+                 only; expected {most} at most",
                 voters.len()
             );
             return Err(refused(Reason::AllDrained, problem));

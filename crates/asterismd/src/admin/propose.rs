@@ -59,7 +59,7 @@ impl Proposer {
         if behind.is_empty() {
             return refusal.into();
         }
-        let problem = format!("{refusal}. Not yet: {}", behind.join("; "));
+        let problem = format!("{refusal}. Not upgraded yet: {}", behind.join("; "));
         ApiError::Members { reason: Reason::FeatureClosed, problem }
     }
 }

@@ -143,7 +143,7 @@ impl ReceiptTimer {
             let is_overdue = change.since.elapsed() > MAX_AGE;
             if is_overdue {
                 counters.overdue();
-                change.trace.fail("not applied on all hosts and up in time");
+                change.trace.fail("change not verified in time");
             }
             !is_overdue
         });

@@ -141,7 +141,7 @@ impl Router {
         match members.into_iter().find(|member| member.peer.node == node) {
             Some(member) if !is_forwarded(request) => Ok(Some(member.peer)),
             Some(_) | None => {
-                let problem = format_args!("{} is no replica of this cluster", node.0);
+                let problem = format_args!("{} is not a replica of this cluster", node.0);
                 Err(FieldError::new("node", problem).into())
             }
         }

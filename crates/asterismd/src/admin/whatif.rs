@@ -70,7 +70,7 @@ impl Forecaster {
 
     fn killed(&self, state: &NetworkState, kills: &[v1::Kill]) -> Result<Killed, ApiError> {
         if kills.is_empty() {
-            return Err(FieldError::new("kill", "there is none: expected one at least").into());
+            return Err(FieldError::new("kill", "missing: expected at least one").into());
         }
         let mut killed = Killed::default();
         for (place, kill) in kills.iter().enumerate() {
@@ -97,7 +97,7 @@ impl Forecaster {
                     killed.controllers.insert(self.controller(&field("controller"), *node)?);
                 }
                 None => {
-                    let expected = "there is none: expected a host, a pool, a link or a controller";
+                    let expected = "missing: expected a host, a pool, a link or a controller";
                     return Err(FieldError::new(field("what"), expected).into());
                 }
             }

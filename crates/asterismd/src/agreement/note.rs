@@ -15,7 +15,7 @@ pub fn leave(data_dir: &Path, index: u64) -> String {
         data_dir.display()
     );
     if let Err(failed) = fs::write(data_dir.join(NAME), format!("{sentence}\n")) {
-        error!(%failed, "the note about the divergence was not written: this replica would start again");
+        error!(%failed, "divergence marker not written: nothing prevents a restart of this replica");
     }
     sentence
 }

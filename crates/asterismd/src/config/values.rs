@@ -94,7 +94,8 @@ pub(crate) fn directory(key: &str, path: &Path, base: &Path) -> anyhow::Result<P
     // An existing path with that name is already in use.
     if let Some(begins) = begins.filter(|begins| begins.starts_with(['~', '$']) && !path.exists()) {
         bail!(
-            "{key}: `{begins}` is expanded by shells only; expected the whole path, for example /var/lib/asterism"
+            "{key}: `{begins}` is expanded by shells only; expected an absolute path, for example \
+             /var/lib/asterism"
         );
     }
     Ok(path)

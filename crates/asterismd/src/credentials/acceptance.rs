@@ -37,7 +37,7 @@ pub(super) fn client_verifier(roots: Arc<RootCertStore>) -> anyhow::Result<Arc<d
 ///
 /// # Errors
 /// Why one of them turns it down, and what to do.
-#[expect(clippy::wildcard_enum_match_arm, reason = "all others are told in the library's own words")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "other errors keep the library's text")]
 pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> Result<(), String> {
     let refused = match verify(tls, now) {
         Ok(Ok(())) => return Ok(()),
@@ -54,7 +54,7 @@ pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> R
         }
         Error::InvalidCertificate(
             CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. },
-        ) => format!("it is valid from {} on; check this machine's clock", day(own.starts())),
+        ) => format!("it is not valid before {}; check this machine's clock", day(own.starts())),
         Error::InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature) => {
             "the CA that signed it is not in tls.ca; expected it there, and intermediate certificates in tls.cert".to_owned()
         }
@@ -67,7 +67,7 @@ fn verify(tls: &TlsTexts, now: i64) -> anyhow::Result<Result<(), Error>> {
     let roots = roots(&tls.ca)?;
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&tls.certificate).collect();
     let chain = chain.context("tls.cert: it can't be read")?;
-    let (own, between) = chain.split_first().context("tls.cert: it holds no certificate")?;
+    let (own, between) = chain.split_first().context("tls.cert: it contains no certificate")?;
     let now = UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(now).unwrap_or_default()));
     if let Err(refused) = client_verifier(roots.clone())?.verify_client_cert(own, between, now) {
         return Ok(Err(refused));

@@ -17,7 +17,7 @@ pub(super) fn unusable(certificates: &[(&'static str, Certificate)], now: i64) -
             return None;
         }
         let first = of_key.next()?;
-        let here = format!("and here it is {}", time(now));
+        let here = format!("and this machine's time is {}", time(now));
         Some(if now < first.starts() {
             format!("{key}: it is not valid before {}, {here}", time(first.starts()))
         } else {
@@ -56,7 +56,7 @@ mod tests {
         let ended = unusable(&alone, START + 11 * DAY).unwrap();
         assert_eq!(
             ended,
-            "tls.cert: it expired at 2026-10-01T14:13:20Z, and here it is 2026-10-02T14:13:20Z"
+            "tls.cert: it expired at 2026-10-01T14:13:20Z, and this machine's time is 2026-10-02T14:13:20Z"
         );
         let early = unusable(&[("tls.cert", new.clone())], START).unwrap();
         assert!(early.starts_with("tls.cert: it is not valid before "), "{early}");

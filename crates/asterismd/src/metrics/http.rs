@@ -98,7 +98,7 @@ fn respond(method: &Method, path: &str, metrics: &Metrics) -> Response<Full<Byte
             Ok(how) => response(StatusCode::OK, TEXT, format!("ready: {how}\n")),
             Err(why) => response(StatusCode::SERVICE_UNAVAILABLE, TEXT, format!("not ready: {why}\n")),
         },
-        _ => response(StatusCode::NOT_FOUND, TEXT, "there are /metrics, /healthz and /readyz\n".into()),
+        _ => response(StatusCode::NOT_FOUND, TEXT, "not found; use /metrics, /healthz or /readyz\n".into()),
     }
 }
 

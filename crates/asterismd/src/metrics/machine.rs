@@ -20,7 +20,7 @@ pub(super) fn fill(sheet: &mut Sheet, vitals: &Vitals, clock: &Clock) {
     let process = Process::now();
     sheet.gauge(
         "process_resident_memory_bytes",
-        "Memory that the process holds",
+        "Resident memory of the process",
         process.resident_bytes as f64,
     );
     sheet.gauge("process_open_fds", "Open file descriptors", process.open_files as f64);

@@ -79,7 +79,7 @@ impl Metrics {
             && status.members.iter().filter(|member| member.voter).count() > 1
             && status.last_quorum_ack.is_none_or(|age| age > self.failover);
         if is_alone {
-            return Err("it leads, and hears from no majority".into());
+            return Err("this leader can't reach a majority".into());
         }
         Ok(format!("{leader} leads; applied {}", status.applied.unwrap_or(0)))
     }

@@ -58,8 +58,8 @@ pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &
     );
     sheet.kept(
         "asterism_receipt_seconds",
-        "From an operator's change to its being committed, in every OVSDB that answers (programmed), and up at both ends of \
-         all tunnels (verified)",
+        "Time until an operator's change is committed, written to every OVSDB that answers (programmed), \
+         and up at both ends of all tunnels (verified)",
         &["stage"],
         counters.receipts.clone(),
     );

@@ -62,7 +62,7 @@ pub struct HostIdentity {
 pub enum IdentityError {
     #[error("a certificate can't be read")]
     Malformed(#[source] ErrorStack),
-    #[error("the file is no text")]
+    #[error("it is not a text file")]
     NoText,
     #[error("it did not sign the certificate")]
     OtherAuthority,
@@ -104,7 +104,7 @@ pub enum AccessError {
         "this replica has no cluster key: set `[secrets] key` in its configuration, the same file on every replica"
     )]
     NoClusterKey,
-    #[error("its password can't be opened")]
+    #[error("its password can't be decrypted")]
     Password(#[source] SecretError),
 }
 

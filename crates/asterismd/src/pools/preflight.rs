@@ -93,7 +93,7 @@ fn certificates(sight: &Sight<'_>) -> Vec<CheckItem> {
         Some(fingerprint) => items.push(item(
             Severity::Ok,
             about,
-            format!("{} shows a certificate with fingerprint {fingerprint}", sight.survey.address),
+            format!("{} presents a certificate with fingerprint {fingerprint}", sight.survey.address),
             "",
         )),
     }
@@ -102,8 +102,11 @@ fn certificates(sight: &Sight<'_>) -> Vec<CheckItem> {
         items.push(item(
             Severity::Warning,
             about,
-            format!("the pool does not tell the certificates of {}, as old versions don't", names(untold)),
-            "have the pool known by an authority that signed them (--xapi-ca): their OVSDBs are not believed else",
+            format!(
+                "the pool does not report the certificates of {}; old versions lack this feature",
+                names(untold)
+            ),
+            "give the CA that signed them with --xapi-ca; otherwise the hosts' OVSDBs are not trusted",
         ));
     }
     items
@@ -131,8 +134,8 @@ fn versions(survey: &PoolSurvey) -> Vec<CheckItem> {
         items.push(item(
             Severity::Warning,
             about,
-            format!("{} run versions that know no VXLAN tunnels", names(old)),
-            "make networks with `--encapsulation gre` here, or upgrade to 8.3 or later",
+            format!("{} run versions without VXLAN tunnels", names(old)),
+            "create networks with `--encapsulation gre` here, or upgrade to 8.3 or later",
         ));
     }
     let shown: Vec<String> = by_version
@@ -167,21 +170,21 @@ fn hosts(survey: &PoolSurvey) -> Vec<CheckItem> {
         items.push(item(Severity::Warning, about, text, ""));
     } else if !dead.is_empty() {
         let text = format!(
-            "{} are down, and the pool installs our CA on all of its hosts or on none (HOST_OFFLINE): until they are back no host \
-             listens to us, and no network works",
+            "{} are down, so the pool can't install the cluster's CA (HOST_OFFLINE): until they are back, \
+             no host accepts the controllers and no network works",
             names(dead)
         );
-        let remedy = "start them, or take them out of the pool with `xe host-forget`";
+        let remedy = "start them, or remove them from the pool with `xe host-forget`";
         items.push(item(Severity::Blocking, about, text, remedy));
     }
     let disabled = hosts_that(survey, |host| host.is_live && !host.is_enabled);
     if !disabled.is_empty() {
-        let text = format!("{} are in maintenance: they become no centers", names(disabled));
+        let text = format!("{} are in maintenance: they are not elected as centers", names(disabled));
         items.push(item(Severity::Note, about, text, ""));
     }
     let homeless = hosts_that(survey, |host| host.address.is_none());
     if !homeless.is_empty() {
-        let text = format!("{} have no management address that can be dialled", names(homeless));
+        let text = format!("{} have no usable management address", names(homeless));
         items.push(item(Severity::Blocking, about, text, "give their management PIFs an address"));
     }
     items
@@ -191,12 +194,12 @@ fn hosts(survey: &PoolSurvey) -> Vec<CheckItem> {
 fn backends(survey: &PoolSurvey) -> CheckItem {
     let other = hosts_that(survey, |host| host.backend != OPEN_VSWITCH);
     if other.is_empty() {
-        return item(Severity::Ok, "backend", "every host switches with Open vSwitch", "");
+        return item(Severity::Ok, "backend", "every host uses Open vSwitch", "");
     }
     item(
         Severity::Blocking,
         "backend",
-        format!("{} do not switch with Open vSwitch, and all hosts of a pool must", names(other)),
+        format!("{} do not use Open vSwitch, which all hosts of the pool need", names(other)),
         "on each of them: `xe-switch-network-backend openvswitch`, then reboot it",
     )
 }
@@ -210,7 +213,7 @@ fn transports(survey: &PoolSurvey) -> Vec<CheckItem> {
             Severity::Blocking,
             "transport",
             "no network has an address on any host, so nothing can carry tunnels",
-            "`xe pif-reconfigure-ip` the PIFs of one network on every host",
+            "give the PIFs of one network an address on every host, with `xe pif-reconfigure-ip`",
         ));
     }
     items.extend(survey.networks.iter().filter_map(without_ipv4));
@@ -235,7 +238,7 @@ fn without_ipv4(network: &SurveyedNetwork) -> Option<CheckItem> {
         shown(network),
         names(&network.ipv6_only)
     );
-    let remedy = "give these PIFs an IPv4 address too, with `xe pif-reconfigure-ip`, or take another network";
+    let remedy = "give these PIFs an IPv4 address too, with `xe pif-reconfigure-ip`, or use another network";
     Some(item(Severity::Warning, "transport", text, remedy))
 }
 
@@ -258,7 +261,7 @@ fn transport(survey: &PoolSurvey, network: &SurveyedNetwork) -> CheckItem {
         Severity::Warning,
         "transport",
         format!("{} has no address on {}: tunnels over it don't reach them", shown(network), names(lacking)),
-        "`xe pif-reconfigure-ip` their PIFs of that network, or take another one",
+        "give their PIFs on that network an address with `xe pif-reconfigure-ip`, or use another network",
     )
 }
 
@@ -266,7 +269,8 @@ fn mtu(network: &SurveyedNetwork) -> CheckItem {
     let addresses = network.hosts.values().flatten();
     let any = addresses.copied().next().unwrap_or(IpAddr::from([0, 0, 0, 0]));
     let inner = network.mtu - i64::from(Encapsulation::Vxlan.overhead(any));
-    let text = format!("over {}, of MTU {}, VMs get {inner} bytes by VXLAN", shown(network), network.mtu);
+    let text =
+        format!("{} has MTU {}, which leaves VMs {inner} bytes with VXLAN", shown(network), network.mtu);
     if inner >= i64::from(ETHERNET_MTU) {
         return item(Severity::Ok, "mtu", text, "");
     }
@@ -279,7 +283,7 @@ fn authority(sight: &Sight<'_>) -> CheckItem {
         return item(
             Severity::Blocking,
             about,
-            "the leader has no certificate to show the hosts",
+            "the leader has no client certificate for the hosts",
             "set `[ovsdb.tls]` in the configuration of every replica",
         );
     };
@@ -287,21 +291,22 @@ fn authority(sight: &Sight<'_>) -> CheckItem {
     match installed.map(|known| known.fingerprint) {
         None => item(Severity::Ok, about, "no other SDN controller's CA is installed", ""),
         Some(Some(theirs)) if theirs == ours => {
-            item(Severity::Ok, about, format!("our CA is installed as {AUTHORITY_FILE}"), "")
+            item(Severity::Ok, about, format!("the cluster's CA is installed as {AUTHORITY_FILE}"), "")
         }
         Some(Some(theirs)) if sight.former == Some(theirs) => item(
             Severity::Warning,
             about,
             format!(
-                "the CA that the cluster had before is installed as {AUTHORITY_FILE}: the pool gets the new one by itself"
+                "the cluster's previous CA is installed as {AUTHORITY_FILE}: it is replaced automatically"
             ),
-            "start all hosts of the pool, which XAPI needs for that; `asterctl pool show` tells what else is missing",
+            "start all hosts of the pool, since XAPI needs them to replace a CA; `asterctl pool show` lists \
+             other obstacles",
         ),
         Some(Some(theirs)) => other_authority(sight.history, theirs),
         Some(None) => item(
             Severity::Warning,
             about,
-            format!("a CA is installed as {AUTHORITY_FILE}, and this version does not tell whose"),
+            format!("a CA is installed as {AUTHORITY_FILE}, but this XAPI version does not report which one"),
             "make sure that no other SDN controller is in use",
         ),
     }
@@ -312,18 +317,19 @@ fn other_authority(history: History, theirs: CertificateFingerprint) -> CheckIte
     let (severity, text, remedy) = match history {
         History::None => {
             let remedy = format!(
-                "if nobody uses the SDN controller that it belongs to: `{UNINSTALL_AUTHORITY}`; else {BESIDE} first"
+                "if its SDN controller is no longer used, run `{UNINSTALL_AUTHORITY}`; otherwise first \
+                 {BESIDE}"
             );
-            (Severity::Blocking, format!("{there}: the hosts won't believe us"), remedy)
+            (Severity::Blocking, format!("{there}: the hosts will not trust this cluster"), remedy)
         }
         History::Ours => (
             Severity::Warning,
-            format!("{there}: somebody has replaced ours, which is put back"),
+            format!("{there}: it replaced the cluster's CA, which is reinstalled automatically"),
             BESIDE.to_owned(),
         ),
         History::Contested => {
             let text =
-                format!("{there}: somebody replaces ours again and again, and it is not put back for a day");
+                format!("{there}: it keeps replacing the cluster's CA, so reinstalling is paused for a day");
             (Severity::Blocking, text, format!("{BESIDE}; then `{UNINSTALL_AUTHORITY}`"))
         }
     };
@@ -336,20 +342,21 @@ fn controller(survey: &PoolSurvey) -> CheckItem {
         Some(other) => item(
             Severity::Blocking,
             about,
-            format!("the hosts report to another SDN controller, {}:{}", other.protocol, other.address),
-            "where it is gone: `xe sdn-controller-list`, then `xe sdn-controller-forget uuid=...`",
+            format!("the hosts connect to another SDN controller, {}:{}", other.protocol, other.address),
+            "if that controller is gone, run `xe sdn-controller-list`, then `xe sdn-controller-forget \
+             uuid=...`",
         ),
         None if survey.controllers.is_empty() => item(
             Severity::Note,
             about,
-            "no SDN controller is configured; the first network configures ours, and XAPI refuses allowed IPs (locking mode \
-             `locked`) on all VIFs of the pool from then on",
+            "no SDN controller is configured; the first network configures one. XAPI then refuses allowed \
+             IPs (locking mode `locked`) on all VIFs of the pool",
             "set allowed IPs before you create the first network, or do without them in this pool",
         ),
         None => item(
             Severity::Ok,
             about,
-            "the hosts listen for SDN controllers, and XAPI refuses allowed IPs (locking mode `locked`) meanwhile",
+            "the hosts listen for SDN controllers, so XAPI refuses allowed IPs (locking mode `locked`)",
             "",
         ),
     }
@@ -357,10 +364,8 @@ fn controller(survey: &PoolSurvey) -> CheckItem {
 
 /// Networks can still be created. Deletions and changes of encapsulation or transport wait.
 fn protection(survey: &PoolSurvey) -> Option<CheckItem> {
-    let text = format!(
-        "XAPI takes no tunnel off a host, so networks that are deleted stay in the pool while {}",
-        survey.protection?
-    );
+    let text =
+        format!("XAPI removes no tunnels, so deleted networks stay in the pool while {}", survey.protection?);
     let remedy = "disable it before you delete networks or remove the pool, and enable it again afterwards";
     Some(item(Severity::Warning, "protection", text, remedy))
 }
@@ -383,7 +388,7 @@ fn ports(sight: &Sight<'_>) -> Vec<CheckItem> {
                 severity,
                 about,
                 format!("the leader can't reach TCP 6640 of {}", why.join(", ")),
-                "let every replica through to the hosts' management addresses on TCP 6640",
+                "allow TCP 6640 from every replica to the hosts' management addresses",
             )]
         }
         (false, true) => {
@@ -397,7 +402,7 @@ fn ports(sight: &Sight<'_>) -> Vec<CheckItem> {
         (false, false) => vec![item(
             Severity::Note,
             about,
-            "the hosts open TCP 6640 with the first network; what is between here and there shows only then",
+            "the hosts open TCP 6640 with the first network; firewalls can't be tested before that",
             "check again once there is a network",
         )],
     }
@@ -405,7 +410,7 @@ fn ports(sight: &Sight<'_>) -> Vec<CheckItem> {
 
 fn why(sight: &Sight<'_>, name: &Name) -> String {
     match sight.ports.get(name) {
-        Some(Port::Refused) => "nobody listens".into(),
+        Some(Port::Refused) => "connection refused".into(),
         Some(Port::Silent(why)) => why.clone(),
         Some(Port::Open) | None => String::new(),
     }
@@ -419,17 +424,12 @@ fn orchestra(survey: &PoolSurvey) -> Vec<CheckItem> {
             1 => "1 network of Xen Orchestra".to_owned(),
             many => format!("{many} networks of Xen Orchestra"),
         };
-        items.push(item(
-            Severity::Note,
-            about,
-            text,
-            "see what they would become: `asterctl adopt --pool POOL`",
-        ));
+        items.push(item(Severity::Note, about, text, "preview their adoption: `asterctl adopt --pool POOL`"));
     }
     if let Some(method) = &survey.traffic_rules {
         let direct =
             "its traffic rules use the direct channel, for which the hosts must trust its certificate";
-        let rules = if method == "channel" { direct } else { "its traffic rules work beside us" };
+        let rules = if method == "channel" { direct } else { "its traffic rules work alongside Asterism" };
         let text = format!("Xen Orchestra's plugin sdn-controller has been used in this pool: {rules}");
         items.push(item(Severity::Note, about, text, BESIDE));
     } else if !survey.orchestra_keys.is_empty() {

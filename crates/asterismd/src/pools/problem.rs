@@ -58,12 +58,11 @@ fn classify(error: &XapiError) -> (Reason, &'static str, String) {
         XapiError::Untrusted { .. } => (
             Reason::XapiUntrusted,
             "access.trust",
-            "give the authority that signed it with --xapi-ca, or the certificate itself with --fingerprint"
-                .into(),
+            "give the CA that signed it with --xapi-ca, or the certificate itself with --fingerprint".into(),
         ),
         XapiError::NotXapi { .. } => (Reason::NotXapi, "access.addresses", none()),
         XapiError::Slave { master, .. } => {
-            (Reason::XapiSlave, "access.addresses", format!("give the master's: --xapi {master}"))
+            (Reason::XapiSlave, "access.addresses", format!("use the master's address: --xapi {master}"))
         }
         XapiError::MasterUnknown { .. } => (Reason::XapiSlave, "access.addresses", none()),
         XapiError::Authorization { .. } => (Reason::XapiAuthentication, "access.user", none()),

@@ -25,7 +25,7 @@ pub async fn survey(config: &XapiConfig) -> Result<PoolSurvey, ApiError> {
         Err(_) => Err(ApiError::Pool {
             reason: Reason::XapiUnreachable,
             field: "access.addresses",
-            problem: format!("the pool's XAPI did not show its pool within {DEADLINE:?}"),
+            problem: format!("the pool's XAPI did not return its records within {DEADLINE:?}"),
         }),
     }
 }

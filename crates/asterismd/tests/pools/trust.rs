@@ -48,7 +48,7 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
         // What was there is known before it is gone.
         replica.event("its hosts trust the cluster's CA").await;
         override_certificates(&pool, &theirs);
-        replica.event("somebody replaced the cluster's CA").await;
+        replica.event("the cluster's CA was replaced").await;
     }
     until("ours is there", || trusted(&pool) == Some(ours)).await;
     replica.event("its hosts trust the cluster's CA").await;

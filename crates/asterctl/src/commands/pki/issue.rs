@@ -72,7 +72,8 @@ impl Issue {
             let dir = self.dir.dir.join(&name);
             files::write_for_orchestra(&dir, &authority, &issued).map_err(problem)?;
             output::notice(&format!(
-                "copy {} to the server of Xen Orchestra, and name the copy in `cert-dir` of its plugin sdn-controller",
+                "copy {} to the server of Xen Orchestra, and set `cert-dir` of its plugin sdn-controller to \
+                 the copy",
                 dir.display()
             ));
             return show(self.dir.output.output, &[dir.join("client-cert.pem")]).map(drop);

@@ -38,7 +38,7 @@ impl Show {
             return Err(Problem::NotWell(format!("not valid at this time: {ended}")).into());
         }
         if !soon.is_empty() {
-            return Err(Problem::NotReached(format!("time to renew: {soon}")).into());
+            return Err(Problem::NotReached(format!("due for renewal: {soon}")).into());
         }
         Ok(())
     }

@@ -56,7 +56,7 @@ impl Check {
         match (&self.pool, self.access.is_any_given()) {
             (Some(pool), false) => Ok(Subject::Pool(pool.to_string())),
             (Some(_), true) => Err(usage(
-                "these options are for a pool that is not added yet; omit them, or the pool's name",
+                "these options are for a pool that is not added yet; omit either them or the pool's name",
             )),
             (None, true) => Ok(Subject::Access(self.access.to_proto()?)),
             (None, false) => Err(usage(

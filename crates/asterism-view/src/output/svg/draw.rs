@@ -223,7 +223,7 @@ impl<'a> Canvas<'a> {
                 escape(&link.from),
                 escape(&link.to),
                 word!(LinkState, "LINK_STATE_", link.state),
-                if is_inactive(link) { ", stands by" } else { "" }
+                if is_inactive(link) { ", standby" } else { "" }
             );
             if is_inactive(link) {
                 class.push_str(" backup");

@@ -47,7 +47,7 @@ fn adoption() -> v1::Adoption {
     };
     let sign = v1::PluginSign {
         pool: "p1".into(),
-        text: "it answers to a change of one of its tunnels".into(),
+        text: "it reacted to a change of one of its tunnels".into(),
         is_overridden: false,
     };
     v1::Adoption { networks: vec![blue, red], signs: vec![sign], receipt: None }
@@ -85,7 +85,7 @@ fn adoptable_networks_are_distinguished_from_others() {
         pools:             -
         pool-center:       -
         can't be adopted: it is encrypted, which is not supported yet
-        pool p1: the plugin looks active: it answers to a change of one of its tunnels; unload Xen Orchestra's plugin sdn-controller until the networks are adopted; if you know that it is off: --plugin-is-off p1
+        pool p1: the plugin looks active: it reacted to a change of one of its tunnels; unload Xen Orchestra's plugin sdn-controller until the networks are adopted; if you know that it is off: --plugin-is-off p1
     "#]],
     );
     let mut fine = adoption();

@@ -57,7 +57,7 @@ fn a_check() {
         blocking  backend     a do not switch with Open vSwitch               switch it
         note      ovsdb port  the hosts open TCP 6640 with the first network  -
         ok        controller  no SDN controller is configured                 -
-        no private network can be made here yet: 1 blocking, 0 warnings, 1 note
+        no private network can be created here yet: 1 blocking, 0 warnings, 1 note
     "#]],
     );
     check_item(

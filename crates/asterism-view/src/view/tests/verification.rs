@@ -43,7 +43,7 @@ fn problems_are_listed_worst_first_with_totals() {
             broken    -        p2/b         p2/b does not answer: connection refused
             degraded  blue     p1/c - p1/a  BFD is down at p1/c's end of the link to p1/a
               and 1 more
-            there are problems: 1 broken, 2 degraded, 0 coming up, 0 notes; looked at 2 networks, 9 hosts, 20 links
+            there are problems: 1 broken, 2 degraded, 0 coming up, 0 notes; checked 2 networks, 9 hosts, 20 links
         "#]],
     );
     check_item(
@@ -89,7 +89,7 @@ fn notes_are_not_faults() {
         expect![[r#"
             SEVERITY  NETWORK  WHERE  WHAT
             note      -        -      p1/c can't bond
-            all is well, with notes: 0 broken, 0 degraded, 0 coming up, 1 note; looked at 0 networks, 3 hosts, 0 links
+            all is well, with notes: 0 broken, 0 degraded, 0 coming up, 1 note; checked 0 networks, 3 hosts, 0 links
         "#]],
     );
     let well = v1::Verification { networks: 1, hosts: 3, links: 3, ..Default::default() };
@@ -97,7 +97,7 @@ fn notes_are_not_faults() {
         Format::Table,
         &VerificationView::from(well),
         expect![[r#"
-            all is well: looked at 1 network, 3 hosts, 3 links
+            all is well: checked 1 network, 3 hosts, 3 links
         "#]],
     );
 }

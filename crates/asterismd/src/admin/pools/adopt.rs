@@ -55,11 +55,11 @@ impl XapiPools {
         });
         let questions = pools.map(|(pool, config, tunnel)| async move {
             let text = match config {
-                Err(error) => format!("it can't be asked ({})", chain(&error)),
+                Err(error) => format!("the test failed ({})", chain(&error)),
                 Ok(config) => match is_plugin_active(&config, &tunnel).await {
                     Ok(false) => return None,
-                    Ok(true) => "it answers to a change of one of its tunnels".to_owned(),
-                    Err(error) => format!("it can't be asked ({})", chain(&error)),
+                    Ok(true) => "it reacted to a change of one of its tunnels".to_owned(),
+                    Err(error) => format!("the test failed ({})", chain(&error)),
                 },
             };
             Some(v1::PluginSign { pool: state.pool_label(pool), text, is_overridden: false })
@@ -131,8 +131,9 @@ impl Selection {
                 reason: Reason::PluginIsActive,
                 field: "plugin_is_off",
                 problem: format!(
-                    "pool {pool}: Xen Orchestra's plugin looks active: {text}; unload its plugin sdn-controller until the networks are \
-                     adopted, or, if you know that it is off, name the pool with --plugin-is-off {pool}",
+                    "pool {pool}: Xen Orchestra's plugin looks active: {text}; unload the plugin \
+                     sdn-controller until the networks are adopted. If you know that it is off, use \
+                     --plugin-is-off {pool}",
                     pool = sign.pool,
                     text = sign.text,
                 ),
@@ -148,7 +149,8 @@ impl Selection {
             let Some(spec) = &network.spec else {
                 let why = network.problems.join("; ");
                 return Err(refused(format!(
-                    "`{}` can't be adopted: {why}; nothing was changed. Name the others with --network",
+                    "`{}` can't be adopted: {why}; nothing was changed. Select the other networks with \
+                     --network",
                     network.label
                 )));
             };

@@ -124,7 +124,7 @@ impl XapiPools {
             }
             None => {
                 let expected = "expected `pool` or `access`";
-                return Err(FieldError::new("subject", format_args!("there is none: {expected}")).into());
+                return Err(FieldError::new("subject", format_args!("missing: {expected}")).into());
             }
         };
         let seen = survey(&config).await?;
@@ -156,7 +156,7 @@ impl XapiPools {
         let report = PoolReport::AcceptsAccount;
         let operation = Operation::RecordPoolReport { pool, epoch, report };
         if let Err(error) = self.consensus.propose(operation).await {
-            debug!(%error, "the leader is not told that the account works");
+            debug!(%error, "successful pool login not reported to the leader");
         }
     }
 
@@ -209,7 +209,7 @@ pub(super) fn stored_password(keys: &Keyring, pool: &XapiPool) -> Result<Secret,
     keys.open(SecretOwner::XapiPassword(pool.uuid), &pool.access.password).map_err(|error| ApiError::Pool {
         reason: Reason::NoClusterKey,
         field: "access.password",
-        problem: format!("the password that is stored can't be used: {error}"),
+        problem: format!("the stored password can't be used: {error}"),
     })
 }
 
@@ -218,7 +218,7 @@ pub(super) fn sealing(error: SecretError) -> ApiError {
         error @ (SecretError::OtherKey { .. } | SecretError::Damaged) => ApiError::Pool {
             reason: Reason::NoClusterKey,
             field: "access.password",
-            problem: format!("the password can't be sealed: {error}"),
+            problem: format!("the password can't be encrypted: {error}"),
         },
         error @ SecretError::Sealing(_) => ApiError::Internal(asterism_model::chain(&error)),
     }

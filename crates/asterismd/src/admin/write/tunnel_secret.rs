@@ -49,7 +49,8 @@ impl Writer {
         })?;
         let state = self.consensus.state();
         let key = keys.current(state.secrets_key()).map_err(|error| problem(error.to_string()))?;
-        tunnel_keys::new_secret(key).map_err(|error| ApiError::Internal(format!("making a secret: {error}")))
+        tunnel_keys::new_secret(key)
+            .map_err(|error| ApiError::Internal(format!("generating a secret: {error}")))
     }
 }
 

@@ -91,12 +91,12 @@ fn each_thing_that_stops_a_network_is_found() {
                 pool.hosts.get_mut(&name("b")).unwrap().is_live = false;
             },
             "hosts",
-            "b are down, and the pool installs our CA on all",
+            "b are down, so the pool can't install",
         ),
         (
             |pool| pool.hosts.get_mut(&name("b")).unwrap().backend = "bridge".into(),
             "backend",
-            "b do not switch",
+            "b do not use Open vSwitch",
         ),
         (|pool| pool.networks.clear(), "transport", "nothing can carry tunnels"),
         (
@@ -115,7 +115,7 @@ fn each_thing_that_stops_a_network_is_found() {
         (
             |pool| pool.hosts.get_mut(&name("b")).unwrap().address = None,
             "hosts",
-            "b have no management address",
+            "b have no usable management address",
         ),
     ];
     for (change, about, text) in cases {
@@ -173,7 +173,7 @@ fn ports_count_once_the_hosts_should_listen() {
     assert_eq!(judged(&survey, &one).0, Severity::Warning);
     let (severity, about, text) = judged(&survey, &none);
     assert_eq!((severity, about.as_str()), (Severity::Blocking, "ovsdb_port"));
-    assert!(text.contains("a (nobody listens), b (no answer"), "{text}");
+    assert!(text.contains("a (connection refused), b (no answer"), "{text}");
     survey.controllers.clear();
     assert_eq!(judged(&survey, &none).0, Severity::Note);
 }
@@ -183,7 +183,7 @@ fn a_leader_without_a_certificate_for_hosts_says_so() {
     let items = judge(&Sight { authority: None, ..sight(&pool(), &open()) });
     let (severity, _, text) = first(&items);
     assert_eq!(severity, Severity::Blocking);
-    assert!(text.contains("no certificate to show"), "{text}");
+    assert!(text.contains("no client certificate"), "{text}");
 }
 
 #[test]
@@ -209,15 +209,15 @@ fn the_state_of_our_ca_is_reported_with_a_fix() {
         (items[0].severity(), items[0].text.clone(), items[0].remedy.clone())
     };
     for (history, severity, text, remedy) in [
-        (History::None, Severity::Blocking, "won't believe us", "xe pool-uninstall-ca-certificate"),
-        (History::Ours, Severity::Warning, "which is put back", "override-certs"),
-        (History::Contested, Severity::Blocking, "not put back for a day", "pki issue --orchestra"),
+        (History::None, Severity::Blocking, "will not trust", "xe pool-uninstall-ca-certificate"),
+        (History::Ours, Severity::Warning, "reinstalled automatically", "override-certs"),
+        (History::Contested, Severity::Blocking, "paused for a day", "pki issue --orchestra"),
     ] {
         let found = judged(history, None);
         assert!(found.0 == severity && found.1.contains(text) && found.2.contains(remedy), "{found:?}");
     }
     let (severity, text, _) = judged(History::Ours, Some(theirs));
-    assert!(severity == Severity::Warning && text.contains("the pool gets the new one by itself"), "{text}");
+    assert!(severity == Severity::Warning && text.contains("replaced automatically"), "{text}");
 }
 
 /// Xen Orchestra's keys say that somebody uses it, and nothing against that.
@@ -226,7 +226,7 @@ fn xen_orchestra_is_no_reason_to_warn() {
     for (rules, text) in [
         (None, "Xen Orchestra manages this pool"),
         (Some("channel"), "the direct channel"),
-        (Some("xapi-plugin"), "work beside us"),
+        (Some("xapi-plugin"), "work alongside Asterism"),
     ] {
         let (severity, about, found) = worst(|pool| {
             pool.orchestra_keys = ["xo:clientInfo:1".to_owned()].into();

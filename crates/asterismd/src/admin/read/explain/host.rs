@@ -70,9 +70,9 @@ fn place_in(
     let uplinks = fabric.as_ref().map(|fabric| fabric.uplinks(host)).unwrap_or_default();
     let mut words = vec![match (rank, network.left_out(host)) {
         (Some(rank), _) => rank.to_string(),
-        (None, Some(LeftOut::NotEncrypting(_))) => "no place: it is encrypted".to_owned(),
-        (None, Some(why @ LeftOut::NoAddress(_))) => format!("no place: {why}"),
-        (None, None) => "no place: its pool has no star-center".to_owned(),
+        (None, Some(LeftOut::NotEncrypting(_))) => "left out: the network is encrypted".to_owned(),
+        (None, Some(why @ LeftOut::NoAddress(_))) => format!("left out: {why}"),
+        (None, None) => "not connected: its pool has no star-center".to_owned(),
     }];
     words.extend(way_up(state, leading, network.id, host.id, &uplinks));
     let because = office.map(|office| role_findings(state, leading, network, host, office));

@@ -27,7 +27,7 @@ impl Reader {
                 self.explain_host(&view.state, host)
             }
             None => {
-                return Err(FieldError::new("subject", "there is none: expected a network or a host").into());
+                return Err(FieldError::new("subject", "missing: expected a network or a host").into());
             }
         };
         Ok(v1::Explanation { mark: Some(self.mark(view)), findings })

@@ -21,8 +21,8 @@ pub(super) fn mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Opt
     let transport = transports.find_map(|host| network.transport_of(host))?;
     let (inside, outside) = echo_sizes(network, transport.address);
     let text = format!(
-        "{} bytes: probe it between VMs with `ping -M do -s {inside}` (IPv4), and what it needs of the transport between hosts \
-         with `ping -M do -s {outside}`; VMs that tag frames themselves have {} bytes there",
+        "{} bytes: test it between VMs with `ping -M do -s {inside}` (IPv4), and test the transport between \
+         hosts with `ping -M do -s {outside}`; VMs that add a VLAN tag have {} bytes",
         network.mtu,
         network.mtu - VLAN_TAG
     );
@@ -35,8 +35,8 @@ pub(super) fn mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Opt
 pub(super) fn squeezed_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
     let room = room_beside_encrypted(state, network)?;
     let text = format!(
-        "{}: beside encrypted {} networks of the same hosts {room} bytes fit, and its MTU is {}: `asterctl network update {} --mtu {room}`, \
-         or give those another encapsulation",
+        "{}: encrypted {} networks on the same hosts leave it {room} bytes, but its MTU is {}: run \
+         `asterctl network update {} --mtu {room}`, or use another encapsulation for the encrypted networks",
         network.name, network.encapsulation, network.mtu, network.name
     );
     (network.mtu > room).then(|| statement("mtu_beside_encrypted", text))

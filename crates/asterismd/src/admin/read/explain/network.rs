@@ -70,7 +70,7 @@ impl Reader {
                 let center = &star.center;
                 let evidence = center.evidence.as_ref();
                 because
-                    .extend(evidence.map(|seen| statement("evidence", format!("of the one before: {seen}"))));
+                    .extend(evidence.map(|seen| statement("evidence", format!("previous center: {seen}"))));
                 because.extend(standby_finding(state, network, star));
                 because.extend(move_findings(state, star));
                 let office = self.office(center.cause, center.since);
@@ -108,8 +108,8 @@ fn left_out(
 fn encryption_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
     let left_out = left_out(state, network, |why| matches!(why, LeftOut::NotEncrypting(_)));
     let text = format!(
-        "encrypted: frames leave a host through IPsec or not at all, also those of all other {} networks between the \
-        same hosts",
+        "encrypted: frames leave a host only through IPsec; all other {} networks between the same hosts \
+         are encrypted too",
         network.encapsulation
     );
     let squeezed = state.networks().values().filter_map(|other| squeezed_finding(state, other));

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Feeds each place where bytes of strangers come in for a time: scripts/fuzz.sh [SECONDS [TARGET...]]
-# What it finds lies in fuzz/artifacts; put it into fuzz/seeds/TARGET with the repair, and every run of the tests tries it again.
+# Fuzzes each parser of untrusted input: scripts/fuzz.sh [SECONDS [TARGET...]]
+# Findings are in fuzz/artifacts. Commit them to fuzz/seeds/TARGET with the fix, and the tests will run them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -15,7 +15,7 @@ fi
 for target in "$@"; do
     mkdir -p "fuzz/corpus/$target"
     echo "== $target for $seconds s"
-    # No address sanitizer: what is tried is safe Rust, and without one any compiler will do.
+    # No address sanitizer: the code is safe Rust, and a stable compiler then suffices.
     cargo fuzz run --sanitizer none --dev "$target" "fuzz/corpus/$target" "fuzz/seeds/$target" -- \
         -max_total_time="$seconds" -max_len=32768 -timeout=10 -rss_limit_mb=4096 -print_final_stats=1
 done

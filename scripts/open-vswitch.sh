@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Runs tests with the Open vSwitch of a Debian release: scripts/open-vswitch.sh bullseye [TEST...]
-# Named are tests of the laboratory, by parts of their names; without a name, all that start hosts run, and before them the
-# conformance tests. The packages and the libraries that they need are unpacked once, into the build directory: nothing is installed.
-# DEBIAN_MIRROR names another mirror, which releases need that deb.debian.org has no more.
+# TEST is part of the name of a laboratory test. The default is the conformance tests and all tests that start hosts.
+# The packages and their libraries are unpacked once into the build directory; nothing is installed.
+# DEBIAN_MIRROR selects another mirror, for releases that deb.debian.org no longer has.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 main() {
     if [ $# -eq 0 ]; then
-        echo "open-vswitch.sh: of which release of Debian? As in: scripts/open-vswitch.sh bullseye" >&2
+        echo "open-vswitch.sh: expected a Debian release, for example: scripts/open-vswitch.sh bullseye" >&2
         exit 2
     fi
     local target tree
@@ -18,11 +18,11 @@ main() {
     shift
     # As scripts/test.sh does, so that nothing is compiled twice.
     cargo build --workspace --bins --tests --locked
-    # What can't run here is a failure.
+    # A test that can't run here fails.
     export CI=true ASTERISM_LAB_OPENVSWITCH=$tree
     "$target/debug/asterism-lab" internal sandbox -- ovs-vswitchd --version
     if [ $# -eq 0 ]; then
-        # They know nothing of the laboratory, but find the programs in its sandbox.
+        # The conformance tests find the selected programs in the laboratory's sandbox.
         "$target/debug/asterism-lab" internal sandbox -- \
             sh -c 'ip link set lo up && exec cargo test --workspace --test conformance --locked --offline'
     fi

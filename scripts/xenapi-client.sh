@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the official Python client of XAPI, pinned by version and hash, into a directory below the one that is named
-# (target/tmp), and prints the path of the Python that has it. Quick where that is done. Tests drive it against the simulator.
+# (target/tmp), and prints the path of the Python that has it. An existing installation is reused. Tests drive it against the simulator.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -17,7 +17,7 @@ if ! cmp -s "$requirements" "$place/requirements.txt"; then
         --requirement "$requirements" >&2
     "$fresh/bin/python" -c 'import XenAPI' >&2
     cp "$requirements" "$fresh/requirements.txt"
-    # Nothing in it that is used names its own place, so it can be moved there whole.
+    # The files in use contain no absolute paths, so the directory can be moved.
     mv -T "$fresh" "$place"
 fi
 echo "$place/bin/python"

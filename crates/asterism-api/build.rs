@@ -10,7 +10,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         protox::compile(["asterism/admin/v1/admin.proto", "asterism/admin/v1/error.proto"], ["proto"])?;
     let out = env::var("OUT_DIR")?;
     fs::write(Path::new(&out).join("asterism.bin"), descriptors.encode_to_vec())?;
-    // Whose `Debug` is in the library, and says nothing.
+    // The library implements `Debug` for these types without showing their content.
     let hidden = ["asterism.admin.v1.Secret"];
     tonic_prost_build::configure().btree_map(".").skip_debug(hidden).compile_fds(descriptors)?;
     Ok(())

@@ -1,4 +1,4 @@
-//! The places where bytes of strangers come in, each as a function that takes any bytes.
+//! The parsers of untrusted input, each as a function that takes arbitrary bytes.
 //!
 //! Nothing may panic, and what is asserted here must hold. libFuzzer calls them (`targets/`), and so does a
 //! test of every run with the bytes in `seeds/` (`crates/asterismd/tests/corpus.rs`).
@@ -54,7 +54,7 @@ pub fn ovsdb(bytes: &[u8]) {
             }
         };
         let _ = Schema::from_json(&body);
-        // Updates stand last, behind the monitor's name; in the answer to `monitor` they stand alone.
+        // Updates follow the monitor's name, except in the answer to `monitor`.
         let updates = body.as_array().and_then(|members| members.last()).unwrap_or(&body);
         for (form, copy) in &mut copies {
             if copy.apply(&schema, *form, updates).is_err() {
@@ -109,7 +109,7 @@ pub fn api(bytes: &[u8]) {
     }
 }
 
-/// What lies in the log and in snapshots: read, written again, and applied.
+/// Decodes log entries and snapshots, encodes them again, and applies them.
 pub fn stored(bytes: &[u8]) {
     if let Ok(command) = decode_command(bytes) {
         assert_eq!(decode_command(&encode_command(&command)).ok().as_ref(), Some(&command));

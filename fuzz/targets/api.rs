@@ -1,4 +1,4 @@
-//! libFuzzer's way to `asterism_fuzz::api`.
+//! The libFuzzer target for `asterism_fuzz::api`.
 
 #![no_main]
 

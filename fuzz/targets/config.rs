@@ -1,4 +1,4 @@
-//! libFuzzer's way to `asterism_fuzz::config`.
+//! The libFuzzer target for `asterism_fuzz::config`.
 
 #![no_main]
 

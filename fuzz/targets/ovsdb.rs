@@ -1,4 +1,4 @@
-//! libFuzzer's way to `asterism_fuzz::ovsdb`.
+//! The libFuzzer target for `asterism_fuzz::ovsdb`.
 
 #![no_main]
 

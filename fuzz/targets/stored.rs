@@ -1,4 +1,4 @@
-//! libFuzzer's way to `asterism_fuzz::stored`.
+//! The libFuzzer target for `asterism_fuzz::stored`.
 
 #![no_main]
 

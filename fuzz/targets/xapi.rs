@@ -1,4 +1,4 @@
-//! libFuzzer's way to `asterism_fuzz::xapi`.
+//! The libFuzzer target for `asterism_fuzz::xapi`.
 
 #![no_main]
 

@@ -32,7 +32,7 @@ impl Context {
         Ok(Self { client, certificate: connection.own_certificate() })
     }
 
-    /// What the cluster says of itself, and what is known of who asks.
+    /// The status of the cluster, and the caller's certificate.
     ///
     /// # Errors
     /// No replica answers.
@@ -150,7 +150,7 @@ impl Context {
     }
 }
 
-/// A change with what to do where its outcome is unknown.
+/// Adds advice to the result of a change whose outcome is unknown.
 async fn settled<T>(request_id: RequestId, change: impl Future<Output = Result<T, Failure>>) -> Result<T> {
     let how = format!("run it again with --request-id {} to learn the outcome", RequestIdArg(request_id));
     let change = async {
@@ -168,7 +168,7 @@ async fn settled<T>(request_id: RequestId, change: impl Future<Output = Result<T
     interruptible(change, || format!("the change may have been made; {how}")).await
 }
 
-/// Waits for `work` until Ctrl-C; `what_stays` tells what goes on without this program.
+/// Waits for `work` until Ctrl-C; `what_stays` describes what continues in the background.
 pub async fn interruptible<T>(
     work: impl Future<Output = Result<T>>,
     what_stays: impl FnOnce() -> String,
@@ -181,10 +181,10 @@ pub async fn interruptible<T>(
     }
 }
 
-/// The one thing of an answer to a request that named it.
+/// The single item in the answer to a request for one object.
 ///
 /// # Errors
-/// The server did not keep to the API: it answers NOT_FOUND where there is none.
+/// The answer does not have exactly one item, which violates the API.
 pub fn only<T>(mut things: Vec<T>) -> Result<T> {
     match (things.pop(), things.is_empty()) {
         (Some(thing), true) => Ok(thing),

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::output::{self, document::Document};
 
-/// Shown by `--help`, and in the README.
+/// Shown by `--help`.
 pub const HELP: &str = "\
 Exit codes:
   0  success
@@ -38,7 +38,7 @@ pub enum Problem {
     Usage(String),
     /// A file that can't be read.
     Certificate(String),
-    /// The change is made, and the hosts are not there yet.
+    /// The change is committed, but has not reached the hosts.
     NotReached(String),
     /// A verification or check found a problem.
     NotWell(String),

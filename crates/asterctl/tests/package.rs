@@ -1,6 +1,6 @@
-//! The packages: made of the programs as they are built here, and installed into a root of their own.
+//! Builds the packages from this build's programs, and installs them into a temporary root.
 
-// Clippy takes only functions with #[test] for tests; all of this is one.
+// Clippy treats only #[test] functions as tests, not their helpers.
 #![allow(clippy::unwrap_used)]
 
 use std::{
@@ -120,7 +120,8 @@ fn make(format: &str, out: &Path) {
     run(Command::new("sha256sum").args(["--check", "SHA256SUMS"]).current_dir(out));
 }
 
-/// With dpkg itself, into a root that has nothing but its database. Without root it believes to have it.
+/// Installs with dpkg into a root that has only its database. An unprivileged user runs it as a simulated
+/// root.
 fn install(debs: &Path, root: &Path) {
     for dir in ["var/lib/dpkg/info", "var/lib/dpkg/updates", "usr", "etc"] {
         fs::create_dir_all(root.join(dir)).unwrap();

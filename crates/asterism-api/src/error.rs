@@ -32,15 +32,15 @@ pub enum ApiError {
         None => "no leader answers: an election is running, or a majority of the replicas is down".to_owned(),
     })]
     NotLeader { leader: Option<(NodeId, String)> },
-    /// Another replica leads since the leader was asked, which has not answered: it may have happened. The
-    /// client asks the new one.
+    /// The leader was replaced before it answered, so the change may have been made. The client asks the new
+    /// leader.
     #[error("{}", match .leader {
         Some((node, address)) => format!("the leader was replaced before it answered: ask {node} at {address}"),
         None => "the leader was replaced before it answered".to_owned(),
     })]
     LeaderReplaced { leader: Option<(NodeId, String)> },
-    /// The leader takes nothing from this replica, which may have been removed; nothing was proposed. Another
-    /// one is to be asked.
+    /// The leader refuses this replica, which may have been removed. Nothing was proposed; the client asks
+    /// another replica.
     #[error("the leader refuses this replica: {0}")]
     ForwardingDenied(String),
     /// The leader can't reach a majority; nothing happened.
@@ -87,7 +87,7 @@ pub enum ApiError {
     /// The process is about to exit, for example after a disk failure. The client asks another replica.
     #[error("this replica has stopped: {0}")]
     Stopped(String),
-    /// A bug: told as it is.
+    /// A bug, reported verbatim.
     #[error("internal error: {0}")]
     Internal(String),
 }

@@ -11,13 +11,13 @@ use crate::{ApiError, Reason, status, v1::ErrorDetail};
 pub enum Class {
     /// The state or the service refused it; nothing changed. Ask for something else.
     Refused,
-    /// A name is not there; nothing changed.
+    /// An object does not exist; nothing changed.
     NotFound,
     /// No replica answers, none leads, or there is no quorum. Nothing changed; try again.
     Unavailable,
     /// No answer in time: a write may have happened. Check the state, or retry with the same request id.
     OutcomeUnknown,
-    /// Certificates: the client's, the server's, or what the client's allows.
+    /// A certificate was refused, or the client's role is insufficient.
     NotPermitted,
     /// A bug on either side.
     Internal,
@@ -27,7 +27,7 @@ pub enum Class {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     pub class: Class,
-    /// See `ErrorDetail.reason`; empty when no replica said it.
+    /// See `ErrorDetail.reason`; empty if the failure is not from a replica.
     pub reason: String,
     /// The invalid field, or an empty string.
     pub field: String,

@@ -33,7 +33,7 @@ pub mod v1 {
     pub use admin_server::{Admin, AdminServer};
 
     impl std::fmt::Debug for Secret {
-        /// Never its text.
+        /// Omits the secret.
         fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
             f.write_str("Secret(..)")
         }

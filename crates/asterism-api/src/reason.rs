@@ -24,7 +24,7 @@ macro_rules! reasons {
 }
 
 reasons! {
-    // Of any call.
+    // Any call.
     Invalid = "invalid",
     NotFound = "not_found",
     NotLeader = "not_leader",

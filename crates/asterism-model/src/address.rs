@@ -1,8 +1,7 @@
 //! Parses addresses of the form `HOST:PORT`.
 //!
-//! The one reader of machines' names and of their ports, for configurations, arguments, requests and
-//! certificates. What one place takes all others take. (OVSDB's addresses have a form of their own:
-//! [`crate::endpoint`].)
+//! Configurations, arguments, requests and certificates all use this parser, so they accept the same names.
+//! OVSDB endpoints have their own form: [`crate::endpoint`].
 
 use std::{
     fmt,
@@ -10,12 +9,11 @@ use std::{
     str::FromStr,
 };
 
-/// A machine as its clients know it.
+/// An IP address or DNS name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Machine {
     Ip(IpAddr),
-    /// A DNS name in small letters, without the dot of the root. Underscores are taken: resolvers and TLS
-    /// take them, too.
+    /// A DNS name in lower case, without a trailing dot. Underscores are accepted, as by resolvers and TLS.
     Name(String),
 }
 
@@ -34,7 +32,7 @@ pub struct HostPort {
     port: u16,
 }
 
-/// A text that is no `HOST:PORT` or `IP:PORT`.
+/// An invalid `HOST:PORT` or `IP:PORT`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` {problem}; expected {expected}")]
 pub struct AddressError {
@@ -108,7 +106,7 @@ impl HostPort {
         (&self.host, self.port) == (&other.host, other.port)
     }
 
-    /// The same of two texts. Those that are no addresses are what they are.
+    /// Compares two texts as addresses. Invalid addresses are compared as text.
     pub fn are_same(one: &str, other: &str) -> bool {
         match (one.parse::<Self>(), other.parse::<Self>()) {
             (Ok(one), Ok(other)) => one.is_same(&other),
@@ -119,7 +117,7 @@ impl HostPort {
     /// Reads an address at which a replica is reached from other machines.
     ///
     /// # Errors
-    /// It is none, or stands for every address of a machine.
+    /// The address is malformed, or is a wildcard or multicast address.
     pub fn reachable(text: &str) -> Result<Self, AddressError> {
         let read: Self = text.parse()?;
         match read.host {
@@ -180,7 +178,7 @@ impl FromStr for HostPort {
 /// Parses a listen address: a local or a wildcard address.
 ///
 /// # Errors
-/// It is no `IP:PORT`.
+/// The text is not `IP:PORT`.
 pub fn listen_address(text: &str) -> Result<SocketAddr, AddressError> {
     let text = text.trim();
     text.parse().map_err(|_| {

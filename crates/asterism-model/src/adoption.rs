@@ -1,7 +1,7 @@
-//! Networks that Xen Orchestra's plugin made and that were taken over, or are handed back.
+//! Networks that were adopted from Xen Orchestra's plugin, or are being released.
 //!
-//! What was there before Asterism keeps its place: the pool's own network, the bridge that the pool chose,
-//! the tunnels that carry traffic. The plugin's words are spelt here, for the edges that read and write them.
+//! Adoption keeps the pool's network, its bridge and its tunnels. This module defines the plugin's keys for
+//! the OVSDB and XAPI crates.
 
 use std::collections::BTreeMap;
 
@@ -21,8 +21,7 @@ pub const OLD_PLUGIN_PORT_KEYS: [&str; 4] = [
     "xo:sdn-controller:cross-pool",
 ];
 
-/// The key in `external_ids` of an Interface that was taken over: what the tunnel would be called, had
-/// Asterism made it.
+/// The key in `external_ids` of an adopted Interface that holds the tunnel's Asterism name.
 pub const TUNNEL_KEY: &str = "asterism-tunnel";
 
 /// Where a network came from.
@@ -65,6 +64,6 @@ pub struct AdoptionSpec {
 pub struct AdoptedPoolSpec {
     pub network: AdoptedNetwork,
     pub transport: TransportName,
-    /// The host that all others lead to, or would.
+    /// The star-center of the pool.
     pub center: Name,
 }

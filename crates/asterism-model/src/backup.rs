@@ -1,4 +1,4 @@
-//! The file in which operators keep the state: what `asterctl snapshot save` writes and `restore` reads.
+//! The backup file that `asterctl snapshot save` writes and `restore` reads.
 //!
 //! ```text
 //! asterism-snapshot 1
@@ -87,7 +87,7 @@ pub enum BackupError {
 }
 
 impl Backup {
-    /// `None` of a state without a cluster: there is nothing to keep.
+    /// `None` if the cluster is not initialised.
     pub fn of(state: &NetworkState, taken: TakenAt) -> Option<Self> {
         let head = BackupHead {
             cluster: state.cluster()?.clone(),
@@ -123,7 +123,7 @@ impl Backup {
     /// Reads and checks all of it.
     ///
     /// # Errors
-    /// It is damaged, of a newer version, or no backup.
+    /// The file is damaged, from a newer version, or not a backup.
     pub fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
         let rest = bytes.strip_prefix(MAGIC.as_bytes()).ok_or(BackupError::Magic)?;
         let (version, rest) = line(rest)?;

@@ -55,7 +55,7 @@ pub fn runs_ahead(replicated: Timestamp, now: Timestamp) -> bool {
     replicated.0.saturating_sub(now.0) > CLOCK_TOLERANCE_MS
 }
 
-/// A time between two clocks, in milliseconds, as people say it: `20 days`, `90 s`.
+/// Formats a clock offset in milliseconds for people: `20 days`, `90 s`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Gap(pub u64);
 

@@ -1,4 +1,4 @@
-//! What may be asked of the state: the entries of the Raft log.
+//! Commands: the entries of the Raft log.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,11 +38,11 @@ pub struct RequestId {
     pub sequence: u64,
 }
 
-/// What to do. In operators' operations, things have the names that operators use; `apply` finds them.
+/// A change of the state. Operators' operations use names, which `apply` resolves.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
-    /// The first of a cluster; later ones are refused.
+    /// Initialises the cluster; refused if it is already initialised.
     InitCluster {
         cluster: ClusterId,
         name: Name,
@@ -90,7 +90,7 @@ pub enum Operation {
         pool: Name,
         host: HostSpec,
     },
-    /// Another address, MTU or endpoint of a host that carries networks meanwhile.
+    /// Changes the address, MTU or endpoint of a host in place.
     UpdateHost {
         host: HostRef,
         change: HostChange,
@@ -117,8 +117,7 @@ pub enum Operation {
         epoch: u64,
         uplinks: Uplinks,
     },
-    /// The leader saw whether a host says that its guard is in force, and whether it has a certificate for
-    /// IPsec.
+    /// Records whether a host reports an active guard, and whether it has a certificate for IPsec.
     RecordGuard {
         host: HostId,
         epoch: u64,
@@ -198,14 +197,14 @@ pub enum Operation {
         network: Name,
         pool: Name,
     },
-    /// A caller's certificate did not allow what it asked for: kept in the audit trail, and nothing else.
+    /// Records a denied call in the audit trail.
     RecordDenied {
-        /// What was called, as `Write`.
+        /// The called method, such as `Write`.
         method: String,
     },
     /// Changes the members of the controllers' cluster.
     ChangeMembers(MemberChange),
-    /// Puts an old state of this cluster in the place of this one, as a new timeline.
+    /// Replaces the state with an earlier one of this cluster, and starts a new timeline.
     RestoreState {
         /// Without its sessions and events.
         state: Box<NetworkState>,
@@ -223,7 +222,7 @@ pub enum Operation {
     /// claimed an epoch: then plan again.
     AdoptTopology {
         epoch: u64,
-        /// [`crate::NetworkState::revision`] that was planned upon.
+        /// The [`crate::NetworkState::revision`] that the plan is based on.
         based_on: u64,
         changes: BTreeMap<NetworkId, TopologyPlan>,
     },
@@ -262,7 +261,7 @@ pub struct HostSpec {
     pub transports: BTreeMap<TransportName, Transport>,
 }
 
-/// What to change of a host; what is absent stays.
+/// A change of a host; absent fields keep their values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HostChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -20,7 +20,7 @@ pub struct HostDiff {
     /// Bridges of adopted networks that are made ours.
     pub claim_bridges: Vec<BridgeClaim>,
     pub claim_ports: Vec<PortClaim>,
-    /// Ports of the plugin on an adopted bridge whose other end no host of the network has.
+    /// The plugin's ports on an adopted bridge that lead to no host of the network.
     pub remove_strays: Vec<PortRemoval>,
     pub release_bridges: Vec<BridgeRelease>,
 }
@@ -134,7 +134,7 @@ pub struct PortChange {
 }
 
 impl PortChange {
-    /// A change of nothing yet.
+    /// An empty change.
     pub fn none(port: RowUuid, name: &str, network: NetworkId) -> Self {
         Self {
             port,
@@ -179,7 +179,7 @@ pub struct PortClaim {
     pub tunnel: Tunnel,
 }
 
-/// An adopted bridge is handed back: what carries our key carries the plugin's afterwards.
+/// Releases an adopted bridge: the plugin's key replaces ours.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BridgeRelease {
     pub bridge: RowUuid,

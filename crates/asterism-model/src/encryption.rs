@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Datapath, Host, Name, PrivateNetwork, SealedSecret};
 
-/// The key in `external_ids` of the root row by which a host says that its guard is in force.
+/// The key in `external_ids` of the root row by which a host reports an active guard.
 pub const GUARD_KEY: &str = "asterism-guard";
 
 /// The key next to it that contains the host's IPsec daemon and its version, with underscores for spaces.
@@ -26,8 +26,7 @@ pub const GUARD_MARK: u32 = 0xa57e;
 /// trailer 2, and 16 of AES-GCM.
 pub(crate) const ESP_OVERHEAD: u16 = 8 + 8 + 3 + 2 + 16;
 
-/// Whether a host lets marked packets out by IPsec alone, and can have any encrypted, as its database was
-/// last seen to say.
+/// The state of a host's IPsec guard, as its database last showed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Guard {
@@ -82,7 +81,7 @@ impl fmt::Display for IpsecDaemon {
     }
 }
 
-/// How the hosts of an encrypted network know one another (RFC 7296 §2.15).
+/// How the hosts of an encrypted network authenticate each other (RFC 7296 §2.15).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Authentication {
@@ -138,8 +137,8 @@ pub enum EncryptionObstacle {
 }
 
 impl Host {
-    /// How others know it in encrypted networks; `None` where it can't be in any. Open vSwitch's IPsec
-    /// monitor refuses keys as soon as a host has a certificate (ovs-monitor-ipsec).
+    /// How the host authenticates; `None` if it can't join encrypted networks. Open vSwitch's IPsec monitor
+    /// refuses keys as soon as a host has a certificate (ovs-monitor-ipsec).
     pub fn authentication(&self) -> Option<Authentication> {
         let by = if self.certificate.is_some() { Authentication::Certificates } else { Authentication::Keys };
         self.encryption_obstacle().is_none().then_some(by)
@@ -157,12 +156,12 @@ impl Host {
 }
 
 impl PrivateNetwork {
-    /// How its hosts know one another; `None` for one that is not encrypted.
+    /// How the network's hosts authenticate; `None` if it is not encrypted.
     pub fn ipsec(&self) -> Option<Authentication> {
         self.is_encrypted.then_some(self.authentication)
     }
 
-    /// What keeps a host out of the network that would be in it if it were not encrypted.
+    /// Why encryption keeps a host out of the network.
     pub fn obstacle_on(&self, host: &Host) -> Option<EncryptionObstacle> {
         let wanted = self.ipsec()?;
         host.encryption_obstacle().or(match (wanted, &host.certificate) {
@@ -173,7 +172,7 @@ impl PrivateNetwork {
     }
 }
 
-/// What keeps a tunnel's packets from being read on their way.
+/// How a tunnel's packets are encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Protection {
     /// Nothing.
@@ -181,8 +180,8 @@ pub enum Protection {
     None,
     /// Packets are marked, and leave the host only through IPsec.
     Marked,
-    /// None: the tunnel carries no frames. It has the host's IPsec daemon encrypt all others of its kind to
-    /// that peer, with a key that comes from this secret.
+    /// A carrier, which transports no frames. It makes the host's IPsec daemon encrypt all tunnels of its
+    /// type to that peer, with a key derived from this secret.
     Carrier(SecretId),
     /// A carrier that authenticates with certificates; the peer's certificate has this name.
     Certified(Name),

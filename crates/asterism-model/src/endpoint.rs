@@ -13,8 +13,8 @@ pub const OVSDB_PORT: u16 = 6640;
 
 /// The address of a host's `ovsdb-server`, written as Open vSwitch's own tools write it.
 ///
-/// What operators write is checked when it is read, and every host again by `apply`. The stored form is read
-/// without: an entry of the log that could be written and not be read would stop all replicas.
+/// Operators' input is checked when it is parsed, and again by `apply`. The stored form is not checked: an
+/// unreadable log entry would stop all replicas.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum OvsdbEndpoint {

@@ -1,4 +1,4 @@
-//! An error as a line of text: what outlives it, in logs, answers to operators, and evidence.
+//! Formats an error as one line, for logs, answers and evidence.
 //!
 //! It is in the model because the edge crates depend on the model and not on one another. (The laboratory's
 //! errors are separate.)

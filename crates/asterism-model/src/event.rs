@@ -57,7 +57,7 @@ pub enum EventKind {
     HostUpdated {
         pool: Name,
         host: Name,
-        /// What was and what is.
+        /// The old and new values.
         changes: String,
     },
     HostStandingChanged {
@@ -71,7 +71,7 @@ pub enum EventKind {
         host: Name,
         uplinks: Uplinks,
     },
-    /// The host says that its guard is in force, or says so no longer.
+    /// The host's guard became active or inactive.
     HostGuardChanged {
         pool: Name,
         host: Name,
@@ -108,7 +108,7 @@ pub enum EventKind {
         epoch: u64,
         cause: TimelineCause,
     },
-    /// The pool's XAPI is to be reached otherwise.
+    /// The access data of the pool's XAPI changed.
     PoolAccessChanged {
         pool: Name,
     },
@@ -117,11 +117,11 @@ pub enum EventKind {
         pool: Name,
         report: PoolReport,
     },
-    /// The pool is to leave with its hosts.
+    /// The pool is being removed with its hosts.
     PoolLeaving {
         pool: Name,
     },
-    /// The pool's XAPI says something new of a host.
+    /// The pool's XAPI reported a change of a host.
     HostReported {
         pool: Name,
         host: Name,
@@ -167,7 +167,7 @@ pub enum EventKind {
         from: Option<Name>,
         to: Option<Name>,
         cause: Option<Cause>,
-        /// What was seen of `from`.
+        /// The evidence against `from`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         evidence: Option<String>,
     },
@@ -177,14 +177,14 @@ pub enum EventKind {
         from: Option<Name>,
         to: Option<Name>,
     },
-    /// A host is to become center make before break; no `to`: that was given up.
+    /// A planned move of the star-center began, or was cancelled if `to` is absent.
     CenterMoveBegun {
         network: Name,
         pool: Name,
         to: Option<Name>,
         cause: Option<Cause>,
     },
-    /// A pool is to become pool-center make before break; no `to`: that was given up.
+    /// A planned move of the pool-center began, or was cancelled if `to` is absent.
     PoolMoveBegun {
         network: Name,
         to: Option<Name>,
@@ -203,7 +203,7 @@ pub enum EventKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TimelineCause {
-    /// A backup was put in place.
+    /// A backup was restored.
     Restored {
         /// When the backup's state was saved.
         taken_at: Timestamp,
@@ -226,7 +226,7 @@ impl fmt::Display for TimelineCause {
     }
 }
 
-/// What a pool's XAPI says of a host that it did not say before.
+/// A change of a host that its pool's XAPI reported.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HostReport {

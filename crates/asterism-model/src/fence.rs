@@ -1,4 +1,4 @@
-//! The fence that each host's OVSDB keeps, and what became of a transaction behind it.
+//! The fence that each host's OVSDB keeps, and the outcome of a fenced transaction.
 
 use std::{fmt, str::FromStr};
 
@@ -49,7 +49,7 @@ impl FromStr for Fence {
                 epoch: parts.next()?.parse().ok()?,
                 revision: parts.next()?.parse().ok()?,
             };
-            // One spelling each, so that a guard on the text is a guard on the value.
+            // Each fence has one spelling, so a condition on the text is a condition on the value.
             (parts.next().is_none() && fence.to_string() == text).then_some(fence)
         };
         parse().ok_or_else(|| FenceError(text.to_owned()))
@@ -82,12 +82,12 @@ pub enum StoredFence {
     Malformed(String),
 }
 
-/// What became of a transaction.
+/// The outcome of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     /// All of it happened.
     Applied,
-    /// The guard refused it: the host stores another fence. Nothing happened.
+    /// The fence condition failed: the host stores another fence. Nothing happened.
     Fenced,
     /// The host refused it for the reason given. Nothing happened.
     Rejected(String),

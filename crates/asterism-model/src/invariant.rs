@@ -1,4 +1,4 @@
-//! What holds of every state that `apply` can reach.
+//! The invariants of every state that `apply` can reach.
 
 use std::collections::BTreeSet;
 
@@ -62,7 +62,7 @@ impl NetworkState {
                     ));
                 }
             }
-            // What a pool lists of its hosts is a fact, fit or not.
+            // A pool's inventory is accepted even if its hosts don't fit.
             let is_operators = |host: &&Host| host.xapi.is_none();
             if let Err(refusal) = self.check_fit(network, self.participants_of(network).filter(is_operators))
             {

@@ -25,9 +25,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Authentication, Guard, NetworkState, Operation, Refusal, SettingsChange};
 
-/// A number that every release raises which writes something new into the log. A value is never above
-/// [`Self::HIGHEST`]: a replica that meets a higher one in its log or in a snapshot can't read it, and stops
-/// there.
+/// A release raises the level if it writes something new into the log. A value is never above
+/// [`Self::HIGHEST`]: a replica stops at a higher level in its log or in a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "u32", into = "u32")]
 pub struct FeatureLevel(u32);
@@ -119,10 +118,10 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel::POOL_REPORTS, name: "repair of a replaced CA in XCP-ng pools", is_used_by: |operation| matches!(operation, Operation::RecordPoolReport { .. }) },
     Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
     Feature { level: FeatureLevel(3), name: "applying a configuration", is_used_by: |operation| matches!(operation, Operation::Batch(_)) },
-    // No operation needs these: the leader writes them to the hosts' tunnels, and one of an older version
-    // would take them away.
+    // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
+    // remove them.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
-    // One of an older version would release a network without the keys that the plugin knows it by.
+    // An older leader would release a network without restoring the plugin's keys.
     Feature { level: FeatureLevel::HIDDEN_NETWORKS, name: "protection of adopted networks from Xen Orchestra's SDN controller", is_used_by: |_| false },
     Feature { level: FeatureLevel::GRE_OVER_IPV6, name: "GRE over IPv6 in the hosts' kernels", is_used_by: |_| false },
     // An older version would give a new network another id.
@@ -149,7 +148,7 @@ impl NetworkState {
     /// log, since an older replica would stop at that entry.
     ///
     /// # Errors
-    /// It uses what the cluster's level does not open yet.
+    /// The operation needs a higher feature level.
     pub fn check_open(&self, operation: &Operation) -> Result<(), Refusal> {
         let closed = |name: &str, needed| {
             Err(Refusal::FeatureClosed { feature: name.to_owned(), needed, level: self.level })
@@ -170,7 +169,7 @@ impl NetworkState {
     }
 }
 
-/// What raising the cluster's level to the highest would open.
+/// The features that raising the level to the highest would enable.
 pub fn opened_after(level: FeatureLevel) -> impl Iterator<Item = &'static Feature> {
     FEATURES.iter().filter(move |feature| feature.level > level)
 }

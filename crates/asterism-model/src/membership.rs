@@ -44,7 +44,7 @@ pub struct Readmission {
     pub count: u64,
 }
 
-/// What an invited node is to be.
+/// The address and role of an invited node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invitation {
     /// `host:port`
@@ -77,12 +77,12 @@ impl fmt::Display for MemberRole {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MemberChange {
-    /// Again, with another role, for one that is invited: from then on, that role.
+    /// Invites a node, or changes the role of an invited one.
     Invite {
         node: NodeId,
         invitation: Invitation,
     },
-    /// The leader saw that an invited node is what it was to be.
+    /// An invited node has reached its role.
     Join {
         node: NodeId,
     },
@@ -134,7 +134,7 @@ impl MemberChange {
     }
 }
 
-/// What became of a member, for the operator's story.
+/// A membership change, for the event log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MemberEvent {
@@ -191,7 +191,7 @@ impl Membership {
         self.readmitted.get(&node).copied()
     }
 
-    /// `None`: it was so before.
+    /// `None` if nothing changed.
     pub(crate) fn change(&mut self, change: &MemberChange) -> Result<Option<MemberEvent>, Refusal> {
         match change {
             MemberChange::Invite { node, invitation } => self.invite(*node, invitation),
@@ -260,7 +260,7 @@ impl Membership {
         self.drained.clear();
     }
 
-    /// What another timeline used up is used up here, but for those that are members.
+    /// Ids that another timeline retired stay retired, except those of current members.
     pub(crate) fn inherit(&mut self, other: &Self, members: &BTreeSet<NodeId>) {
         self.retired.extend(other.retired.difference(members));
     }

@@ -30,7 +30,7 @@ pub struct PrivateNetwork {
     pub preferred_pool: Option<PoolId>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub shape: Shape,
-    /// Set for one that Xen Orchestra's plugin made.
+    /// Set if the network was adopted from Xen Orchestra's plugin.
     #[serde(default, skip_serializing_if = "is_default")]
     pub adoption: Option<Adoption>,
     /// Whether its frames travel by IPsec or not at all.
@@ -225,7 +225,7 @@ pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 pub struct Vni(u32);
 
 impl Vni {
-    /// What no network can have: carriers have it, which carry no frames.
+    /// The key of carriers, which no network can have.
     pub const OF_CARRIERS: Self = Self(0);
     pub const MIN: Self = Self(1);
     pub const MAX: Self = Self(0x00ff_ffff);

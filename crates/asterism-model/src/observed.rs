@@ -1,4 +1,4 @@
-//! What a host's OVSDB says: one whole picture, as far as it concerns us.
+//! A complete picture of the relevant rows in a host's OVSDB.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,21 +22,21 @@ pub struct ObservedHost {
     pub state: Option<StateVersion>,
     /// `Open_vSwitch.ovs_version`; absent until `ovs-vswitchd` has started once.
     pub ovs_version: Option<String>,
-    /// Whether the switch has yet to take over what the rows say (schema: `Open_vSwitch.next_cfg` and
-    /// `cur_cfg`). Until then it may do as they said before.
+    /// Whether the switch has yet to apply the rows (schema: `Open_vSwitch.next_cfg` and `cur_cfg`). Until
+    /// then it may use the previous ones.
     #[serde(default)]
     pub lags: bool,
     /// Whether this Open vSwitch has active-backup bonds of tunnels with BFD.
     pub can_bond: bool,
-    /// Whether the host says that its guard is in force, and its Open vSwitch can mark packets for it.
+    /// Whether the host reports an active guard, and its Open vSwitch can mark packets for it.
     pub guard: Guard,
     /// The name in its certificate for IPsec, if it has one.
     pub certificate: Option<Name>,
     /// The IPsec daemon, if the host reports it.
     #[serde(default)]
     pub ipsec_daemon: Option<IpsecDaemon>,
-    /// Ways on which rows that are not ours have the host encrypt, by `Interface.type` and
-    /// `options:remote_ip`, with the name of the interface that does it.
+    /// Paths that foreign interfaces encrypt, by `Interface.type` and `options:remote_ip`, with the
+    /// interface's name.
     #[serde(with = "pairs")]
     pub encrypted_by_others: BTreeMap<(String, String), String>,
     /// Tunnels that are not ours, nor on a bridge that a network was adopted with.
@@ -70,7 +70,7 @@ impl ObservedHost {
     }
 }
 
-/// Schema: `Interface`, somebody else's tunnel.
+/// Schema: `Interface`, a foreign tunnel.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ForeignTunnel {
     pub name: String,
@@ -100,7 +100,7 @@ impl ForeignTunnel {
     }
 }
 
-/// JSON has no keys but texts.
+/// JSON keys must be strings.
 mod pairs {
     use std::collections::BTreeMap;
 
@@ -124,7 +124,7 @@ pub struct ObservedBridge {
     /// The network, if the row carries our key with a number that can be one, or if a pool made the bridge
     /// under the network's name. `None`: the bridge is foreign.
     pub network: Option<NetworkId>,
-    /// Whose it is, where it carries a network.
+    /// The owner of a bridge that carries a network.
     pub owner: BridgeOwner,
     /// `Bridge.datapath_type`; empty means `system`.
     pub datapath_type: String,
@@ -138,7 +138,7 @@ pub struct ObservedBridge {
     pub ports: BTreeMap<RowUuid, ObservedPort>,
     /// The ports that Xen Orchestra's plugin left on an adopted bridge.
     pub plugin_ports: BTreeMap<RowUuid, PluginPort>,
-    /// Ports that don't: VMs' interfaces, the operator's. The bridge is never deleted while there are any.
+    /// Ports without our key, such as those of VMs. The bridge is never deleted while there are any.
     pub foreign_ports: usize,
     /// What is plugged into the network, by port: interfaces of VMs and of the operator, no tunnels.
     #[serde(default)]
@@ -178,8 +178,7 @@ pub struct ObservedPort {
     pub network: Option<NetworkId>,
     /// `Port.protected`; `None` where the server's schema has no such column.
     pub is_protected: Option<bool>,
-    /// What its columns make of it where it has several interfaces; `None` where the server's schema lacks
-    /// one of them.
+    /// The bond mode that the port's columns select; `None` if the server's schema lacks one of them.
     pub mode: Option<BondMode>,
     /// The interface that a bond forwards over, by name: that whose `Interface.mac_in_use` is
     /// `Port.bond_active_slave`. `None` for a plain port, and where the switch does not say.
@@ -202,11 +201,11 @@ pub struct ObservedInterface {
     pub error: Option<String>,
 }
 
-/// What BFD says of the way to the peer.
+/// The BFD state of a tunnel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum BfdState {
     /// The row has no `bfd_status`. The switch has not written it since the row was made, or since the
-    /// database server started: the column is in no file. It says nothing of the session.
+    /// database server started: the column is ephemeral. The BFD state is unknown.
     Unreported,
     /// The session was never up: the switch has started it a moment ago, or the other end is not there yet.
     Unknown,

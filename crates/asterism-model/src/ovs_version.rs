@@ -1,4 +1,4 @@
-//! Versions of Open vSwitch, and what Asterism does without on old ones.
+//! Versions of Open vSwitch, and the features that old ones lack.
 
 use std::{fmt, str::FromStr};
 
@@ -21,7 +21,7 @@ const USED: [(OvsVersion, &str); 5] = [
 ];
 
 impl OvsVersion {
-    /// The oldest that is supported. Hosts with an older one are served as far as they go.
+    /// The oldest supported version. Older hosts work within their limits.
     pub const OLDEST: Self = Self(2, 13);
 
     /// The limitations of this version, as text for operators; `None` if it is supported.

@@ -58,7 +58,7 @@ pub struct Host {
     pub uplinks: Uplinks,
     #[serde(default, skip_serializing_if = "is_default")]
     pub guard: Guard,
-    /// The name in its IPsec certificate, by which others know it; `None` where it has none.
+    /// The name in the host's IPsec certificate, if it has one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub certificate: Option<Name>,
     /// What its pool's XAPI says of it; absent in a static pool.
@@ -103,7 +103,7 @@ pub enum Standing {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Uplinks {
-    /// An active-backup bond of tunnels. Taken for granted of a host that was never seen.
+    /// An active-backup bond of tunnels. Assumed for a host that was never seen.
     #[default]
     Several,
     /// The host has no active-backup bonds. When its center dies, it waits for an election, regardless of the

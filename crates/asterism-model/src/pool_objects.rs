@@ -25,7 +25,7 @@ pub const HIDDEN_KEY_PREFIX: &str = "asterism-hidden:";
 
 /// The name under which a pool's hosts look for the CA of SDN controllers; no other is read.
 pub const AUTHORITY_FILE: &str = "sdn-controller-ca.pem";
-/// What an operator runs to take it away.
+/// The command that removes this CA.
 pub const UNINSTALL_AUTHORITY: &str = "xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem";
 
 /// An `OpaqueRef`: a handle that is good for one database of one pool.
@@ -102,12 +102,12 @@ pub struct TargetPoolNetwork {
     pub vni: Option<Vni>,
 }
 
-/// How a network that a pool had before is known in it.
+/// Identifies an adopted network in its pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PoolAdoption {
     /// `network.uuid`.
     pub uuid: XapiUuid,
-    /// Our key is to go.
+    /// Whether our key must be removed.
     pub is_releasing: bool,
 }
 
@@ -140,7 +140,7 @@ pub struct ObservedPool {
     /// Its fingerprint; `None` if this version of XAPI does not report it.
     #[serde(default)]
     pub installed_authority: Option<CertificateFingerprint>,
-    /// The cluster's: the one that signed what this controller shows hosts.
+    /// The cluster's CA, which signed the certificate that this controller presents to hosts.
     #[serde(default)]
     pub own_authority: Option<CertificateFingerprint>,
     /// What keeps PIFs plugged.
@@ -148,7 +148,7 @@ pub struct ObservedPool {
     pub protection: Option<PoolProtection>,
 }
 
-/// While a pool has one of these XAPI unplugs no PIF, and so takes no tunnel away that is on its host.
+/// A pool feature that stops XAPI from unplugging PIFs, and so from removing plugged tunnels.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PoolProtection {
     HighAvailability,
@@ -186,7 +186,7 @@ pub struct ObservedPoolNetwork {
     /// It appeared a moment ago: an import makes the network of a VM before the VM's interface.
     #[serde(default)]
     pub is_new: bool,
-    /// Xen Orchestra's plugin takes it for one of its own.
+    /// Xen Orchestra's plugin treats the network as its own.
     #[serde(default)]
     pub is_plugins: bool,
 }
@@ -194,9 +194,9 @@ pub struct ObservedPoolNetwork {
 /// A VM with an interface on a network.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ObservedVm {
-    /// `VM.uuid`; `None` until the pool has told it.
+    /// `VM.uuid`; `None` until the pool has reported it.
     pub uuid: Option<XapiUuid>,
-    /// `VM.name_label`; empty until the pool has told it.
+    /// `VM.name_label`; empty until the pool has reported it.
     pub label: String,
     pub kind: VmKind,
     /// One of its interfaces on the network is plugged, as those of a running VM are.
@@ -287,7 +287,7 @@ pub enum ObservedAuthority {
     Absent,
     /// Ours, as far as the pool reports: by fingerprint, or by name if there are no fingerprints.
     Installed,
-    /// Another one: whose certificates our own is not among.
+    /// Another CA: the file does not contain our certificate.
     Other,
 }
 
@@ -356,8 +356,8 @@ pub enum PoolCall {
 }
 
 impl PoolCall {
-    /// The host that has to do something for it, if one host has: calls for different hosts don't wait for
-    /// one another.
+    /// The host that executes the call, if there is exactly one. Calls for different hosts don't wait for
+    /// each other.
     pub fn host(&self) -> Option<XapiUuid> {
         match self {
             Self::CreateTunnel { host, .. } | Self::DestroyTunnel { host, .. } | Self::Plug { host, .. } => {
@@ -418,8 +418,8 @@ impl PoolCall {
         }
     }
 
-    /// Whether it makes something that the pool's hosts, or its VMs, can't do without, and that a loss of its
-    /// latest changes takes away.
+    /// Whether the call creates something that hosts or VMs need, so that the pool's database should be
+    /// saved.
     pub fn is_worth_saving(&self) -> bool {
         match self {
             Self::InstallAuthority

@@ -47,7 +47,7 @@ impl fmt::Display for PoolReport {
 /// The CA of SDN controllers in a pool that has had the cluster's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolAuthority {
-    /// The cluster's, as the pool had it last.
+    /// The cluster's CA that the pool last had.
     pub ours: CertificateFingerprint,
     /// The CA that replaced it.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -1,8 +1,8 @@
 //! Secrets in the replicated state. They are encrypted with the cluster key, which is never in the log.
 //!
-//! Sealing and opening is the daemon's (`asterismd/src/secrets.rs`). What the state knows is whose each one
-//! is, and under which key. **A new kind of secret** needs a variant of [`SecretOwner`] and a line in
-//! [`NetworkState::secrets`] and its twin below it; a change of the cluster's key takes care of it then.
+//! The daemon encrypts and decrypts them (`asterismd/src/secrets.rs`). The state knows the owner and the key
+//! of each. **A new kind of secret** needs a variant of [`SecretOwner`] and a line in
+//! [`NetworkState::secrets`] and in `secrets_mut`; key rotation then covers it.
 
 use std::fmt;
 
@@ -25,19 +25,19 @@ impl fmt::Debug for SealedSecret {
     }
 }
 
-/// Whose a secret is, and what for.
+/// The owner and purpose of a secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SecretOwner {
     /// The password for the XAPI of the pool with this uuid.
     XapiPassword(XapiUuid),
-    /// What the keys of encrypted networks are made of.
+    /// The secret from which the keys of encrypted networks are derived.
     Tunnels,
 }
 
 impl SecretOwner {
     /// The associated data of the encryption. A secret that is copied to another owner can't be decrypted.
     ///
-    /// No two owners have the same: a pool's password has the 16 bytes of the uuid alone, as in the first
+    /// It is unique for each owner: a pool's password has the 16 bytes of the uuid alone, as in the first
     /// version; every other kind begins with its name and a zero, and is longer.
     pub fn authenticated(self) -> Vec<u8> {
         match self {

@@ -21,7 +21,7 @@ pub struct ClusterSettings {
 
 impl ClusterSettings {
     /// Smallest budget: a host with a few tunnels at the default interval. Largest: more than a switch was
-    /// seen to bear.
+    /// seen to handle.
     pub const BFD_BUDGET: (u32, u32) = (100, 1_000_000);
 }
 

@@ -1,4 +1,4 @@
-//! Parts of a value that copies of it have in common until one of them changes.
+//! Copy-on-write parts of a value.
 
 use std::{
     ops::{Deref, DerefMut},

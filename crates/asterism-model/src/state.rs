@@ -82,7 +82,8 @@ impl NetworkState {
         &self.settings
     }
 
-    /// What the keys of encrypted networks come from; there is one as soon as a network asks for it.
+    /// The secret from which the keys of encrypted networks are derived. It is created for the first such
+    /// network.
     pub fn tunnel_secret(&self) -> Option<&SealedSecret> {
         self.tunnel_secret.as_ref()
     }
@@ -112,8 +113,7 @@ impl NetworkState {
         self.revision
     }
 
-    /// What a request that was applied before was answered; `None` if it was not applied, or its session
-    /// knows no more.
+    /// The stored reply to a request; `None` if it was not applied, or its session no longer has the reply.
     pub fn answered(&self, request: RequestId) -> Option<&Reply> {
         let (sequence, reply) = self.sessions.get(&request.session)?.last.as_ref()?;
         (*sequence == request.sequence).then_some(reply)

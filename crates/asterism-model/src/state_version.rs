@@ -99,7 +99,7 @@ impl fmt::Display for StateVersion {
     }
 }
 
-/// A text that is no version of a state.
+/// An invalid state version.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` is not a state's version: expected <cluster id>:<epoch>:<revision>:<event>:<milliseconds>:<digest>"

@@ -34,8 +34,8 @@ pub enum StoredError {
         "stored {what} has version {version}, and this program reads up to {VERSION}: run a newer version"
     )]
     Newer { what: &'static str, version: u32 },
-    /// Whole, and of another version. `source` names it, unless it is a field that would have been passed
-    /// over.
+    /// Intact data from another version. `source` names the unknown part, unless it is a field that serde
+    /// would ignore.
     #[error("stored {what} {}: run the version that wrote it, or a newer one", Self::UNKNOWN)]
     Unknown {
         what: &'static str,

@@ -81,7 +81,7 @@ pub struct TargetPort {
     pub role: PortRole,
     /// Never empty; by preference, the active one first.
     pub tunnels: Vec<Tunnel>,
-    /// Whether a bond takes what still comes over the members that it does not use: [`BondMode::Open`], else
+    /// Whether a bond accepts frames from its inactive members: [`BondMode::Open`], else
     /// [`BondMode::Backup`].
     pub is_open: bool,
 }
@@ -91,7 +91,7 @@ pub struct TargetPort {
 /// So bonds are opened before hosts are told to leave one above them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BondMode {
-    /// Sends and takes by the active member alone: `bond_mode` is `active-backup`, and `lacp` is off.
+    /// Sends and receives only on the active member: `bond_mode` is `active-backup`, and `lacp` is off.
     Backup,
     /// The same, with `lacp` set to `passive` and `other_config:lacp-fallback-ab` set. A switch whose peer
     /// has no LACP continues as before. A bond becomes ready before it is opened. If both happened at once,
@@ -266,7 +266,7 @@ pub const MARK_OPTION: &str = "egress_pkt_mark";
 /// instead.
 pub const SECRET_OPTION: &str = "psk";
 
-/// The option in its place that names the peer in its certificate.
+/// The option that names the peer's certificate, used instead of a secret.
 pub const CERTIFIED_OPTION: &str = "remote_name";
 
 fn to_column<const N: usize>(pairs: [(&'static str, &dyn ColumnValue); N]) -> BTreeMap<String, String> {

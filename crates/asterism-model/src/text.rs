@@ -1,11 +1,11 @@
-//! Text as people's editors and scripts save it, read the same way wherever a file or a variable holds text.
+//! Decodes the text of files and environment variables.
 //!
 //! A byte-order mark is dropped, and a single CR ends a line. Encodings other than UTF-8 are refused, never
 //! guessed. Errors quote no content, since it may be a secret.
 
 use std::borrow::Cow;
 
-/// Why bytes are no text.
+/// Why bytes are not valid text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TextError {
     #[error("line 1 is in UTF-16; save it as UTF-8")]
@@ -20,7 +20,7 @@ pub enum TextError {
 /// # Errors
 /// It is not in UTF-8.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
-    // Text has no NUL in UTF-8, and every other byte is one in UTF-16 without a mark.
+    // UTF-8 text has no NUL, while UTF-16 without a byte-order mark has one in every other byte.
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) || bytes.contains(&0) {
         return Err(TextError::Utf16);
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{HostId, PoolId, Timestamp, Vni};
 
-/// The choices in force for one network.
+/// The current choices for one network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Topology {
     pub vni: Vni,
@@ -65,7 +65,7 @@ pub struct Star {
     pub drained: Option<Drain>,
 }
 
-/// A planned move of a star's middle.
+/// A planned move of a star-center.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NextCenter {
     pub host: HostId,
@@ -102,7 +102,7 @@ pub enum DrainExtent {
     Cut,
 }
 
-/// A planned move of the network's middle to another pool.
+/// A planned move of the pool-center.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NextPool {
     pub pool: PoolId,
@@ -135,13 +135,13 @@ pub enum Cause {
     First,
     /// The operator prefers it, and it is available.
     Preferred,
-    /// The holder before was disabled.
+    /// The previous holder was drained.
     Disabled,
-    /// The holder before was removed, or no longer takes part in the network.
+    /// The previous holder was removed, or no longer takes part in the network.
     Removed,
-    /// The holder before was given up on evidence of its death.
+    /// The previous holder was declared dead.
     Dead,
-    /// The holder before lived and had lost its way to the root, which this one has.
+    /// The previous holder was alive but had no path to the root. The new holder has one.
     CutOff,
     /// An operator asked for the move.
     Moved,
@@ -211,7 +211,7 @@ pub struct TopologyPlan {
 pub struct StarPlan {
     pub center: HostId,
     pub cause: Cause,
-    /// What was seen of the center before; `apply` keeps the first [`MAX_EVIDENCE`] bytes.
+    /// The evidence against the previous center; `apply` keeps the first [`MAX_EVIDENCE`] bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<String>,
     pub standby: Option<HostId>,

@@ -1,4 +1,4 @@
-//! What a switch calls the kinds of tunnels.
+//! The tunnel types of Open vSwitch.
 
 use std::{fmt, net::IpAddr, str::FromStr};
 
@@ -36,7 +36,7 @@ impl TunnelKind {
         }
     }
 
-    /// What the frames are wrapped in, the same at both ends of a tunnel.
+    /// The encapsulation, which is the same at both ends of a tunnel.
     pub fn encapsulation(self) -> Encapsulation {
         match self {
             Self::Vxlan => Encapsulation::Vxlan,
@@ -61,7 +61,7 @@ impl fmt::Display for TunnelKind {
     }
 }
 
-/// Other kinds than ours are none.
+/// Fails for types that Asterism does not use.
 impl FromStr for TunnelKind {
     type Err = ();
 

@@ -16,7 +16,7 @@ pub enum Management {
     /// The operator.
     #[default]
     Static,
-    /// The pool's own XAPI: hosts come, change and go as it says.
+    /// The pool's XAPI.
     Xapi(Box<XapiPool>),
 }
 
@@ -26,7 +26,7 @@ pub struct XapiPool {
     /// `pool.uuid`. Another pool that answers at the same addresses is refused.
     pub uuid: XapiUuid,
     pub access: XapiAccess,
-    /// What it last said; absent until it was first read.
+    /// The last inventory; absent until the pool was first read.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inventory: Option<PoolInventory>,
     /// Whether the operator removed it: its hosts are leaving, and it is forgotten with the last of them.
@@ -36,8 +36,8 @@ pub struct XapiPool {
     /// accept our connections until the pool is removed. Recorded from feature level 2 on.
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_carried: bool,
-    /// Absent until its hosts were seen to trust the cluster's CA. Noted from feature level 3 on, as what
-    /// follows.
+    /// Absent until its hosts were seen to trust the cluster's CA. This field and the next are recorded from
+    /// feature level 3 on.
     #[serde(default, skip_serializing_if = "is_default")]
     pub authority: Option<PoolAuthority>,
     /// When it last refused the account that is stored; absent where it did not.
@@ -77,7 +77,7 @@ impl XapiAddress {
         &self.0
     }
 
-    /// Whether the way there is encrypted.
+    /// Whether the connection uses TLS.
     pub fn is_https(&self) -> bool {
         self.0.starts_with("https://")
     }

@@ -1,4 +1,4 @@
-//! What holds of `apply` and of the stored form for every history.
+//! Property tests of `apply` and the stored form.
 
 #![allow(clippy::unwrap_used)]
 
@@ -53,7 +53,7 @@ proptest! {
 }
 
 proptest! {
-    // Each looks at every state twice, and a machine with two cores has more to do.
+    // Few cases, since each checks every state twice.
     #![proptest_config(Config::with_cases(100))]
 
     /// A request that is sent again has its first effect and no other.
@@ -115,7 +115,8 @@ proptest! {
         prop_assert!(decode_command(&bytes).is_err());
     }
 
-    /// Whatever single byte is damaged: it is refused, or it reads as another value that is written just so.
+    /// After any single byte is damaged, the data is refused or decodes to a value with exactly that
+    /// encoding.
     #[test]
     fn a_damaged_byte_is_never_passed_over(steps in history(), place in any::<prop::sample::Index>(), byte: u8) {
         let mut state = NetworkState::default();
@@ -132,7 +133,7 @@ proptest! {
     }
 }
 
-/// The laws say something only where the generators reach what they speak of.
+/// The property tests are useful only if the generators reach all cases.
 #[test]
 fn histories_apply_and_refuse_every_operation_and_meet_most_refusals() {
     let mut runner = TestRunner::deterministic();

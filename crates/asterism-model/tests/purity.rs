@@ -1,6 +1,7 @@
-//! Who may depend on whom, read from the manifests: the pure crates stay pure, and no edge knows another.
+//! Checks the dependencies in the manifests: pure crates do no I/O, and edge crates don't depend on each
+//! other.
 //!
-//! It stands with the crate at the bottom, whose tests build before all others.
+//! The test is in the lowest crate, whose tests build first.
 
 #![allow(clippy::unwrap_used)]
 
@@ -49,7 +50,7 @@ const PURE: &[&str] = &["schemars", "serde", "serde_json", "sha2", "thiserror"];
 /// What their tests may use besides: expectations, generators, scripts, and the manifests that they read.
 const PURE_TESTS: &[&str] = &["datatest-stable", "expect-test", "proptest", "toml"];
 
-/// What a pure crate has no business with, also where the standard library has it.
+/// Names that a pure crate must not use, even from the standard library.
 const IMPURE_WORDS: &[(&str, &str)] = &[
     ("SystemTime", "time is an argument; asterismd reads the clock"),
     ("Instant::now", "time is an argument; asterismd reads the clock"),

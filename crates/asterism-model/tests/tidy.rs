@@ -1,4 +1,4 @@
-//! What every file of the repository keeps to.
+//! Rules for all files of the repository.
 
 #![allow(clippy::unwrap_used)]
 
@@ -7,12 +7,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Longest source file in lines. A longer one most often lacks a noun; one that does not is listed with the
-/// reason.
+/// The most lines of a source file. Exceptions are listed with their reasons.
 const MAX_LINES: usize = 500;
 const LONG_FILES: &[(&str, &str)] = &[];
 
-/// Directories that hold no text of ours; the last three are what fuzzing begins with and makes.
+/// Directories that hold no text of ours; the last three are the input and output of fuzzing.
 const FOREIGN: &[&str] = &[".git", "target", "node_modules", "seeds", "corpus", "artifacts"];
 
 #[test]
@@ -148,13 +147,13 @@ fn headings(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| line.starts_with('#')).map(|line| line.trim_start_matches('#').trim())
 }
 
-/// As GitHub makes it of a heading.
+/// The anchor that GitHub derives from a heading.
 fn anchor(heading: &str) -> String {
     let kept = heading.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
     kept.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
-/// Says all that is wrong at once.
+/// Reports all violations at once.
 fn check(files: Vec<TextFile>, rule: impl Fn(&TextFile) -> Option<String>) {
     let broken: Vec<String> =
         files.iter().filter_map(|file| Some(format!("{} {}", file.path, rule(file)?))).collect();
@@ -167,7 +166,7 @@ struct TextFile {
     text: String,
 }
 
-/// The product's code: what stands in a crate's `src`.
+/// The product's code: the files in a crate's `src`.
 fn sources() -> Vec<TextFile> {
     let is_source = |file: &TextFile| {
         file.path.starts_with("crates/") && file.path.contains("/src/") && file.path.ends_with(".rs")
@@ -205,7 +204,7 @@ fn collect(root: &Path, directory: &Path, found: &mut Vec<TextFile>) {
     }
 }
 
-/// Whether a word stands in a text and not in the middle of another.
+/// Whether the text contains the word as a whole word.
 fn has_word(text: &str, word: &str) -> bool {
     let is_part = |c: char| c.is_alphanumeric() || c == '_';
     text.match_indices(word).any(|(at, _)| {

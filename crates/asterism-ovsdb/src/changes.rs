@@ -4,9 +4,9 @@
 //! removals, additions, changes in place. In OVSDB, a `mutate` of a deleted row is not an error, and a port
 //! inserted for that row would be dropped silently. The `wait`s make the whole transaction fail instead.
 //!
-//! Names are compared when all is done, and rows that nothing refers to any more are gone by then: a name
-//! that one row gives up may be given to a new one in the same transaction, in any order. So does an
-//! interface move between ports.
+//! OVSDB checks names at the end of a transaction, after it has deleted unreferenced rows. One transaction
+//! can therefore give a removed row's name to a new row, in any order. This is how an interface moves between
+//! ports.
 //!
 //! The switch applies a committed transaction a moment later. The transaction therefore increments
 //! `next_cfg`, as `ovs-vsctl` does, and the switch copies it to `cur_cfg` when it is done (schema:

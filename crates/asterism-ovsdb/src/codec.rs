@@ -40,7 +40,7 @@ pub enum CodecError {
     Malformed(String),
 }
 
-/// A stream in the middle of being cut up.
+/// The state of a stream that is being split into messages.
 #[derive(Debug)]
 pub struct Codec {
     limits: Limits,

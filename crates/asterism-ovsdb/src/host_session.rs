@@ -6,8 +6,8 @@
 //!
 //! # What was observed after a transaction
 //!
-//! Pictures are numbered, ever upward over the life of the handle. The answer to a claim or a transaction
-//! names the first number whose picture shows what became of it:
+//! Picture numbers increase over the life of the handle. The answer to a claim or a transaction names the
+//! first picture that shows its result:
 //!
 //! - an answer from the host came after the changes it causes (see [`crate::rpc`]), so that picture stands in
 //!   the watch already when the answer is given;
@@ -15,9 +15,9 @@
 //!   the state is [`SessionState::Waiting`] until the late answer arrives, or the session dies and a new one
 //!   begins from scratch.
 //!
-//! A call that misses its deadline does not end the session. The server works through a session's requests in
-//! order, so that whatever comes later on it shows the fate of the late one, which a second connection could
-//! not: its picture may be older. A server that hangs is found by the probe, and then the session is reset.
+//! A call that misses its deadline does not end the session. The server handles a session's requests in
+//! order, so later messages show the outcome of the late call. A second connection might show an older state.
+//! The probe detects a hanging server, and the session is then reset.
 
 use std::{sync::Arc, time::Duration};
 
@@ -186,7 +186,7 @@ impl HostSession {
     /// Dials with other certificates from the next session on; one that is open stays as it is.
     ///
     /// # Errors
-    /// They can't be used; what was there before stays.
+    /// The certificates are unusable; the old ones stay in use.
     pub fn update_credentials(&self, tls: Option<&TlsConfig>) -> Result<(), DialerError> {
         let dialer = self.dialer.borrow().with_tls(tls)?;
         self.dialer.send_replace(dialer);

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-/// What one peer says to the other.
+/// A JSON-RPC message.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Message {
     Request { id: Value, method: String, params: Value },

@@ -95,13 +95,12 @@ fn certificate(root: &Row) -> Option<Name> {
 /// monitor refuses keys (ovs-monitor-ipsec).
 const CERTIFYING: [&str; 3] = ["certificate", "private_key", "ca_cert"];
 
-/// What the host says of its IPsec daemon.
+/// The IPsec daemon that the host reports.
 pub(crate) fn ipsec_daemon(root: &Row) -> Option<IpsecDaemon> {
     root.get("external_ids", DAEMON_KEY).map(IpsecDaemon::reported)
 }
 
-/// The ways that rows which are not ours have encrypted, by kind and other end, with the interface that does
-/// it.
+/// The paths that foreign interfaces encrypt, by tunnel type and peer, with the interface's name.
 fn encrypted_by_others(replica: &Replica) -> BTreeMap<(String, String), String> {
     let others = replica.rows(Table::Interface).filter(|(_, row)| !is_ours(row));
     let encrypted = others.filter(|(_, row)| ENCRYPTING.iter().any(|key| row.get("options", key).is_some()));
@@ -112,7 +111,7 @@ fn encrypted_by_others(replica: &Replica) -> BTreeMap<(String, String), String> 
     ways.collect()
 }
 
-/// Options that make a host's IPsec daemon encrypt a tunnel's way (ovs-monitor-ipsec).
+/// Options that make a host's IPsec daemon encrypt a tunnel (ovs-monitor-ipsec).
 const ENCRYPTING: [&str; 3] = [SECRET_OPTION, CERTIFIED_OPTION, "remote_cert"];
 
 /// Whether Open vSwitch has at least that version. A switch that has never run reports no version; an

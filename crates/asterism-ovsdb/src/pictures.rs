@@ -27,7 +27,7 @@ impl Pictures {
         self.state.send_replace(SessionState::Waiting(what));
     }
 
-    /// Shows a picture under the next number, unless it is the one on show.
+    /// Publishes a picture under the next number, unless it equals the current one.
     pub(crate) fn show(&mut self, mut picture: ObservedHost) {
         if let Some(shown) = self.state.borrow().picture() {
             picture.picture = shown.picture;
@@ -41,7 +41,7 @@ impl Pictures {
         self.state.send_replace(SessionState::Connected { picture: Arc::new(picture) });
     }
 
-    /// The number of the picture on show, or else of the next one.
+    /// The number of the current picture, or else of the next one.
     pub(crate) fn current(&self) -> u64 {
         self.state.borrow().picture().map_or(self.next, |picture| picture.picture)
     }

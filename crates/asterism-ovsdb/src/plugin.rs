@@ -1,7 +1,7 @@
-//! What Xen Orchestra's plugin leaves on a host: read off rows that are not ours.
+//! Reads the rows of Xen Orchestra's plugin on a host.
 //!
-//! The one exception to the rule that others' rows are names and counts only: a network of the plugin's is
-//! found by them, and taken over where the state says that it was adopted. Pure; writes nothing.
+//! Other foreign rows appear only as names and counts. These rows are needed to find the plugin's networks,
+//! and to adopt them. Pure.
 
 use std::collections::BTreeMap;
 

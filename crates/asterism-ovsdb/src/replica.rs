@@ -1,7 +1,7 @@
 //! A copy of the rows that a server monitors for us, kept by its updates.
 //!
-//! Pure. Sound or gone: an update that does not fit the copy (a change to a row that it lacks, a second birth
-//! of one that it has) is an error, after which the copy must be thrown away and fetched again.
+//! Pure. An update that does not fit the copy, such as a change of a missing row or a second insert, is an
+//! error. The copy must then be discarded and fetched again.
 
 use std::collections::BTreeMap;
 
@@ -92,7 +92,7 @@ struct Context<'a> {
 type Rows = BTreeMap<RowUuid, Row>;
 
 impl Context<'_> {
-    /// `<row-update>`: `new` alone is a birth, `old` alone a death, both a change.
+    /// `<row-update>`: `new` alone is an insert, `old` alone a deletion, both a change.
     fn apply_whole(&self, copy: &mut Rows, uuid: RowUuid, update: &Value) -> Result<(), ReplicaError> {
         match (update.get("old"), update.get("new")) {
             (None, Some(new)) => self.insert(copy, uuid, self.read_row(uuid, new)?),

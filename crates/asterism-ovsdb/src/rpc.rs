@@ -35,7 +35,7 @@ pub(crate) const MAX_PENDING: usize = 16;
 /// Notifications that may wait for the consumer. Each was parsed already and is bounded by [`Limits`].
 const INBOX: usize = 32;
 
-/// When a silent peer is asked, and when it is given up.
+/// When a silent peer is probed, and when it counts as dead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Liveness {
     /// Silence after which an `echo` is sent.

@@ -97,7 +97,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
                 placed = place(&self.inbox, &mut self.held), if holding => {
                     placed?;
                     self.delivered += 1;
-                    // The silence while nothing was read was ours.
+                    // Time in which this task did not read does not count as the peer's silence.
                     self.last_heard = Instant::now();
                     self.take_messages()?;
                 },
@@ -143,7 +143,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
     fn take_messages(&mut self) -> Result<(), RpcEnd> {
         while self.held.is_none() {
             let Some(json) = self.codec.next_message().map_err(RpcEnd::Garbled)? else { break };
-            // What it says is not logged: it may hold the secret of a tunnel (`options:psk`).
+            // The content is not logged: it may hold the secret of a tunnel (`options:psk`).
             tracing::trace!("message received");
             match Message::try_from(json).map_err(RpcEnd::Meaningless)? {
                 Message::Request { id, method, params } => self.answer(&id, &method, &params),

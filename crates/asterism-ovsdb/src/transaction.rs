@@ -23,7 +23,7 @@ enum Purpose {
     Other(String),
 }
 
-/// What the server says became of a transaction.
+/// The outcome of a transaction, as the server reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     /// All of it happened.
@@ -57,7 +57,7 @@ impl Transaction {
     }
 
     /// The `params` of the `transact` request. It is answered once the host has it on its disk (RFC 7047
-    /// §5.2.7): what a host confirmed, others rely upon.
+    /// §5.2.7): changes on other hosts rely on it.
     pub fn params(&self) -> Value {
         let mut params = vec![json!(DATABASE)];
         params.extend(self.operations.iter().cloned());
@@ -158,7 +158,7 @@ mod tests {
         assert_eq!(verdict(json!([timed_out, null, null, null])), Verdict::FenceMismatch);
         assert_eq!(
             verdict(json!([{}, timed_out, null, null])),
-            Verdict::Failed("that bridge b is there does not hold".to_owned())
+            Verdict::Failed("the condition that bridge b is there does not hold".to_owned())
         );
     }
 

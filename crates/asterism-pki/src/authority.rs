@@ -44,7 +44,7 @@ pub struct Issued {
 }
 
 impl Authority {
-    /// A new one, which lasts `days` from `now` (seconds since the Unix epoch).
+    /// Creates a CA that lasts `days` from `now` (seconds since the Unix epoch).
     ///
     /// # Errors
     /// The key can't be made.
@@ -61,7 +61,7 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), certificate_pem, key_pem, ends })
     }
 
-    /// A new one for tests and laboratories, valid at any time.
+    /// Creates a CA for tests and laboratories that is valid at any time.
     ///
     /// # Errors
     /// The key can't be made.
@@ -73,7 +73,7 @@ impl Authority {
     /// Opens an existing CA, created by Asterism or with OpenSSL.
     ///
     /// # Errors
-    /// They are no authority's certificate and its key.
+    /// The input is not a CA certificate with its key.
     pub fn open(certificate: &Certificate, key: &PrivateKey) -> Result<Self, PkiError> {
         if certificate.holder() != Holder::Authority {
             return Err(PkiError::NoAuthority);
@@ -129,8 +129,8 @@ impl Authority {
         let mut params = CertificateParams::new(names).map_err(make("naming the certificate's holder"))?;
         params.distinguished_name = DistinguishedName::new();
         if matches!(subject, Subject::Host { .. }) {
-            // Open vSwitch's IPsec monitor takes a common name for one only where something follows it in the
-            // order of RFC 4514, which is the reverse.
+            // Open vSwitch's IPsec monitor finds the common name only if another attribute follows it in RFC
+            // 4514 order, which is the reverse of this one.
             params.distinguished_name.push(DnType::OrganizationName, "Asterism");
         }
         params.distinguished_name.push(DnType::CommonName, subject.common_name());
@@ -149,7 +149,7 @@ impl Authority {
 }
 
 impl std::fmt::Debug for Authority {
-    /// Never the key.
+    /// Omits the key.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Authority").field("ends", &self.ends).finish_non_exhaustive()
     }

@@ -180,7 +180,7 @@ impl Certificate {
         (self.ends - now).div_euclid(DAY)
     }
 
-    /// Whether it is time for another: a third of its life is left, or thirty days of a long one.
+    /// Whether it is due for renewal: a third of its life is left, or thirty days of a long one.
     pub fn ends_soon(&self, now: i64) -> bool {
         let third = (self.ends - self.starts) / 3;
         self.ends - now < third.min(SOON_DAYS * DAY)

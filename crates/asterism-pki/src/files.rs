@@ -55,8 +55,8 @@ pub fn read_certificates(path: &Path) -> Result<Vec<Certificate>, PkiError> {
     Certificate::all_from_pem(&path.display().to_string(), &read(path)?)
 }
 
-/// Checks that a file with a key or a password is its owner's only. A group may read it where the file is
-/// another user's: it is how the one who asks can read it at all.
+/// Checks that only its owner can read a file with a key or password. Group access is allowed if another user
+/// owns the file, since this process needs it to read the file.
 ///
 /// # Errors
 /// Others can read it, and what to do about that.
@@ -72,7 +72,7 @@ pub fn require_private(path: &Path) -> Result<(), PkiError> {
 /// Opens the authority of a directory.
 ///
 /// # Errors
-/// It is not there, can be read by others, or is none.
+/// The CA is missing or invalid, or others can read its key.
 pub fn open_authority(dir: &Path) -> Result<Authority, PkiError> {
     let path = key_path(dir, AUTHORITY);
     let key = read_key(&path)?;

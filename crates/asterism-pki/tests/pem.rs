@@ -113,7 +113,7 @@ fn a_chain_is_put_in_order() {
             assert_eq!(chain.to_pem(), right);
         }
     }
-    // Of two that are nobody's authority the key tells which one is meant.
+    // Of two leaf certificates, the key selects the right one.
     let newer = root.issue_timeless(&subject).unwrap();
     let both = format!("{}{}", newer.certificate_pem, issued.certificate_pem);
     let chain = Chain::read("it", both.as_bytes(), Some(&key)).unwrap();

@@ -1,4 +1,4 @@
-//! What an authority issues says whose it is, and files stay as they are.
+//! Tests the holders of issued certificates, and that files are never overwritten.
 
 #![allow(clippy::unwrap_used)]
 
@@ -189,7 +189,7 @@ proptest! {
         prop_assert!(Certificate::from_pem("it", &bytes).is_err());
     }
 
-    /// What a stranger shows is read before anybody has signed for it.
+    /// A certificate is parsed before its signature is verified.
     #[test]
     fn a_damaged_certificate_is_refused_or_read(places in vec((any::<prop::sample::Index>(), any::<u8>()), 1..6)) {
         let mut bytes = DER.clone();

@@ -13,7 +13,7 @@ pub enum Blocking {
     Queued(Arc<dyn SyncQueue>),
 }
 
-/// Syncs that a simulation carries out when it pleases.
+/// Syncs whose timing a simulation controls.
 pub trait SyncQueue: fmt::Debug + Send + Sync {
     /// Queues a sync. Queued syncs run in order, or never after a crash.
     fn push(&self, sync: Box<dyn FnOnce() + Send>);

@@ -1,4 +1,4 @@
-//! The data directory of one replica: what is where, whose it is, and whether it is whole.
+//! The data directory of one replica: its layout, identity and integrity.
 //!
 //! ```text
 //! identity.json    cluster, node, incarnation
@@ -34,7 +34,8 @@ use crate::{
 
 const IDENTITY: &str = "identity.json";
 const SET_ASIDE: &str = "set-aside";
-/// There while data is set aside, so that the next start ends what a crash broke off.
+/// A marker that exists while data is being set aside, so that the next start completes the work after a
+/// crash.
 const SETTING_ASIDE: &str = "set-aside.new";
 const IDENTITY_VERSION: u32 = 1;
 
@@ -55,8 +56,8 @@ impl Identity {
     }
 }
 
-/// Moves the data of a node that begins again out of the way; the data that was set aside before is removed.
-/// Can be repeated if it broke off. Blocks.
+/// Moves the data of a node that is being readmitted aside, replacing any data that was set aside earlier.
+/// Can be repeated after an interruption. Blocks.
 ///
 /// # Errors
 /// The directory can't be written.
@@ -108,7 +109,7 @@ impl DataDir {
     }
 }
 
-/// Checks whose a directory is, as far as it says so itself. One that is not there yet is everybody's.
+/// Checks the stored identity of a directory. A missing directory passes.
 pub(crate) fn require_own_directory(dir: &Path, cluster: &Name, node: NodeId) -> Result<(), StartError> {
     let opening = Opening { dir, cluster, node };
     opening.require_directory()?;

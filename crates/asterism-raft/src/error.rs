@@ -82,7 +82,7 @@ pub enum InitError {
     Stopped(#[from] FatalError),
 }
 
-/// What became of a proposal that wasn't answered.
+/// Why a proposal failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ProposeError {
     /// Not proposed; ask the leader, or again when there is one.

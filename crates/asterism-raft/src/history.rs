@@ -1,4 +1,4 @@
-//! What a data directory has promised to others: as it says itself, and as they remember it.
+//! The votes and acknowledgements of a data directory, as it reports them and as its peers remember them.
 //!
 //! A virtual machine can be reverted to an older disk, restored from a backup, or copied. Its replica has
 //! then forgotten votes and entries that it acknowledged, and nothing in its directory says so. Therefore
@@ -36,7 +36,7 @@ impl From<Option<&LogId>> for Position {
     }
 }
 
-/// What a directory says of itself.
+/// The history that a directory reports.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct History {
     /// A random number for each start, the newest last.
@@ -91,7 +91,7 @@ pub struct Promise {
     pub directory: DirectoryId,
     /// The last start that was met.
     start: u64,
-    /// The greatest in which it voted, as far as this node knows: for this node, or for itself.
+    /// The greatest known term in which the peer voted, for this node or for itself.
     term: u64,
     /// The greatest entry that it acknowledged to this node.
     last: Position,
@@ -99,7 +99,7 @@ pub struct Promise {
     /// synced.
     #[serde(default)]
     sent: Position,
-    /// How many times the node had come back by then. What it promised before its last return is void.
+    /// The node's number of readmissions at that time. Promises from before its last readmission are void.
     #[serde(default)]
     readmissions: u64,
 }
@@ -107,7 +107,7 @@ pub struct Promise {
 /// Why a peer's directory is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Loss {
-    /// Another one took part under this node's id. `readmissions` shows how recent that knowledge is.
+    /// Another directory took part under this node's id. `readmissions` shows how recent that knowledge is.
     OtherDirectory {
         readmissions: u64,
     },
@@ -121,7 +121,7 @@ pub enum Loss {
         promised: u64,
         found: u64,
     },
-    /// Another peer refused it, and it says so itself.
+    /// The peer reports that another replica refused it.
     Told(String),
 }
 
@@ -157,7 +157,7 @@ impl Promise {
         self.directory == directory && self.readmissions >= readmissions
     }
 
-    /// The greatest in which the directory's node is known to have voted.
+    /// The greatest term in which the directory's node is known to have voted.
     pub fn term(&self) -> u64 {
         self.term
     }
@@ -187,7 +187,7 @@ impl Promise {
         Ok(())
     }
 
-    /// The directory was checked, and took part; says whether this was news.
+    /// Records a contact with a checked directory. Returns whether the record changed.
     pub fn meet(&mut self, told: &History) -> bool {
         let Some(start) = told.starts.last() else { return false };
         let is_new = *start != self.start;
@@ -213,7 +213,7 @@ impl Promise {
         *self != before
     }
 
-    /// While it runs it denies an entry that it acknowledged: from now on it is refused as a copy.
+    /// The running peer lacks an entry that it acknowledged, so it is refused as a copy from now on.
     pub fn deny(&mut self, term: u64, entry: Position) -> bool {
         let is_lost = self.last.term == term && entry <= self.last && self.start != DENIED;
         if is_lost {
@@ -223,7 +223,7 @@ impl Promise {
     }
 }
 
-/// The number of no start.
+/// A start number that no directory has.
 const DENIED: u64 = 0;
 
 #[cfg(test)]

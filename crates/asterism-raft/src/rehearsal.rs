@@ -21,7 +21,7 @@ use crate::{
     failure::Failure,
 };
 
-/// What of the directory is looked at: everything else in it is the daemon's.
+/// The parts of the directory that are checked. The rest belongs to the daemon.
 const PARTS: [&str; 2] = ["log", "snapshots"];
 
 /// The other process that has the data directory open, if any does. Changes nothing. Not for a process that

@@ -104,7 +104,7 @@ async fn a_follower_behind_the_dropped_log_catches_up_by_a_snapshot() {
     let sizes: Vec<u64> = snapshots.map(|file| file.unwrap().metadata().unwrap().len()).collect();
     assert!(sizes.iter().any(|size| *size > 256 << 10), "it came in pieces: {sizes:?}, {status:#?}");
 
-    // It stands on what it was sent, without anyone's help.
+    // The replica restarts from the received data alone.
     cluster.kill(follower);
     cluster.start(follower).await;
     cluster.agree(index).await;
@@ -205,7 +205,7 @@ async fn a_node_cut_off_for_long_does_not_depose_the_leader_when_it_is_back() {
     let (away, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
     let term = cluster.replica(leader).status().term;
     cluster.isolate(away);
-    // Long enough that it stands for election, if it asks nobody first.
+    // Long enough for an election, if there were no pre-vote.
     eventually("the node to miss its leader", async || {
         let status = cluster.replica(leader).status();
         let member = status.members.iter().find(|member| member.peer.node == NodeId(away)).unwrap();

@@ -1,5 +1,4 @@
-//! What replicas remember of one another, and what they make of a disk that went back: no network, no time
-//! but the test's.
+//! Tests how replicas detect a peer's reverted disk, without a network or a real clock.
 
 #![allow(clippy::unwrap_used)] // in tests, and in what helps them
 

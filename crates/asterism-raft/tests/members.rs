@@ -35,7 +35,7 @@ fn voters(cluster: &Cluster, node: u64) -> BTreeSet<u64> {
     members.into_iter().filter(|member| member.voter).map(|member| member.peer.node.0).collect()
 }
 
-/// Each step is taken at whoever leads: leadership may change between them.
+/// Each step goes to the current leader, which may change in between.
 async fn grow(cluster: &Cluster, node: u64) {
     eventually("a learner", async || {
         let leader = cluster.replica(cluster.leader().await);
@@ -122,7 +122,7 @@ async fn a_removed_node_that_keeps_running_is_refused_and_disturbs_no_member() {
     leading.remove_member(NodeId(gone), PATIENCE).await.unwrap();
     let error = leading.add_learner(&peer(&cluster, gone), PATIENCE).await.unwrap_err();
     assert!(error.to_string().contains("its id can't be used again"), "{error}");
-    // It asks whom it takes for its leader, and is told.
+    // The node contacts its former leader, and gets the refusal.
     let removed = cluster.replica(gone);
     let read = removed.read_linearizable(std::time::Duration::from_secs(2)).await;
     assert!(read.is_err(), "{read:?}");
@@ -196,7 +196,7 @@ async fn a_survivor_goes_on_alone_with_all_that_it_held_and_hears_the_lost_ones_
     let recovered = open.recover(Timestamp(7)).await.unwrap();
     assert_eq!(recovered.epoch(), EPOCHS_PER_TIMELINE);
 
-    // The lost ones were not dead: they go on, and send the survivor what it must not hear.
+    // The lost nodes still run and send messages, which the survivor must refuse.
     let old = cluster.leader_among(&lost).await;
     cluster.start(survivor).await;
     let proposed = eventually("the survivor to lead", async || {

@@ -1,7 +1,7 @@
 //! A replica in a process of its own, on the real disk: killed while it writes, and on a disk that fills up.
 //!
-//! The test starts its own program again as the replica: `process child <verb> <dir>`. The child says on
-//! standard output what it was promised, a line each.
+//! The test starts its own program again as the replica: `process child <verb> <dir>`. The child prints one
+//! line per acknowledged write.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)] // in tests, and in what helps them
 
@@ -37,7 +37,7 @@ fn main() -> ExitCode {
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
-/// Lives one after another on the same directory, each killed after a few more promises than the one before.
+/// Runs several processes in turn on one directory, and kills each after a few more writes than the last.
 fn kill_while_writing() -> Result<(), Failed> {
     let dir = tempfile::tempdir()?;
     let mut promised = 0;

@@ -1,5 +1,4 @@
-//! What is left after a power cut, on the simulated disk: all that was acknowledged, and of the rest a
-//! beginning.
+//! Tests power cuts on the simulated disk: all acknowledged data survives, and a prefix of the rest.
 //!
 //! A seeded run of appends, truncations, purges and votes is cut at a random point. What the log holds after
 //! the next boot has to be what it held after one of the steps, and not an earlier one than the last that was
@@ -126,7 +125,7 @@ async fn after_a_power_cut_the_log_is_as_after_a_step_that_is_not_before_the_las
         let mut rng = StdRng::seed_from_u64(seed);
         let disk = Arc::new(SimLog::default());
         let mut held = Held::default();
-        // Three lives of the same disk.
+        // Three boots of the same disk.
         for _ in 0..3 {
             let log = boot(disk.clone());
             assert_eq!(Held::of(&log), held, "seed {seed}");
@@ -150,7 +149,7 @@ async fn after_a_power_cut_the_log_is_as_after_a_step_that_is_not_before_the_las
     }
 }
 
-/// A disk whose syncs wait for a word.
+/// A disk whose syncs wait for a signal.
 struct Slow {
     disk: Arc<SimLog>,
     word: Mutex<Receiver<()>>,

@@ -1,4 +1,4 @@
-//! Who is not let in: another cluster, another node, a directory that was made again. Over TLS.
+//! Tests over TLS that other clusters, other nodes and recreated directories are refused.
 
 #![allow(clippy::unwrap_used)] // in tests, and in what helps them
 

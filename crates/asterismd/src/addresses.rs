@@ -65,7 +65,7 @@ pub async fn run(replica: Replica, advertise: String, mut stopped: watch::Receiv
     }
 }
 
-/// What a node says at its start when it moved.
+/// The startup message of a node whose address has changed.
 fn moved_here(listed: &str, advertise: &str) -> String {
     format!(
         "the cluster knows this node at {listed}, and `advertise` is {advertise}: the leader updates the address \

@@ -54,7 +54,7 @@ pub struct RawSnapshots {
 }
 
 const EVERY: Duration = Duration::from_secs(3600);
-/// Two days of hours.
+/// Two days of hourly backups.
 const KEEP: usize = 48;
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 

@@ -54,7 +54,7 @@ impl Clock {
         })
     }
 
-    /// What the machine's clock says, right or wrong: for those who compare it with others.
+    /// The machine's uncorrected time, for comparisons with other clocks.
     pub fn machine(&self) -> Timestamp {
         machine()
     }

@@ -1,7 +1,7 @@
-//! The end of the process: with an exit code that says what helps, and in time, whatever hangs.
+//! Ends the process within a deadline, with an exit code that indicates the remedy.
 //!
-//! No thread can be taken away from a disk that hangs, and destructors would wait for such a thread. So the
-//! process ends without them: what has to be synced and closed is, by then, or never will be.
+//! A thread that waits for a hanging disk can't be stopped, and destructors would wait for it. The process
+//! therefore exits without destructors, after it has tried to sync and close its files.
 
 use std::{thread, time::Duration};
 
@@ -22,7 +22,7 @@ pub enum Exit {
     Stopped = 0,
     /// An operator must intervene; a supervisor must not restart the process.
     Failed = 2,
-    /// A fault of the program stopped it: to start it again helps.
+    /// An internal error; a restart helps.
     Restart = 3,
 }
 

@@ -138,7 +138,7 @@ struct Permit {
 }
 
 impl Ledger {
-    /// Clients try again and again.
+    /// Limits the log rate, since clients retry constantly.
     fn is_news(&self) -> bool {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         let is_news = told.is_none_or(|told| told.elapsed() >= TELL_AGAIN);

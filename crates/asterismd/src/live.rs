@@ -18,7 +18,7 @@ use crate::{
     leader::{LeaderView, LeadingView},
 };
 
-/// Why nothing happens, for somebody who waits.
+/// The reason that waiting clients get in read-only mode.
 pub const READ_ONLY: &str = "read-only mode: the leader changes nothing";
 
 /// What a change of a role waits for in a network, if the host has the role or is about to get it.

@@ -8,7 +8,7 @@ use tracing_subscriber::{EnvFilter, filter::LevelFilter};
 
 use crate::config::{LogConfig, LogFormat};
 
-/// Goes before the configuration.
+/// Overrides the configuration.
 const VARIABLE: &str = "ASTERISM_LOG";
 
 const EXPECTED: &str =
@@ -34,8 +34,8 @@ impl LogFilter {
     /// A level, `PART=LEVEL` pairs, or both, with commas between them.
     ///
     /// # Errors
-    /// One of them is none. (A word that is no level would otherwise be taken for a part, and silence all
-    /// others.)
+    /// A level is invalid. It would otherwise be read as a module name, and silence all other
+    /// modules.
     pub fn parse(text: &str) -> anyhow::Result<Self> {
         // Names of spans in brackets may hold commas and equals signs; those who write them know the syntax.
         if text.contains('[') {
@@ -84,10 +84,10 @@ fn level(text: &str) -> anyhow::Result<LevelFilter> {
     level.ok_or_else(|| anyhow!("`{}` is not a level; {EXPECTED}", text.trim()))
 }
 
-/// The filter that holds.
+/// The effective filter.
 ///
 /// # Errors
-/// The variable is set to none.
+/// The variable is invalid.
 pub fn filter(config: &LogConfig) -> anyhow::Result<LogFilter> {
     Ok(LogFilter::from_environment()?.unwrap_or_else(|| config.filter.clone()))
 }

@@ -118,8 +118,8 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Agreement is a chain of small steps, and each that passes to another thread costs more than the step
-/// itself. What takes longer goes `aside`.
+/// Consensus consists of small steps, and moving one to another thread costs more than the step itself.
+/// Longer work goes `aside`.
 fn runtime() -> anyhow::Result<Runtime> {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().context("starting the runtime")
 }

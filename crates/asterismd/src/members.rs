@@ -241,10 +241,10 @@ impl Electorate {
         Self { voters, answering }
     }
 
-    /// What it is with one more that answers, and without others.
+    /// The voters after adding one that answers and removing others.
     ///
     /// # Errors
-    /// No majority of it would answer; the sentence has the numbers.
+    /// No majority would answer; the message has the numbers.
     pub fn after(&self, joining: Option<NodeId>, leaving: &BTreeSet<NodeId>) -> Result<Self, String> {
         let change = |nodes: &BTreeSet<NodeId>| -> BTreeSet<NodeId> {
             nodes.iter().copied().chain(joining).filter(|node| !leaving.contains(node)).collect()

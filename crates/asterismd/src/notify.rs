@@ -59,7 +59,7 @@ impl Supervisor {
     /// Feeds the watchdog until the task is aborted, if there is a watchdog.
     pub async fn feed(self, replica: Replica) {
         let Some(patience) = self.patience else { return };
-        // Twice in its patience, as sd_watchdog_enabled(3) advises, and time left for the answer.
+        // Twice per timeout, as sd_watchdog_enabled(3) advises, with time left for the answer.
         let pause = patience / 3;
         loop {
             match replica.is_alive(pause).await {

@@ -45,7 +45,7 @@ impl Ports {
     /// Within a runtime.
     ///
     /// # Errors
-    /// Somebody else listens there since.
+    /// Another process has started to listen on the port.
     pub fn listen(self) -> io::Result<Listeners> {
         let metrics = self.metrics.map(|socket| socket.listen(BACKLOG)).transpose()?;
         Ok(Listeners { replica: self.replica.listen(BACKLOG)?, metrics })
@@ -55,7 +55,7 @@ impl Ports {
 fn bind(key: &'static str, address: SocketAddr) -> Result<TcpSocket, PortError> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
     let bound = socket.and_then(|socket| {
-        // Connections of a process before may still be waiting to be forgotten.
+        // Connections of the previous process may still be in TIME_WAIT.
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
         Ok(socket)

@@ -13,7 +13,7 @@ use tracing::{info, warn};
 
 use crate::members::{Electorate, LoggedProblems, MembershipTask, STEP, is_member, log_once};
 
-/// One of two processes under one id that was refused longer ago may have been stopped.
+/// A duplicate process that was last refused longer ago than this may have stopped.
 pub const RECENT: Duration = Duration::from_secs(10);
 /// A second process with the same id is detected within this time.
 const DUPLICATE_WAIT: Duration = Duration::from_secs(2);

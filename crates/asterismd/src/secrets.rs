@@ -23,7 +23,7 @@ const KEY: usize = 32;
 /// The nonce length that GCM uses without hashing. Random nonces repeat after about 2^48 encryptions; a
 /// cluster does one for each change of a password.
 const NONCE: usize = 12;
-/// GCM's longest, which all of its promises are made for.
+/// The longest GCM tag, which its security guarantees assume.
 const TAG: usize = 16;
 
 /// A text that must not be seen. Wiped from memory when it is dropped.
@@ -117,7 +117,7 @@ impl Keyring {
         self.keys.iter().map(ClusterKey::id)
     }
 
-    /// The one that secrets are to be sealed with once every replica has it.
+    /// The key that will encrypt secrets once every replica has it.
     pub fn newest(&self) -> &ClusterKey {
         self.keys.last().expect("a keyring is never empty")
     }

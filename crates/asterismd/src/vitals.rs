@@ -1,4 +1,4 @@
-//! How the machine under this replica is: room on the disk, the process, the certificates' time, the backups.
+//! The health of this replica's machine: disk space, process, certificate expiry and backups.
 //!
 //! The values are read on request and not cached.
 

@@ -1,4 +1,4 @@
-//! The examples in `cluster-config/` are what the program takes, and say the truth about its defaults.
+//! Tests that the examples in `cluster-config/` are valid and show the real defaults.
 
 #![allow(clippy::unwrap_used)]
 
@@ -20,7 +20,7 @@ const EXAMPLES: [&str; 5] = ["node1.toml", "node2.toml", "node3.toml", "node4.to
 fn the_examples_are_valid_with_the_certificates_that_a_cluster_starts_with() {
     let dir = cluster_config();
     for node in EXAMPLES {
-        // Whose the machine's directories and ports are is no matter of the example.
+        // The examples' directories and ports need not be available on this machine.
         let example = dir.path().join(node);
         let text = fs::read_to_string(&example).unwrap();
         let here = text.lines().map(|line| match line.split(' ').next() {

@@ -1,5 +1,4 @@
-//! What fuzzing begins with, and what it found, goes through the same functions with every run of the tests:
-//! whole, and cut off.
+//! Runs the fuzzers' seeds and findings, whole and truncated, as ordinary tests.
 
 #![allow(clippy::unwrap_used)]
 

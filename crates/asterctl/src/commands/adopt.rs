@@ -22,10 +22,10 @@ use crate::{
 /// star-center.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The pools must have been added, and their hosts must answer. First unload Xen Orchestra's plugin
-sdn-controller, which would rebuild the tunnels. You can load it again afterwards: it ignores adopted
-networks. The command tests whether the plugin is loaded by marking one of its tunnels for some seconds;
---plugin-is-off skips the test.
+The pools must have been added, and their hosts must answer. First unload \
+Xen Orchestra's plugin sdn-controller, which would rebuild the tunnels. You can load it again afterwards: it \
+ignores adopted networks. The command tests whether the plugin is loaded by marking one of its tunnels for \
+some seconds; --plugin-is-off skips the test.
 
 Examples:
   asterctl adopt --pool xcp                                   # shows, changes nothing

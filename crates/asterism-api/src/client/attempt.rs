@@ -24,7 +24,7 @@ pub(super) struct Attempted {
 enum Reach {
     /// No connection: nothing was sent.
     NotSent,
-    /// The replica refuses this client's certificate, as any other would: nothing was taken in.
+    /// The replica refuses this client's certificate, as all others would. The request was not processed.
     TurnedAway,
     /// The request was sent, and the replica did not answer.
     NotAnswered,
@@ -53,8 +53,8 @@ impl Attempted {
         Self { failure: Failure::local(Class::NotPermitted, text), reach }
     }
 
-    /// A replica that refuses a client's certificate says so after the client's first request (RFC 8446 §2):
-    /// TLS that fails on a connection that was never answered means that nothing was taken in.
+    /// A replica reports a refused client certificate only after the first request (RFC 8446 §2). A TLS error
+    /// on a connection without any answer therefore means that nothing was processed.
     fn from_status(status: &Status, was_answered: bool) -> Self {
         if let Some(problem) = certificate_problem(status).filter(|_| !was_answered) {
             return Self::of_certificates(problem);
@@ -89,7 +89,7 @@ impl Attempted {
             }
             (Class::Unavailable, Some(leader)) => Verdict::Ask(leader.clone()),
             (Class::Unavailable, None) => Verdict::TryNext,
-            // The session expired: another replica knows no more of it.
+            // The session has expired on all replicas.
             (Class::OutcomeUnknown, _) if self.failure.is(Reason::UnknownSession) => {
                 Verdict::Final(self.failure.clone())
             }
@@ -100,7 +100,7 @@ impl Attempted {
             (Class::Refused, _) if is_from_replica && self.failure.is(Reason::NotInitialised) => {
                 Verdict::TryNext
             }
-            // One replica's certificate may be bad and the next one's good; but what a replica says is final.
+            // Another replica may have a valid certificate, but a replica's own answer is final.
             (Class::NotPermitted, _) if !is_from_replica => Verdict::TryNext,
             (Class::NotPermitted | Class::Refused | Class::NotFound | Class::Internal, _) => {
                 Verdict::Final(self.failure.clone())
@@ -212,15 +212,15 @@ impl History {
         self.last.is_empty()
     }
 
-    /// Whether waiting won't help: this client's certificate is refused, or all replicas were met with
-    /// certificates that don't fit.
+    /// Whether waiting won't help: this client's certificate is refused, or all replicas presented invalid
+    /// certificates.
     pub fn is_hopeless(&self) -> bool {
         let is_known_as = |reach| self.last.values().any(|known| known.reach == reach);
         (is_known_as(Reach::TurnedAway) && !is_known_as(Reach::Answered))
             || self.last.values().all(|known| known.failure.class == Class::NotPermitted)
     }
 
-    /// What became of the last attempt at each address.
+    /// The result of the last attempt at each address.
     pub fn describe(&self) -> String {
         let told = self.last.iter().map(|(address, known)| format!("{address}: {}", known.failure));
         told.collect::<Vec<_>>().join("; ")

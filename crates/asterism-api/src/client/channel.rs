@@ -22,7 +22,7 @@ where
 #[derive(Debug, Default)]
 pub(super) struct Connections {
     pub channels: BTreeMap<String, Channel>,
-    /// Whose channels have carried an answer.
+    /// The addresses whose channels have carried an answer.
     pub answered: BTreeSet<String>,
     /// The replica to ask first: it answered last, or was named as the leader.
     pub preferred: Option<String>,

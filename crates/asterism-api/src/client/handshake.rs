@@ -10,7 +10,7 @@ pub(super) struct CertificateProblem {
     pub is_own: bool,
 }
 
-/// What rustls calls it, what it means, and whether it is about this client's certificate. Alerts come from
+/// The rustls error text, its meaning, and whether it concerns this client's certificate. Alerts come from
 /// the replica; the others are this client's own verdict. HTTP/2 passes on the text of an error and drops its
 /// type.
 const KNOWN: [(&str, &str, bool); 13] = [

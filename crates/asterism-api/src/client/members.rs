@@ -97,7 +97,7 @@ impl Unary for v1::RotateSecretsRequest {
 impl Unary for v1::AcceptDataLossRequest {
     type Answer = v1::Receipt;
 
-    /// A second time it is refused, as long as nothing else is lost.
+    /// A repeated request is refused unless more changes were lost.
     fn retry(&self) -> Retry {
         Retry::Unsafe
     }
@@ -114,7 +114,7 @@ impl Unary for v1::AcceptDataLossRequest {
     }
 }
 
-/// A snapshot file that is to be put in place.
+/// A snapshot file to restore.
 #[derive(Clone, Debug)]
 pub struct RestoreSnapshot(pub Arc<[u8]>);
 
@@ -128,7 +128,7 @@ impl RestoreSnapshot {
 impl Unary for RestoreSnapshot {
     type Answer = v1::Receipt;
 
-    /// A second time begins one more timeline, with the same in it.
+    /// A repeated request starts another timeline with the same state.
     fn retry(&self) -> Retry {
         Retry::Idempotent
     }

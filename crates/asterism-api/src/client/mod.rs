@@ -39,9 +39,8 @@ use attempt::{History, Verdict};
 use channel::Connections;
 use session::OpenedSession;
 
-/// How long one replica may take in the first round before the next is asked: some elections' time, so that a
-/// follower that passes a request on to a leader that just froze costs little. It doubles with each round, so
-/// that an answer that needs longer gets its time.
+/// The time limit for one replica in the first round. It covers a few elections, so a follower that forwards
+/// to a frozen leader causes little delay. It doubles with each round, for slow answers.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The deadline for a connection and its TLS handshake in the first round. A frozen replica accepts
 /// connections and never answers, which would delay every command. The deadline doubles with each round, for
@@ -56,8 +55,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// After this time without an answer, the caller is notified of the delay.
 const SILENCE: Duration = Duration::from_secs(1);
 
-/// Largest answer that is taken, in bytes: all topologies of the largest installation that is measured, and
-/// room.
+/// The largest accepted answer in bytes: all topologies of the largest measured installation, with a margin.
 const MAX_ANSWER: usize = 256 << 20;
 
 /// The generated client over a channel (see [`Security::endpoint`]), as all callers of a replica set it up.
@@ -65,7 +63,7 @@ pub fn admin(channel: Channel) -> AdminClient<Channel> {
     AdminClient::new(channel).max_decoding_message_size(MAX_ANSWER)
 }
 
-/// Whom to ask, and how.
+/// The endpoints, certificates and timeouts of a client.
 #[derive(Debug, Clone)]
 pub struct ClientConfig {
     /// `host:port` of replicas; any of the cluster will do, and never empty.
@@ -135,8 +133,7 @@ impl Client {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Has `notify` called once for each call that takes longer than a second because no replica could do it
-    /// yet.
+    /// Calls `notify` once for each call that no replica has completed within a second.
     #[must_use]
     pub fn on_delay(self, notify: fn(&str)) -> Self {
         Self { on_delay: Some(notify), ..self }
@@ -145,7 +142,7 @@ impl Client {
     /// Tries the replicas until one answers or refuses, or the call's deadline passes.
     ///
     /// # Errors
-    /// The refusal; or, when the deadline passed, what became of the last attempt at each endpoint:
+    /// The refusal; or, when the deadline passed, the result of the last attempt at each endpoint:
     /// `OutcomeUnknown` if one of them may have made a change, else `Unavailable` or `NotPermitted`.
     pub async fn call<R: Unary>(&mut self, request: R) -> Result<R::Answer, Failure> {
         self.try_all(request.retry(), request.work(), move |admin, time_left| {
@@ -169,7 +166,7 @@ impl Client {
         &mut self,
         request: &R,
     ) -> Result<tonic::Streaming<R::Item>, Failure> {
-        // The attempt's deadline is for the stream's beginning, so it must not travel as the stream's own.
+        // The attempt's deadline covers only opening the stream, so it is not sent as the stream's deadline.
         let send = |admin, _| R::send(admin, Request::new(request.clone()));
         self.try_all(Retry::ReadOnly, Duration::ZERO, send).await
     }
@@ -239,7 +236,7 @@ impl Client {
         }
     }
 
-    /// All endpoints, the last to be asked first in the list.
+    /// All endpoints, in reverse order of attempts.
     fn round(&self) -> Vec<String> {
         let preferred = self.connections().preferred.clone();
         let mut round: Vec<String> = preferred.iter().chain(&self.config.endpoints).cloned().collect();

@@ -7,8 +7,8 @@ use tonic::transport::{Certificate, ClientTlsConfig, Endpoint, Identity, Uri};
 
 use crate::{Class, Failure, SERVER_NAME};
 
-/// How long TCP may take, and then the TLS handshake, whenever a channel connects. A replica whose machine
-/// hung in a handshake and was reset never ends it, and the channel would wait for it for ever.
+/// The deadline for the TCP connection, and for the TLS handshake. Without it, a channel would wait for ever
+/// for a machine that was reset during a handshake.
 const CONNECT: Duration = Duration::from_secs(3);
 /// HTTP/2 drops a peer that is silent for twice this time, and TCP does so before HTTP/2 has started. An idle
 /// event stream must detect a lost replica, and the next call must not go to a machine that was reset.
@@ -71,7 +71,7 @@ impl Security {
 }
 
 impl fmt::Debug for Security {
-    /// Never the key.
+    /// Omits the key.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::MutualTls { .. } => "MutualTls",

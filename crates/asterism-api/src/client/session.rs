@@ -97,8 +97,8 @@ impl Client {
             self.session.as_mut().filter(|session| session.next == request_id)
         {
             match &answer {
-                // Refused by the state, which counts a refusal too, or before: the session's place is not
-                // known.
+                // The state counts its own refusals but not earlier failures, so the next sequence number is
+                // unknown.
                 Err(_) => self.session = None,
                 Ok(answer) => next.sequence += u64::from(R::uses_request_id(answer)),
             }
@@ -109,7 +109,7 @@ impl Client {
     /// [`Client::write_as`] with [`Client::next_request_id`].
     ///
     /// # Errors
-    /// See there.
+    /// See [`Client::write_as`].
     pub async fn write(&mut self, operation: &Operation) -> Result<v1::Receipt, Failure> {
         let request_id = self.next_request_id().await?;
         self.write_as(request_id, operation).await

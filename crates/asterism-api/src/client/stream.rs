@@ -19,8 +19,7 @@ impl<'a, R: ServerStreaming> Follow<'a, R> {
         Ok(Self { client, request, stream, last: None })
     }
 
-    /// The next answer; `None` after the last one. Waits for as long as the stream is silent: how long that
-    /// may be is the caller's to say.
+    /// The next answer; `None` after the last one. The caller must set a deadline if it needs one.
     ///
     /// # Errors
     /// A replica refused the request, or no replica resumed the stream within the client's time-out.

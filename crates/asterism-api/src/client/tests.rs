@@ -1,4 +1,4 @@
-//! The client against replicas that fail in every way that it must outlive.
+//! Tests the client against every kind of replica failure that it must tolerate.
 
 use std::time::Duration;
 

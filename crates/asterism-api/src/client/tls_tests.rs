@@ -79,7 +79,7 @@ async fn a_client_of_another_ca_gets_an_explanation() {
     assert_eq!(failure.class, Class::NotPermitted, "{failure}");
 }
 
-/// As a machine that hangs, with its kernel alive, and is reset: nobody ever closes the connection.
+/// Simulates a machine that hangs and is reset: the connection is never closed.
 #[tokio::test]
 async fn a_channel_reaches_a_replica_that_left_a_handshake_unanswered() {
     let authority = Authority::new();

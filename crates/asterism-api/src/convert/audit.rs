@@ -38,10 +38,10 @@ fn audit_entry(entry: &AuditEntry) -> v1::AuditEntry {
     }
 }
 
-/// Who was refused what.
+/// The caller and the method of a denied call.
 ///
 /// # Errors
-/// The role is none.
+/// The role is invalid.
 pub fn denied_from_proto(request: v1::ReportDeniedRequest) -> Result<(Caller, String), FieldError> {
     let v1::ReportDeniedRequest { method, name, role, from } = request;
     Ok((Caller { name, role: parse("role", &role)?, from }, method))

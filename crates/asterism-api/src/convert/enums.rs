@@ -11,7 +11,7 @@ use crate::v1;
 /// An enum on the wire that mirrors one of the model.
 pub trait Mirror: Sized + TryFrom<i32> {
     type Model;
-    /// All of the model's, for errors.
+    /// The valid values, for error messages.
     const EXPECTED: &'static str;
 
     /// `None` for `UNSPECIFIED`.
@@ -21,7 +21,7 @@ pub trait Mirror: Sized + TryFrom<i32> {
 /// The model's value of a field that holds an enum; `None` for `UNSPECIFIED`.
 ///
 /// # Errors
-/// The number is of no variant: a newer client's.
+/// The number is unknown, for example from a newer client.
 pub fn known<P: Mirror>(field: &str, number: i32) -> Result<Option<P::Model>, FieldError> {
     match P::try_from(number) {
         Ok(value) => Ok(value.to_model()),

@@ -1,4 +1,4 @@
-//! The cluster's story.
+//! Converts cluster events.
 
 use std::collections::BTreeMap;
 

@@ -146,7 +146,7 @@ pub fn list_pools<'a>(
 /// The hosts that a request asks for, by their pools' and their own names.
 ///
 /// # Errors
-/// It names a pool or a host that is not there, or no name at all.
+/// The pool or host is unknown, or its name is malformed.
 pub fn list_hosts<'a>(
     state: &'a NetworkState,
     request: &v1::ListHostsRequest,

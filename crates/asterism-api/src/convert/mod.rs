@@ -35,7 +35,7 @@ pub use settings::{secrets, settings};
 pub use topology::topology;
 pub use xapi::{AccessRequest, TrustRequest, WholeAccess, access_from_proto};
 
-/// A field of a message that can't be taken over into the model.
+/// A field of a message that can't be converted to the model.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
 pub struct FieldError {

@@ -7,7 +7,7 @@ use asterism_model::{ClusterSettings, NetworkState, SettingsChange};
 use super::{FieldError, enums::known};
 use crate::v1;
 
-/// The settings in force.
+/// The current settings.
 pub fn settings(settings: &ClusterSettings) -> v1::Settings {
     v1::Settings {
         bfd_budget: settings.bfd_budget,

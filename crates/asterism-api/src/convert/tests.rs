@@ -1,4 +1,4 @@
-//! Round trips, names of fields, and bytes of all sorts.
+//! Tests round trips, field names in errors, and arbitrary input.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The choices in force for a network, with its members.
+//! Converts a network's current choices and its hosts.
 
 use asterism_model::{
     Choice, Drain, Host, NetworkState, NextCenter, NextPool, PoolAttachment, PoolId, PrivateNetwork,

@@ -9,7 +9,7 @@ use asterism_model::{
 use super::{FieldError, parse};
 use crate::v1::{self, xapi_trust::By};
 
-/// Longest text that is replicated of an access, in bytes: a chain of some certificates.
+/// The longest PEM text in a pool's access data, in bytes: enough for a short certificate chain.
 const MAX_PEM: usize = 64 << 10;
 /// The maximum length of a user name or a password.
 const MAX_TEXT: usize = 1024;
@@ -43,7 +43,7 @@ pub struct WholeAccess {
 }
 
 impl AccessRequest {
-    /// The access of a pool of which nothing is known yet.
+    /// The complete access data that a new pool needs.
     ///
     /// # Errors
     /// Something is left out.

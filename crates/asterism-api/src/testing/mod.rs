@@ -85,7 +85,7 @@ struct Replicated {
     pool_check: Option<v1::PoolCheck>,
     /// The pool access of the last request.
     access: Option<v1::XapiAccess>,
-    /// With interfaces on every network.
+    /// VMs that have interfaces on every network.
     vms: Vec<v1::PoolVm>,
     /// The answer to `MapVifs`.
     vif_map: v1::VifMap,
@@ -154,7 +154,7 @@ impl FakeCluster {
         self.shared.lock().killed.clone()
     }
 
-    /// What a migration is to need.
+    /// Sets the answer to `ListVms`.
     pub fn set_vm_list(&self, list: v1::ListVmsResponse) {
         self.shared.lock().vm_list = list;
     }

@@ -13,7 +13,7 @@ use crate::{
     Refusal, Resilience, Star, Topology,
 };
 
-/// Longest name of a bridge: a Linux device's, without its end.
+/// The longest bridge name: that of a Linux device, without the final NUL.
 const MAX_BRIDGE: usize = 15;
 
 impl NetworkState {

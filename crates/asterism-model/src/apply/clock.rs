@@ -1,11 +1,11 @@
-//! Bringing the replicated clock back, when a leader's wrong clock had set it ahead.
+//! Sets the replicated clock back after a leader's wrong clock has advanced it.
 
 use super::Applied;
 use crate::{Effect, EventKind, NetworkState, Timestamp};
 
 impl NetworkState {
-    /// The one thing that sets time back. Sessions that were used in the future were used now. Events and the
-    /// audit trail stay as they were written.
+    /// The only operation that sets time back. Sessions with a future time get the current time. Events and
+    /// the audit trail keep their timestamps.
     pub(super) fn correct_clock(&mut self, epoch: u64, to: Timestamp) -> Applied {
         self.require_epoch(epoch)?;
         let ahead_ms = self.clock.0.saturating_sub(to.0);

@@ -84,7 +84,7 @@ impl NetworkState {
         self.check_transports(&spec.transports, None)
     }
 
-    /// Whether the endpoint can be that of a host, which may be there already.
+    /// Checks the endpoint of a new or existing host.
     pub(super) fn check_endpoint(&self, ovsdb: &OvsdbEndpoint, own: Option<HostId>) -> Result<(), Refusal> {
         if !ovsdb.is_reachable() {
             return Err(Refusal::EndpointInvalid { endpoint: ovsdb.clone() });
@@ -98,7 +98,7 @@ impl NetworkState {
         }
     }
 
-    /// Whether the transports can be those of a host, which may be there already.
+    /// Checks the transports of a new or existing host.
     pub(super) fn check_transports(
         &self,
         transports: &BTreeMap<TransportName, Transport>,
@@ -258,8 +258,8 @@ impl NetworkState {
     }
 }
 
-/// Whether a host can send from this address and be reached at it. IPv6's link-local ones mean nothing
-/// without an interface, and IPv4's in IPv6's clothes are spelt as IPv4.
+/// Whether a host can send from this address and be reached at it. Link-local IPv6 addresses need an
+/// interface, and IPv4-mapped addresses must be written as IPv4.
 pub(super) fn is_own_unicast(address: IpAddr) -> bool {
     let fits_version = match address {
         IpAddr::V4(address) => !address.is_broadcast(),

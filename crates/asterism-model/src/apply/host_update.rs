@@ -61,7 +61,7 @@ fn not_on_host(label: &HostRef, host: &Host, transport: &TransportName) -> Refus
     }
 }
 
-/// What was and what is, for the event. Two versions that put it differently would come to different states.
+/// The old and new values, for the event. This text is replicated state and must not change.
 fn changes(before: &Host, after: &Host) -> String {
     let mut changes = Vec::new();
     if before.ovsdb != after.ovsdb {

@@ -1,9 +1,8 @@
-//! What a pool's XAPI lists becomes the pool's hosts.
+//! Updates a pool's hosts from its XAPI inventory.
 //!
-//! An inventory is a fact and not a request: it is never refused for what it says of a host. What can't be
-//! taken over (an address that another host has) is left out, and said in an event. A host that is listed no
-//! longer stays, since the pool's database may be an old one; the leader forgets it when its switch says
-//! nothing else.
+//! An inventory is never refused for its content. Unusable data, such as another host's address, is left out
+//! and reported in an event. An unlisted host stays, since the pool's database may be outdated; the leader
+//! removes it once its switch is silent or clean.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,4 +1,4 @@
-//! The one verb: how a committed command changes the state.
+//! Applies committed commands to the state.
 //!
 //! `apply` is total and deterministic. It reads no clock, randomness, environment or hash order. It never
 //! panics, since that would stop every replica at the same entry permanently. A refused command changes only
@@ -46,7 +46,7 @@ impl NetworkState {
                 self.audit_change(command, &reply);
                 reply
             }
-            // The trail has it already.
+            // The audit trail already has this request.
             Ok(Some(earlier)) => earlier,
             Ok(None) => {
                 let reply = self.execute_for(command);

@@ -1,7 +1,7 @@
-//! An operator asks for a center to be moved: the request is checked, and noted in the topology.
+//! Checks an operator's request to move a center, and records it in the topology.
 //!
-//! Nothing moves here. The note (`next`, `next_pool`) is what the planner works on, step by step, and
-//! `adopt_topology` is where a center changes.
+//! Nothing moves here. The planner reads `next` and `next_pool` and proposes each step; `adopt_topology`
+//! changes the center.
 
 use super::Applied;
 use crate::{

@@ -188,7 +188,7 @@ impl NetworkState {
         for host in hosts {
             let Some(attachment) = network.pools.get(&host.pool) else { continue };
             let Some(transport) = host.transports.get(&attachment.transport) else {
-                // What a pool lists is what there is: such a host has no part in the network.
+                // A pool's inventory can't be refused, so such a host is left out of the network.
                 if host.xapi.is_some() {
                     continue;
                 }
@@ -228,8 +228,8 @@ impl NetworkState {
         Ok(())
     }
 
-    /// The largest that all members carry. Where there are none, what Ethernet carries between addresses of
-    /// either IP version, so that ordinary hosts can join.
+    /// The largest MTU that all hosts support. Without hosts, the MTU that fits Ethernet with either IP
+    /// version, so that ordinary hosts can join.
     fn largest_mtu(&self, network: &PrivateNetwork) -> u16 {
         self.hosts_in(network)
             .filter_map(|host| network.transport_of(host))
@@ -303,7 +303,7 @@ impl NetworkState {
         Err(Refusal::TransportUnknown { pool: name, transport: attachment.transport.clone(), known })
     }
 
-    /// Whether a host that its pool lists has what carries the network.
+    /// Whether a host that its pool lists has the network's transport.
     pub(super) fn check_spanned(&self, network: &Name, host: HostId) -> Result<(), Refusal> {
         let network = self.find_network(network)?;
         let host = self.hosts.get(&host).filter(|host| !network.spans(host));
@@ -334,7 +334,7 @@ impl NetworkState {
         }
     }
 
-    /// The hosts of a network's pools, whether they have what carries it or not; leaving ones left out.
+    /// The hosts of a network's pools, with or without its transport, except leaving ones.
     fn hosts_in<'a>(&'a self, network: &'a PrivateNetwork) -> impl Iterator<Item = &'a Host> {
         self.hosts.values().filter(|host| host.is_participant() && network.pools.contains_key(&host.pool))
     }
@@ -381,7 +381,7 @@ impl NetworkState {
         Refusal::PoolNotInNetwork { network: network.name.clone(), pool: pool.clone(), known }
     }
 
-    /// Whether the network's middle can be moved to another pool.
+    /// Whether the network's pool-center can be moved to another pool.
     pub(super) fn check_stars(&self, network: &PrivateNetwork) -> Result<(), Refusal> {
         match network.shape {
             Shape::Stars => Ok(()),

@@ -1,4 +1,4 @@
-//! Pools come and go.
+//! Adds, changes and removes pools.
 
 use super::{Applied, exhausted};
 use crate::{

@@ -22,7 +22,7 @@ pub const EPOCHS_PER_TIMELINE: u64 = 1 << 40;
 /// backup, and 4,096 timelines still fit into the 24 bits of a VNI, which follows its network's id.
 pub(super) const SKIPPED_IDS: u32 = 1 << 12;
 
-/// The same of sessions, of which each command of an operator opens one.
+/// A new timeline skips this many session ids. Each operator's command opens a session.
 const SKIPPED_SESSIONS: u64 = 1 << 32;
 
 impl NetworkState {

@@ -99,7 +99,7 @@ impl NetworkState {
         }
     }
 
-    /// What a plan makes of the topology before; its revision is the earlier one.
+    /// The topology that results from a plan, still with the previous revision.
     fn topology_of(&self, plan: &TopologyPlan, before: Option<&Topology>) -> Topology {
         let stars = plan.stars.iter().map(|(pool, star)| {
             let earlier = before.and_then(|topology| topology.stars.get(pool)).map(|star| &star.center);

@@ -1,4 +1,4 @@
-//! Who changed what: each change that somebody asked for is kept once, with what came of it.
+//! Tests that the audit trail records each requested change once, with its result.
 
 use asterism_model::{AccessRole, AuditResult, Caller, Command, Operation, Timestamp, audit::MAX_AUDIT};
 use asterism_testkit::model::{World, script};

@@ -138,7 +138,7 @@ fn a_changed_host_must_be_what_a_new_one_must_be() {
     );
 }
 
-/// Its own old address is nothing that its new one must fit.
+/// The new address need not match the host's own old one.
 #[test]
 fn the_only_host_of_a_network_may_change_its_ip_version() {
     check(

@@ -1,4 +1,4 @@
-//! What a pool's XAPI lists becomes the pool's hosts, whatever it says.
+//! Tests that any XAPI inventory is accepted and updates the pool's hosts.
 
 use expect_test::expect;
 

@@ -1,4 +1,4 @@
-//! What waits until every replica runs a version that knows it.
+//! Tests the gates of feature levels.
 
 use std::collections::BTreeSet;
 
@@ -44,7 +44,7 @@ const OF_LEVEL_1: &[&str] = &[
     "AdoptTopology",
 ];
 
-/// What tells the versions apart: it is proposed when no older replica is left.
+/// Raising the level is proposed only when no older replica is left.
 const RAISES: &str = "RaiseLevel";
 
 #[test]
@@ -141,7 +141,7 @@ fn a_pool_remembers_its_networks_from_level_2_on() {
     }
 }
 
-/// A backup holds what its time knew; the replicas are those of today.
+/// A restore keeps the level of the current replicas, not that of the backup.
 #[test]
 fn a_backup_of_a_newer_version_waits_for_the_level_and_an_old_one_lowers_none() {
     let restore = |state: &NetworkState| Operation::RestoreState {

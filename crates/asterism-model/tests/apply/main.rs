@@ -1,4 +1,4 @@
-//! What `apply` answers to each command, told as scripts. See `support/script.rs` for the language.
+//! Tests the reply of `apply` to each command. The script language is in `asterism-testkit`.
 
 #![allow(clippy::unwrap_used)]
 

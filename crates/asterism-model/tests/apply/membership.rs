@@ -1,4 +1,4 @@
-//! Who is invited, who is not to lead, and whose id is used up.
+//! Tests invited, drained and retired nodes.
 
 use expect_test::expect;
 

@@ -1,4 +1,4 @@
-//! Standbys, and planned moves of a middle: what is in progress stands in the topology.
+//! Tests how standbys and planned moves are recorded in the topology.
 
 use asterism_testkit::model::{self, World};
 use expect_test::expect;
@@ -20,7 +20,7 @@ const LAB: &str = "
     @10 adopt n1:vni=5:p1=h1+h2:p2=h4+h5:center=p1
 ";
 
-/// As `check`, after [`LAB`], which stands in no transcript.
+/// Like `check`, but runs [`LAB`] first and omits it from the transcript.
 fn check_moves(script: &str, expected: expect_test::Expect) {
     expected.assert_eq(&model::run::transcript_of(World::of(LAB), script));
 }

@@ -168,8 +168,7 @@ fn a_pools_trust_causes_an_event_only_when_it_changes() {
     );
 }
 
-/// Whoever replaces our CA again and again is not fought, until an operator has looked at it, or a day has
-/// passed.
+/// A CA that is replaced repeatedly is not restored until an operator acts or a day has passed.
 #[test]
 fn a_ca_that_is_replaced_again_and_again_is_contested() {
     let mut world = World::of("init lab\nlevel 3\nxapi-pool x1\nreport x1 trusts=ab");

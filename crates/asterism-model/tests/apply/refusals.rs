@@ -1,4 +1,4 @@
-//! Every refusal there is: what brings it about, and its sentence.
+//! Tests the cause and the text of every refusal.
 
 use std::collections::BTreeSet;
 

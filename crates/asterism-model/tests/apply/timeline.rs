@@ -1,4 +1,4 @@
-//! Backups that are put in place, and clusters that go on with one survivor.
+//! Tests restored backups and recovery from one survivor.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,4 @@
-//! The stored form of version 1 is read as it was written, for ever: the files in `stored_v1/` are never made
-//! again.
+//! Tests that version 1 of the stored form stays readable. The files in `stored_v1/` are never regenerated.
 
 #![allow(clippy::unwrap_used)]
 
@@ -144,7 +143,7 @@ fn every_kind_of_operation_is_kept() {
 /// A state that is kept.
 struct Kept {
     file: &'static str,
-    /// What it comes of.
+    /// The history that produces the state.
     history: fn() -> NetworkState,
     /// A replica that runs another version of this program must come to the same.
     digest: &'static str,
@@ -235,7 +234,7 @@ fn states_of_version_1_are_read_and_written_byte_for_byte() {
     }
 }
 
-/// The audit trail keeps a refusal's sentence: two versions that put it differently would come to different
+/// The audit trail stores a refusal's text, so two versions with different texts would compute different
 /// states.
 #[test]
 fn refusals_of_version_1_keep_their_text() {
@@ -310,7 +309,7 @@ fn a_field_that_is_not_known_is_refused_and_not_passed_over() {
     }
 }
 
-/// What a replica meets that was left behind: it names what it does not know, and reads on over nothing.
+/// An outdated replica names the data that it does not know, and skips nothing.
 #[test]
 fn what_only_a_newer_version_knows_is_refused_by_name() {
     let state = text(&kept("state.json")).replacen(r#""clock":"#, r#""level":9,"clock":"#, 1);

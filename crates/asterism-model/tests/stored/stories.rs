@@ -81,7 +81,7 @@ pub const MOVES: &str = "
     disable p2/b
 ";
 
-/// Changes of which somebody is known to have asked for them.
+/// Changes with a caller.
 pub const AUDITED: &str = "
     @1000 by=alice:admin@10.0.0.9 init lab id=42337
     claim c1
@@ -111,7 +111,7 @@ pub const XAPI: &str = "
     s1#1 xapi-pool x3
 ";
 
-/// Networks that came from elsewhere.
+/// Adopted networks.
 pub const ADOPTED: &str = "
     @1000 init lab id=42337
     claim c1
@@ -142,7 +142,7 @@ pub const DIVERGED: &str = "
     @2000 diverged c3 index=812
 ";
 
-/// What level 2 opens.
+/// What level 2 enables.
 pub const RAISED: &str = "
     @1000 init lab id=42337
     claim c1
@@ -151,7 +151,7 @@ pub const RAISED: &str = "
     reseal 00ff
 ";
 
-/// What level 3 opens.
+/// What level 3 enables.
 pub const CORRECTED: &str = "
     @1000 init lab id=42337
     claim c1
@@ -159,7 +159,7 @@ pub const CORRECTED: &str = "
     correct-clock 5000
 ";
 
-/// What pools said of their trust in the cluster.
+/// Pools' reports of their trust in the cluster.
 pub const DISTRUSTED: &str = "
     @1000 init lab id=42343
     claim c1
@@ -173,7 +173,7 @@ pub const DISTRUSTED: &str = "
     report x2 accepts
 ";
 
-/// What befalls the controllers' own cluster.
+/// Membership changes.
 pub const MEMBERS: &str = "
     @1000 init lab id=42337
     claim c1

@@ -26,7 +26,7 @@ impl Builder<'_> {
         if is_ours(row) || row.text("name") != claim.name || !pool_networks(row).contains(&claim.uuid) {
             return Err(ChangeRefusal::Foreign { what });
         }
-        // All that it carries: an unmarked row of that pool's network, as it was seen.
+        // Require an unmarked bridge of that pool's network, unchanged since it was read.
         let ids = map_json(row.pairs("external_ids").map(|(key, value)| (key, value.to_owned())));
         self.check(
             format!("that {what} is unchanged"),

@@ -271,8 +271,8 @@ impl Builder<'_> {
         Ok(columns.into_iter().map(|(column, value)| (column.to_owned(), value)).collect())
     }
 
-    /// Whether the host's IPsec monitor gives its daemon what it finds under [`LIFETIME_OPTION`]: since Open
-    /// vSwitch 3.0. The switch itself does not know the key before 3.3.4, and says so in its log.
+    /// Whether the host's IPsec monitor passes [`LIFETIME_OPTION`] to its daemon: since Open vSwitch 3.0. The
+    /// switch itself does not know the key before 3.3.4, and says so in its log.
     fn hands_lifetimes_on(&self) -> bool {
         let version = self.replica.root().and_then(|(_, row)| row.text("ovs_version").parse().ok());
         version.is_some_and(|version: OvsVersion| version >= OvsVersion(3, 0))
@@ -284,7 +284,7 @@ impl Builder<'_> {
     }
 }
 
-/// The mode of a bond that sends and takes by one member (schema: `Port.bond_mode`).
+/// The mode of a bond that sends and receives on one member (schema: `Port.bond_mode`).
 pub(super) const BACKUP: &str = "active-backup";
 
 /// How long a member of a bond with LACP must be down before the bond leaves it, in milliseconds. A switch

@@ -1,4 +1,4 @@
-//! Ports gain and lose interfaces and turn in place, whole or not at all.
+//! Tests that ports change their interfaces and direction in place, atomically.
 
 use asterism_model::{
     Bfd, BondMode, HostDiff, InterfaceChange, ObservedHost, ObservedPort, Outcome, PortChange, PortRemoval,
@@ -184,7 +184,7 @@ async fn a_port_turns_and_gains_a_member_at_once() {
         (same, now.is_protected, layout(&after)),
         (uuid, Some(true), vec!["at7-2: at7-2 at7-3".into()])
     );
-    // Turned alone, its members are left alone.
+    // A change of direction leaves the members unchanged.
     let turned = PortChange { is_protected: Some(false), ..unchanged(uuid, "at7-2", 7) };
     applied(&session, changes([turned])).await;
     let back = shown(&session);

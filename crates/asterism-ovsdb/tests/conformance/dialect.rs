@@ -63,7 +63,7 @@ impl Watcher {
     }
 }
 
-/// Rows of few names and values, so that births, deaths and changes meet.
+/// Few names and values, so that inserts, deletions and changes hit the same rows.
 fn random_operations(rng: &mut StdRng) -> Vec<Value> {
     let name = format!("p{}", rng.random_range(0..6));
     let key = ["a", "b", "c"].choose(rng).unwrap();

@@ -1,5 +1,4 @@
-//! Secrets stand in the database and in nothing that we show; what a host and others say of encryption is
-//! read.
+//! Tests that secrets appear only in the database, and that a host's encryption settings are read.
 
 use asterism_model::{
     Encapsulation, Guard, HostDiff, HostId, InterfaceChange, IpsecDaemon, ObservedHost, Outcome, PortRole,
@@ -105,7 +104,7 @@ async fn a_host_is_certified_where_its_database_has_all_that_belongs_to_it() {
     picture(&session, is_partial).await;
     set("other_config:ca_cert=/ca.pem");
     picture(&session, |seen| seen.certificate == name("hv-a") && seen.guard == Guard::Present).await;
-    // It would stand in other hosts' configuration.
+    // The name would be written into other hosts' configuration.
     set("external_ids:system-id=\"a\\nleftupdown=x\"");
     picture(&session, is_partial).await;
 }

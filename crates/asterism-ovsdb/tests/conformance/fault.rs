@@ -37,7 +37,7 @@ async fn a_transaction_on_a_frozen_host_is_unknown_until_a_later_picture_shows_i
     server.freeze();
     let done = session.transact(add_bridge(bridge(7, &[2])), fence(1, 1)).await;
     assert_eq!(unknown(&done.outcome), "transact on OVSDB timed out after 300ms");
-    // There is nothing to look at, and nothing more is sent, before the fate of this one is known.
+    // There is no picture and no further request until the outcome of this one is known.
     let state = session.state().borrow().clone();
     assert!(matches!(state, SessionState::Waiting(WaitingFor::LateAnswer)), "{state:?}");
     let refused = session.transact(no_diff(), fence(1, 1)).await;

@@ -1,4 +1,4 @@
-//! What the tests say in few words: configurations, fences, targets, waiting for a state.
+//! Test helpers: configurations, fences, targets and waits.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,7 +14,7 @@ use tokio::time::timeout;
 pub const HOST: HostId = HostId(1);
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// Patient with silence, quick to come back.
+/// Long timeouts and short reconnect pauses.
 pub fn config() -> SessionConfig {
     SessionConfig {
         backoff: Backoff { first: Duration::from_millis(20), longest: Duration::from_millis(200) },
@@ -67,7 +67,7 @@ pub async fn last_error(session: &HostSession) -> String {
     .await
 }
 
-/// The picture on show.
+/// The current picture.
 pub fn shown(session: &HostSession) -> Arc<ObservedHost> {
     session.state().borrow().picture().cloned().expect("there is a picture")
 }
@@ -142,7 +142,7 @@ pub fn addition(picture: &ObservedHost, network: u32, port: TargetPort) -> PortA
     PortAddition { bridge, bridge_name: found.name.clone(), network: NetworkId(network), port }
 }
 
-/// A change of a port, of nothing yet.
+/// An empty change of a port.
 pub fn unchanged(port: RowUuid, name: &str, network: u32) -> PortChange {
     PortChange::none(port, name, NetworkId(network))
 }

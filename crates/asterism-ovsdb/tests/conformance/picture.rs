@@ -191,7 +191,7 @@ async fn bfd_states_are_distinguished() {
         ("state=init forwarding=false flap_count=0", BfdState::Unknown),
         ("state=up forwarding=true flap_count=1", BfdState::Up),
         ("state=up forwarding=false flap_count=2", BfdState::Drained),
-        // A session that was drained from birth.
+        // A session that was drained from the start.
         ("state=up forwarding=false flap_count=0", BfdState::Drained),
         ("state=down forwarding=false flap_count=2", BfdState::Down),
         ("state=admin_down forwarding=false flap_count=2", BfdState::Down),
@@ -238,7 +238,7 @@ async fn the_active_member_is_the_one_with_the_bonds_address() {
     picture(&session, active(None)).await;
     edit(&server, &[r#"set interface at1-3 mac_in_use="02:00:00:00:00:03""#]);
     picture(&session, active(Some("at1-2"))).await;
-    // A device that is not made yet has no address; no address is nobody's.
+    // A device that does not exist yet has no address, and a missing address matches no member.
     edit(&server, &["clear interface at1-3 mac_in_use", "clear port at1-2 bond_active_slave"]);
     picture(&session, active(None)).await;
 }

@@ -1,4 +1,4 @@
-//! What Xen Orchestra's plugin left on a host is seen, taken over where it stands, and handed back.
+//! Tests that the rows of Xen Orchestra's plugin are found, adopted in place, and released.
 
 use asterism_model::{
     BridgeClaim, BridgeOwner, BridgeRelease, HostDiff, NetworkId, ObservedHost, Outcome, PluginPort,
@@ -84,7 +84,7 @@ async fn tunnels_of_the_plugins_become_ours_and_its_own_again() {
     assert_eq!(server.vsctl(&["get", "port", "xapi3_port1", "other_config"]), "{}\n");
     assert!(!seen.foreign_names.contains("xapi3_port1") && seen.foreign_names.contains("vif1.0"));
 
-    // What it left besides goes; what a VM has stays.
+    // The plugin's stray port is removed, and the VM's port stays.
     let (stray, left) = found.plugin_ports.first_key_value().unwrap();
     let removal = PortRemoval { bridge, bridge_name: "xapi3".into(), port: *stray, name: left.name.clone() };
     let diff = HostDiff { remove_strays: vec![removal], ..no_diff() };

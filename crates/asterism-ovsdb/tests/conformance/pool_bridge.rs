@@ -1,5 +1,5 @@
-//! Bridges that a host's pool makes: told by the pool's key and the network's name. Ports in them are ours,
-//! they are not.
+//! Tests bridges that a pool creates, identified by the pool's key and the network's name. Only their tunnel
+//! ports are ours.
 
 use asterism_model::{BridgeOwner, BridgeRemoval, HostDiff, NetworkId, Outcome, PortRemoval};
 use asterism_testkit::ovsdb_server::Server;

@@ -1,4 +1,4 @@
-//! A TCP proxy that mistreats what it forwards.
+//! A TCP proxy that splits or rewrites what it forwards.
 
 use std::sync::{
     Arc,

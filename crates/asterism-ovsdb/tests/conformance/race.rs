@@ -1,4 +1,4 @@
-//! What changes between the look and the write: transactions made from rows that are older than the server's.
+//! Tests transactions that are built from outdated rows.
 //!
 //! A host session is never that far behind for long, so these go one layer down, with a copy of the rows that
 //! is kept back on purpose.
@@ -110,7 +110,7 @@ async fn a_bridge_that_vanished_takes_no_half_of_a_transaction_with_it() {
     let made = look.make(&diff);
     server.vsctl(&["del-br", "ast7"]);
     let verdict = look.fails(&server, &made).await;
-    assert_eq!(verdict, failed("that bridge ast7 exists and carries network n7 does not hold"));
+    assert_eq!(verdict, failed("the condition that bridge ast7 exists and carries network n7 does not hold"));
 }
 
 #[tokio::test]
@@ -133,7 +133,7 @@ async fn a_port_plugged_in_at_the_last_moment_keeps_its_bridge() {
     let made = look.make(&HostDiff { remove_bridges: vec![removal], ..no_diff() });
     server.vsctl(&["add-port", "ast7", "vif1.0"]);
     let verdict = look.fails(&server, &made).await;
-    assert_eq!(verdict, failed("that the ports of bridge ast7 are unchanged does not hold"));
+    assert_eq!(verdict, failed("the condition that the ports of bridge ast7 are unchanged does not hold"));
 }
 
 #[tokio::test]
@@ -146,7 +146,10 @@ async fn a_port_that_is_gone_already_is_named() {
     let removal = PortRemoval { bridge: uuid, bridge_name: "ast7".into(), port: *gone, name: "at7-2".into() };
     let made = look.make(&HostDiff { remove_ports: vec![removal], ..no_diff() });
     server.vsctl(&["del-port", "at7-2"]);
-    assert_eq!(look.fails(&server, &made).await, failed("that bridge ast7 holds port at7-2 does not hold"));
+    assert_eq!(
+        look.fails(&server, &made).await,
+        failed("the condition that bridge ast7 holds port at7-2 does not hold")
+    );
 }
 
 #[tokio::test]
@@ -183,7 +186,10 @@ async fn a_port_that_changed_hands_or_members_is_left_alone() {
         let made = look.make(&HostDiff { change_ports: vec![change], ..no_diff() });
         let edit = edit.replace("at7-4", &lost.to_string());
         server.vsctl(&edit.split(' ').collect::<Vec<_>>());
-        assert_eq!(look.fails(&server, &made).await, failed(&format!("{reason} does not hold")));
+        assert_eq!(
+            look.fails(&server, &made).await,
+            failed(&format!("the condition {reason} does not hold"))
+        );
     }
 }
 
@@ -198,7 +204,10 @@ async fn an_interface_that_is_gone_is_not_changed() {
     let change = asterism_model::InterfaceChange { interface: *interface, tunnel: tunnel(7, 2) };
     let made = look.make(&HostDiff { change_interfaces: vec![change], ..no_diff() });
     server.vsctl(&["del-port", "at7-2"]);
-    assert_eq!(look.fails(&server, &made).await, failed("that Interface at7-2 is there does not hold"));
+    assert_eq!(
+        look.fails(&server, &made).await,
+        failed("the condition that Interface at7-2 exists does not hold")
+    );
 }
 
 #[tokio::test]

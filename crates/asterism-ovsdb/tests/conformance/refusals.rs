@@ -74,11 +74,11 @@ async fn what_is_not_a_member_is_not_taken_off() {
         (off(uuid("port", "eth0"), "eth0", foreign), "port eth0 is not Asterism's"),
         (
             PortChange { network: NetworkId(8), ..change(&seen, "au7", &[5], &[]) },
-            "that port au7 exists and carries network n8 does not hold",
+            "the condition that port au7 exists and carries network n8 does not hold",
         ),
         (
             PortChange { name: "au8".into(), ..change(&seen, "au7", &[5], &[]) },
-            "that port au8 exists and carries network n7 does not hold",
+            "the condition that port au8 exists and carries network n7 does not hold",
         ),
     ];
     let before = server.dump();

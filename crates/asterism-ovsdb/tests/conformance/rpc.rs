@@ -129,8 +129,8 @@ async fn a_slow_consumer_slows_the_server_and_loses_nothing() {
         }
         peer
     });
-    // Longer than any probe would allow: that nothing is read is our own doing, and no silence of the
-    // server's.
+    // Longer than the probe deadline. A client that does not read must not count this as the server's
+    // silence.
     sleep(MINUTE).await;
     assert!(!flooding.is_finished());
     for number in 0..COUNT {
@@ -163,7 +163,7 @@ async fn a_peer_that_reads_nothing_is_sent_nothing_more() {
         assert!(calls.len() < 100, "the queue has no bound");
     };
     assert!(matches!(full, CallError::NotSent { .. }), "{full}");
-    // It is found dead by the probe, and whoever waits hears of it.
+    // The probe detects the dead server, and waiting callers get the error.
     let lost = calls.pop().unwrap().wait().await.unwrap_err();
     assert!(matches!(lost, CallError::Lost { .. }), "{lost}");
     drop(peer);

@@ -1,4 +1,4 @@
-//! What a real `ovs-vswitchd` makes of our rows, and what it tells of them.
+//! Tests how a real `ovs-vswitchd` applies our rows, and what it reports.
 //!
 //! It runs with Open vSwitch's own dummy devices, which need no privilege: tunnels are made and lead nowhere.
 
@@ -109,7 +109,7 @@ async fn a_port_that_grows_goes_on_over_the_device_that_it_has() {
     let (server, session) = server_with(&[("au7", &[2])]).await;
     let switch = Switch::start(&server);
     let device_before = device(&server, "at7-2");
-    // Nobody answers there, so without BFD this one member alone is fit for use.
+    // No peer answers, so only this member without BFD is usable.
     server.vsctl(&["clear", "interface", "at7-2", "bfd"]);
     let seen = picture(&session, |seen| {
         port_named(seen, "au7").1.interfaces.values().all(|found| found.bfd.is_empty())

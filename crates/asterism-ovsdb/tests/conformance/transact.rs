@@ -139,8 +139,7 @@ async fn a_bridge_goes_with_its_ports_and_nothing_else_does() {
     let removal = BridgeRemoval { bridge: uuid, name: "ast7".into() };
     let diff = HostDiff { remove_bridges: vec![removal], ..no_diff() };
     assert_eq!(session.transact(diff, fence(1, 0)).await.outcome, Outcome::Applied);
-    // Wherever nothing is left of ours, the rows are what they were, but for how often the switch was to look
-    // at them.
+    // After our rows are removed, the database is as before, except for `next_cfg`.
     server.vsctl(&["set", "open_vswitch", ".", "next_cfg=0"]);
     assert_eq!(server.dump(), before);
 }

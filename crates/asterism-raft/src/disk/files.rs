@@ -1,4 +1,4 @@
-//! Snapshots as files in a directory: written beside, synced, renamed, and the directory synced.
+//! Snapshots as files in a directory: written to a temporary file, synced, renamed, and the directory synced.
 
 use std::{
     fs::{self, File},

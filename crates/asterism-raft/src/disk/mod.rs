@@ -47,9 +47,9 @@ pub enum Slot {
     Committed,
     /// The last purged entry.
     Purged,
-    /// The data directories that this replica has met.
+    /// The known data directories of peers.
     Peers,
-    /// What they promised: see `history.rs`.
+    /// The votes and acknowledgements of peers; see `history.rs`.
     Promises,
     /// A number for each start on this directory.
     Starts,

@@ -40,10 +40,9 @@ impl RocksLog {
     pub fn open(dir: &Path, create: bool) -> io::Result<Self> {
         let mut options = Options::default();
         options.create_if_missing(create);
-        // A write-ahead log that ends within a record ended so in a crash, before that record was synced: the
-        // record is dropped. Any other damage is an error, which RocksDB's default would take for the end of
-        // the log, forgetting votes and entries that were promised to others (docs/adr/0001). Some damage it
-        // takes for a crash even so.
+        // A record that a crash truncated was never synced, and is dropped. Any other damage is an error.
+        // RocksDB's default would treat it as the end of the log and lose acknowledged votes and entries
+        // (docs/adr/0001). Even this mode mistakes some damage for a crash.
         wal::check(dir)?;
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
         options.set_paranoid_checks(true);

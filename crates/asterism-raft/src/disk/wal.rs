@@ -123,7 +123,7 @@ fn sum(kind: u8, content: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&[kind]), content)
 }
 
-/// RocksDB stores checksums masked, so that those of data that holds checksums are none themselves.
+/// RocksDB masks its checksums, because the data may contain checksums too.
 fn unmasked(stored: u32) -> u32 {
     stored.wrapping_sub(0xa282_ead8).rotate_right(17)
 }

@@ -86,7 +86,7 @@ impl Flusher {
         worker.complete(vec![done]);
     }
 
-    /// Does what was submitted, then lets go of the disk.
+    /// Completes all submissions, then releases the disk.
     pub fn close(&self) {
         let state = std::mem::replace(&mut *self.lock(), State::Closed);
         let State::Thread { submissions, thread, failure } = state else { return };
@@ -101,7 +101,7 @@ impl Flusher {
     }
 }
 
-/// The disk is let go of when the last handle is, and not some time later.
+/// The disk is released together with the last handle.
 impl Drop for Flusher {
     fn drop(&mut self) {
         self.close();

@@ -1,6 +1,5 @@
-//! The replicated log and the vote on a [`LogDisk`](crate::disk::LogDisk): what openraft asks of them, with
-//! the promise that what is acknowledged survives a power cut, and that what was damaged is never taken for
-//! what was written.
+//! Stores the replicated log and the vote on a [`LogDisk`](crate::disk::LogDisk). Acknowledged data survives
+//! a power cut, and damage is always detected.
 
 mod flusher;
 mod notes;

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, mem, time::Duration};
 
 use crate::disk::{Batch, Slot};
 
-/// How long they wait at most, so that little is forgotten when the process is killed.
+/// The longest delay of a value, so that little is lost when the process is killed.
 pub const PATIENCE: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
@@ -23,7 +23,7 @@ impl Notes {
         self.0.get(&slot)
     }
 
-    /// Has them written with this batch. What it says of a slot itself is newer.
+    /// Adds the pending values to the batch, unless it has newer values for their slots.
     pub fn join(&mut self, batch: &mut Batch) {
         for (slot, value) in mem::take(&mut self.0) {
             if batch.values.iter().all(|(known, _)| *known != slot) {

@@ -1,4 +1,4 @@
-//! How an entry or a value lies on disk: under a version, its own place, and a checksum over all of it.
+//! The disk format of an entry or value: version, position, content and checksum.
 //!
 //! ```text
 //! version 1 | kind 1 | crc32c 4 | term 8 | index 8 | content …        integers little-endian
@@ -174,7 +174,8 @@ fn unframe(place: impl Fn() -> String, bytes: &[u8]) -> Result<Record<'_>, Recor
     let Some((header, content)) = bytes.split_first_chunk::<HEADER>() else {
         return Err(RecordError::Short { place: place(), len: bytes.len() });
     };
-    // The version is looked at first, since a newer one may be summed otherwise; a flip in it is found below.
+    // The version is checked first, since a newer one may use another checksum. A flipped bit in it is
+    // detected below.
     if header[0] > VERSION {
         return Err(RecordError::Newer { place: place(), version: header[0] });
     }

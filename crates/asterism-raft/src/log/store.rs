@@ -225,8 +225,8 @@ impl LogStore {
         Ok(())
     }
 
-    /// Like [`Self::note`] with the next entries, or within a moment: of a value whose newest change may be
-    /// lost when the process is killed.
+    /// Like [`Self::note`], but written with the next entries or after a short delay. The newest change may
+    /// be lost if the process is killed.
     pub fn note_soon<T: Serialize>(&self, slot: Slot, value: &T) -> io::Result<()> {
         let runtime = Handle::try_current().ok().filter(|_| self.shared.may_wait);
         let Some(runtime) = runtime else { return self.note(slot, value) };

@@ -1,4 +1,4 @@
-//! How a snapshot lies in a file and travels to a follower.
+//! The format of a snapshot, in a file and on the wire.
 //!
 //! ```text
 //! "ASTRSNAP" | version 4 | length of head 4 | head: JSON | length of state 8 | state: its stored form | crc32c 4

@@ -43,7 +43,7 @@ struct Shared {
 /// different speeds can be compared. Keeping it costs one copy of the state, when the next entry changes it.
 const MARK_EVERY: u64 = 256;
 
-/// Everything that moves with an entry moves together.
+/// The values that each applied entry updates together.
 #[derive(Clone, Default)]
 struct Current {
     last: Option<LogId>,
@@ -133,7 +133,7 @@ impl StateMachine {
         };
     }
 
-    /// Wakes those who wait for an index.
+    /// Wakes the tasks that wait for an index.
     fn tell(&self) {
         let index = self.lock().last.map_or(0, |last| last.index);
         self.shared.applied.send_if_modified(|applied| {
@@ -167,12 +167,12 @@ pub struct SnapshotBuilder {
 /// A whole snapshot file.
 pub type SnapshotData = Bytes;
 
-/// The state that a snapshot file holds, with what it says of itself.
+/// Decodes the state and the metadata of a snapshot file.
 pub fn read_snapshot(bytes: &[u8]) -> Result<(SnapshotMeta, NetworkState), SnapshotError> {
     format::decode(bytes)
 }
 
-/// Checks a snapshot file and returns what it says of itself.
+/// Checks a snapshot file and returns its metadata.
 pub fn decode_snapshot(bytes: &[u8]) -> Result<SnapshotMeta, SnapshotError> {
     format::decode(bytes).map(|(meta, _)| meta)
 }

@@ -58,7 +58,7 @@ impl Snapshots {
     /// entry that the log dropped: the snapshot has to reach up to it.
     ///
     /// # Errors
-    /// No snapshot that is whole reaches far enough, or a newer version of the program wrote it.
+    /// No snapshot that is intact reaches far enough, or a newer version of the program wrote it.
     pub fn open(disk: Arc<dyn SnapshotDisk>, purged: Option<LogId>) -> Result<Self, OpenError> {
         let mut names: Vec<Name> = disk.list()?.iter().filter_map(|name| Name::parse(name)).collect();
         names.sort_unstable();

@@ -24,7 +24,7 @@ const SILENT: Duration = Duration::from_secs(1);
 /// What is known about peers' addresses. Kept only in memory, since all peers report them again.
 pub struct Addresses {
     own: String,
-    /// What the operator says, for peers that can't be asked.
+    /// The addresses from `peers` in the configuration.
     configured: BTreeMap<NodeId, String>,
     known: Mutex<BTreeMap<NodeId, Known>>,
 }
@@ -50,7 +50,7 @@ impl Addresses {
         &self.own
     }
 
-    /// A message of a node whose certificate was checked. Older versions say nothing of their address.
+    /// Records a message from an authenticated node. Older versions send no address.
     pub fn hear(&self, node: NodeId, announced: &str) {
         let mut known = self.lock();
         let known = known.entry(node).or_default();
@@ -62,7 +62,7 @@ impl Addresses {
         }
     }
 
-    /// Another node says where it reaches these.
+    /// Records the addresses at which another node reaches these peers.
     pub fn take_hints(&self, members: BTreeMap<u64, String>) {
         let mut known = self.lock();
         for (node, address) in members {
@@ -132,8 +132,7 @@ impl Links {
         false
     }
 
-    /// Whether that very node answers there, whatever became of its data. This node itself may be asked for,
-    /// too.
+    /// Whether that node answers at the address, even if it lost data. Also works for this node.
     async fn answers_at(&self, node: NodeId, address: &str, deadline: Duration) -> bool {
         let Ok(channel) = self.connector.channel(node, address) else { return false };
         let Ok(envelope) = self.local_node.write(node, &()) else { return false };
@@ -151,7 +150,7 @@ impl Links {
                 }
                 is_it
             }
-            // A node takes no messages from itself, and says so.
+            // A node refuses its own messages with a distinct error.
             Ok(Err(refusal)) => {
                 node == self.own_node() && refusal.message() == Misdirected::Own { node }.to_string()
             }

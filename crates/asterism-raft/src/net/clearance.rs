@@ -23,7 +23,7 @@ pub enum Clearance {
     /// The peers were not all asked yet.
     Pending,
     Granted,
-    /// Why, as a peer said.
+    /// Refused, with the peer's reason.
     Refused(String),
 }
 

@@ -1,4 +1,4 @@
-//! openraft's way to the peers.
+//! openraft's network client.
 
 use std::{sync::Arc, time::Duration};
 
@@ -98,7 +98,7 @@ impl PeerClient {
     }
 }
 
-/// The disk failed, and this replica ends.
+/// The error after a disk failure, which stops this replica.
 fn unnoted(error: std::io::Error) -> RPCError<TokioTypes> {
     RPCError::Unreachable(Unreachable::new(&error))
 }

@@ -70,7 +70,7 @@ impl TlsPeers {
     /// From PEM texts: the CA's certificates, this node's certificate chain, and its key.
     ///
     /// # Errors
-    /// One of the texts holds no such thing.
+    /// A text lacks the expected certificate or key.
     pub fn new(ca: &[u8], certificate: &[u8], key: &[u8]) -> Result<Self, ConnectError> {
         Ok(Self { shown: RwLock::new(Shown::new(ca, certificate, key)?), proved: Mutex::default() })
     }
@@ -139,7 +139,7 @@ impl PeerConnector for TlsPeers {
     }
 }
 
-/// Neither encryption nor proof of who a peer is: for tests on a machine of one's own.
+/// No encryption and no authentication: for local tests only.
 pub struct PlainPeers;
 
 impl PeerConnector for PlainPeers {

@@ -1,8 +1,8 @@
 //! The data directories that this replica has met, by node, and what each of them promised.
 //!
 //! A node whose directory was wiped, reverted or copied has forgotten its votes and the entries that it
-//! acknowledged. It could help to elect a leader that lacks what was committed, and openraft's leader does
-//! not bear a follower that denies an entry. So its messages are refused, until the cluster has readmitted it
+//! acknowledged. It could help to elect a leader that lacks what was committed, and openraft's leader can't
+//! handle a follower that loses an entry. So its messages are refused, until the cluster has readmitted it
 //! with an empty directory.
 
 use std::{
@@ -57,7 +57,7 @@ struct Refusal {
     /// The times of the first and the last refused message.
     first: Duration,
     last: Duration,
-    /// How many times the node had come back by then: a refusal from before its last return is over.
+    /// The node's number of readmissions at that time. A later readmission ends the refusal.
     readmissions: u64,
 }
 
@@ -93,7 +93,7 @@ impl KnownPeers {
         checked.inspect_err(|loss| known.refuse(node, loss.clone(), count(readmitted), (self.clock)()))
     }
 
-    /// A node says itself that it may not take part.
+    /// Records a node's own report that it may not take part.
     pub fn refuse(&self, node: NodeId, loss: Loss) {
         let readmissions = count(self.readmission(node));
         self.lock().refuse(node, loss, readmissions, (self.clock)());
@@ -132,9 +132,8 @@ impl KnownPeers {
         self.lock().answered.insert(node, (self.clock)());
     }
 
-    /// Whether a node has judged this node's directory within that time. It remembers the directory then,
-    /// too: two followers have nothing else to say to one another, and one of them may have to judge the
-    /// other without the leader.
+    /// Whether a peer has checked and recorded this node's directory within that time. Followers exchange no
+    /// other messages, but may have to check each other without the leader.
     pub fn has_answered(&self, node: NodeId, lately: Duration) -> bool {
         let answered = self.lock().answered.get(&node).copied();
         answered.is_some_and(|at| (self.clock)() - at < lately)
@@ -200,7 +199,7 @@ impl KnownPeers {
         }
     }
 
-    /// A node denies an entry of `term`, this one's own, that it may have acknowledged.
+    /// Records that a peer lacks an entry of this leader's `term` that it may have acknowledged.
     fn denied(&self, node: NodeId, term: u64, entry: Position) -> io::Result<()> {
         let mut known = self.lock();
         let Some(promise) = known.promises.get_mut(&node) else { return Ok(()) };

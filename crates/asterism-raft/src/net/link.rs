@@ -26,13 +26,13 @@ use crate::{
     proto::{Envelope, SnapshotPart, raft_client::RaftClient, snapshot_part::Part},
 };
 
-/// What a connection between replicas carries in a second, at the very least.
+/// The lowest assumed throughput between replicas, per second.
 const SLOWEST: u64 = 256 << 10;
 
 /// What shares a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Heartbeats, votes, questions: small, and late is lost.
+    /// Heartbeats, votes and queries: small, and useless if late.
     Control,
     Log,
     Snapshot,
@@ -115,8 +115,8 @@ impl Links {
         &self.local_node.known_peers
     }
 
-    /// Sends `body` and returns the answer's body. `deadline` is for the peer's work; the way there takes its
-    /// time by the size of the message, which would never arrive if it were given up and sent again.
+    /// Sends `body` and returns the answer's body. `deadline` is for the peer's work; transfer time is added
+    /// by message size, since a large message would otherwise time out on every attempt.
     pub async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         peer: &Peer,
@@ -211,7 +211,7 @@ impl Links {
     }
 
     /// Instructs a node that lost data to set its data directory aside. `loss` is why this node refuses the
-    /// directory, if it does: those whom the node asked at its start may not have known.
+    /// directory, if it does: the peers that the node asked at its start may not have known.
     pub async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), CallError> {
         let envelope = self.local_node.write(peer.node, &loss).map_err(refused)?;
         let client = self.client(peer, Class::Control)?;

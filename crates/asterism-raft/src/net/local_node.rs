@@ -80,7 +80,7 @@ pub enum Misdirected {
     Removed { from: NodeId },
     #[error("the message's body can't be read: {0}")]
     Body(String),
-    /// What the others agree on is beyond this version.
+    /// The cluster's feature level is too high for this version.
     #[error("node {node} runs a version that is too old for its cluster: {problem}")]
     TooOld { node: NodeId, problem: String },
 }
@@ -228,7 +228,7 @@ impl LocalNode {
         Ok((body, sender))
     }
 
-    /// The same of a node that may not take part.
+    /// Like [`Self::open_answer`], but accepts a node that may not take part.
     pub fn open_anyhow<T: DeserializeOwned>(
         &self,
         envelope: &Envelope,
@@ -271,8 +271,7 @@ mod tests {
         LocalNode::body::<Vec<Proposal>>(&envelope).unwrap_err()
     }
 
-    /// A follower must neither pass over what it can't apply nor take it for a message that was damaged on
-    /// its way.
+    /// A follower must neither skip an entry that it can't apply, nor mistake it for a damaged message.
     #[test]
     fn a_command_of_a_newer_version_says_that_this_one_is_too_old() {
         let raised = r#"[{"version":1,"value":{"at":1,"operation":{"raise_level":{"level":99}}}}]"#;

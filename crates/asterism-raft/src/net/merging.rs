@@ -17,7 +17,7 @@ const PATIENCE: Duration = Duration::from_millis(5);
 
 type Message = AppendEntriesRequest<TokioTypes>;
 
-/// The same messages, without those that one behind them makes needless.
+/// Drops the messages that a later message supersedes.
 pub fn merged<S>(messages: S) -> impl Stream<Item = Message> + Send + Unpin + 'static
 where
     S: Stream<Item = Message> + Send + Unpin + 'static,

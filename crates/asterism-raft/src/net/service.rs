@@ -48,7 +48,7 @@ struct Inner {
     succession: Succession,
     local_node: Arc<LocalNode>,
     connector: Arc<dyn PeerConnector>,
-    /// Knows whose ids are used up.
+    /// Provides the retired ids.
     machine: StateMachine,
     log: LogStore,
     refusals: Notes,
@@ -113,8 +113,8 @@ impl PeerService {
         Ok((from, body?))
     }
 
-    /// The others have raised the cluster's level, or should have before they wrote this. There is nothing
-    /// that this replica could do but fall behind and vote, so it ends with the sentence.
+    /// The cluster uses a feature that this version lacks. This replica could vote but never catch up, so it
+    /// stops with this message.
     fn give_up_if_too_old(&self, problem: &Misdirected) {
         if matches!(problem, Misdirected::TooOld { .. }) {
             self.inner.machine.give_up(format!("{problem}"));
@@ -278,7 +278,7 @@ impl raft_server::Raft for PeerService {
         self.answer(sender.node, &description)
     }
 
-    /// Only a node that knows that it lost data obeys.
+    /// A node restarts only if it knows that it lost data.
     async fn renew(&self, request: Request<Envelope>) -> Answer {
         let certificates = request.peer_certs();
         let sender = self.inner.identify(certificates.as_deref(), request.get_ref())?;
@@ -338,7 +338,7 @@ pub(super) async fn read_index(raft: &Raft) -> Result<ReadIndex, Fatal<TokioType
     }
 }
 
-/// Whom this node knows as members.
+/// The members that this node knows.
 pub fn describe(raft: &Raft) -> Description {
     let metrics = metrics(raft);
     let members = metrics.membership_config.nodes().map(|(node, address)| (*node, address.0.clone()));

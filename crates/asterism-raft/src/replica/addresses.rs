@@ -22,8 +22,8 @@ use crate::{
 
 /// How often silent peers are looked for.
 const PACE: Duration = Duration::from_secs(1);
-/// How long an answer says that a member accepts this node's data directory. Another process with a copy of
-/// it may have come since.
+/// How long a member's acceptance of this node's data directory stays valid. A process with a copy may have
+/// started since.
 const ACCEPTED: Duration = Duration::from_secs(10);
 /// How long one may take to answer at one address, connection and TLS included.
 const ANSWER: Duration = Duration::from_secs(1);
@@ -51,7 +51,7 @@ async fn ask_silent(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) 
         .filter(|(node, _)| *node != links.own_node() && !links.known_peers().has_answered(*node, ACCEPTED));
     let asked = silent.map(|(node, address)| async move {
         let peer = Peer { node, address: address.0.clone() };
-        // What it says is noted where it arrives.
+        // The link records the answer.
         drop(links.call::<_, Description>(&peer, Class::Control, Method::Describe, &(), ANSWER).await);
     });
     join_all(asked).await;

@@ -129,7 +129,7 @@ impl Replica {
     }
 }
 
-/// A member that knows of none, or of the same, may take part.
+/// A member may take part if it knows no members yet, or the same ones.
 fn require_same(node: NodeId, found: &Description, wanted: &Description) -> Result<(), InitError> {
     if found.members.is_empty() || found.members == wanted.members {
         return Ok(());

@@ -63,7 +63,8 @@ impl Replica {
     /// the new membership must agree.
     ///
     /// # Errors
-    /// It is no member. After [`MembershipError::Unknown`] see [`Replica::status`], and ask again.
+    /// The node is not a member. After [`MembershipError::Unknown`] see [`Replica::status`], and ask
+    /// again.
     pub async fn promote(
         &self,
         node: NodeId,
@@ -86,8 +87,8 @@ impl Replica {
     /// Demotes a voter to a learner.
     ///
     /// # Errors
-    /// It is no member, or the only voter. After [`MembershipError::Unknown`] see [`Replica::status`], and
-    /// ask again.
+    /// The node is not a member, or is the only voter. After [`MembershipError::Unknown`] see
+    /// [`Replica::status`], and ask again.
     pub async fn demote(&self, node: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         self.check_running()?;
         let _alone = self.alone(node)?;
@@ -99,8 +100,8 @@ impl Replica {
     /// Removes a node permanently. A leader that removes itself transfers leadership afterwards.
     ///
     /// # Errors
-    /// It is no member, or the only voter. After [`MembershipError::Unknown`] see [`Replica::status`], and
-    /// ask again.
+    /// The node is not a member, or is the only voter. After [`MembershipError::Unknown`] see
+    /// [`Replica::status`], and ask again.
     pub async fn remove_member(&self, node: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         self.check_running()?;
         let _alone = self.alone(node)?;
@@ -180,7 +181,7 @@ impl Replica {
         Err(refused(peer.node, "it has been a member of a cluster".to_owned(), expected))
     }
 
-    /// Every other member that it knows of is one here.
+    /// Whether all other members that the node knows are members of this cluster.
     fn is_of_ours(&self, members: &BTreeMap<u64, String>) -> bool {
         let own = &self.inner.config;
         members.get(&own.node.0).is_some_and(|address| HostPort::are_same(address, &own.advertise))

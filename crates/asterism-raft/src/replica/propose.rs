@@ -105,7 +105,7 @@ impl Replica {
             ClientWriteError::ForwardToLeader(forward) => match forward.reason {
                 ForwardReason::LeaseExpired => ProposeError::NoQuorum,
                 ForwardReason::NotLeader => ProposeError::NotLeader { leader: forwarded(&forward) },
-                // The one that takes over may not.
+                // The target of the transfer may fail to take over.
                 ForwardReason::LeadershipTransfer => ProposeError::NotLeader { leader: None },
             },
             error @ (ClientWriteError::ChangeMembershipError(_)

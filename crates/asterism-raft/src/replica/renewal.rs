@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::{Inner, Peer, Replica, metrics};
 use crate::net::{Class, Clearance, Description, Gate, Method, Refused};
 
-/// What a node says of its data directory when it is asked, whether or not it may take part.
+/// A node's report about its data directory, which it gives even if it is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inspection {
     pub directory: DirectoryId,
@@ -48,7 +48,7 @@ impl Replica {
         Ok(Inspection { directory, is_empty: members.is_empty(), refused, loss })
     }
 
-    /// Has a member that knows that it lost data begin again with an empty directory.
+    /// Makes a member that lost data restart with an empty directory.
     ///
     /// # Errors
     /// It does not answer, or knows nothing of a loss.
@@ -61,8 +61,8 @@ impl Replica {
         self.inner.links.renew(peer, loss, deadline).await.map_err(|error| error.to_string())
     }
 
-    /// Resolves when the cluster has this node begin again: after [`Self::shutdown`] call
-    /// [`crate::set_aside`], then start it again.
+    /// Resolves when the cluster tells this node to restart with an empty directory: after [`Self::shutdown`]
+    /// call [`crate::set_aside`], then start it again.
     pub async fn renewal(&self) {
         let mut renewal = self.inner.service.renewal();
         // The service lives as long as `self`.

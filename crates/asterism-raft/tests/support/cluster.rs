@@ -81,7 +81,7 @@ impl PeerConnector for Wired {
         self.tls.verify(from, certificates)
     }
 
-    /// As a liar would have it.
+    /// Can skip the check, to simulate an impostor.
     fn verify_own(&self, node: NodeId) -> Result<(), String> {
         if self.lies { Ok(()) } else { self.tls.verify_own(node) }
     }
@@ -218,7 +218,7 @@ impl Cluster {
         }
     }
 
-    /// Ends every task of the node where it stands. Nothing is said to anyone.
+    /// Aborts all tasks of the node without notifying its peers.
     pub fn kill(&mut self, node: u64) {
         let Node { replica, runtime } = self.running.remove(&node).unwrap();
         drop(replica);
@@ -262,8 +262,8 @@ impl Cluster {
         .await
     }
 
-    /// Proposes at whoever leads until it is committed. A proposal whose outcome is unknown is made again, so
-    /// the operation should bear that.
+    /// Proposes to the current leader until the operation is committed. Unknown outcomes are retried, so the
+    /// operation must be idempotent.
     pub async fn commit(&self, operation: Operation) -> Proposed {
         eventually("a commit", async || {
             let leader = self.leader().await;

@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-/// Between two looks at a state that is waited for.
+/// The polling interval.
 pub const RETRY: Duration = Duration::from_millis(20);
 
 /// Long enough for a busy machine; a test that is right never waits so long.
 pub const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Waits for a state. `probe` gives it, or says what it sees meanwhile.
+/// Waits for a state. `probe` returns it, or describes the current one.
 pub async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Result<T, String>) -> T {
     let start = Instant::now();
     loop {

@@ -21,7 +21,7 @@ pub(super) fn post(address: SocketAddr, path: &str, body: &str) -> Option<Answer
     post_within(LIMIT, address, path, body)
 }
 
-/// The same; `None` also if there is no answer in time, or nobody listens.
+/// The same; `None` also on a timeout or a refused connection.
 pub(super) fn post_within(limit: Duration, address: SocketAddr, path: &str, body: &str) -> Option<Answer> {
     let mut stream = TcpStream::connect(address).ok()?;
     stream.set_read_timeout(Some(limit)).unwrap();

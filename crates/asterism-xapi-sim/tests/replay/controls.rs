@@ -14,7 +14,7 @@ use super::{names::Names, typed};
 /// How long tasks may take.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// Makes the change that a control line tells of.
+/// Makes the change that a control line describes.
 pub(super) fn perform(simulator: &Simulator, names: &mut Names, control: &Json) {
     let text = |key: &str| control[key].as_str().unwrap();
     match text("op") {

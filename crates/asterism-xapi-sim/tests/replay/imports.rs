@@ -1,7 +1,6 @@
 //! Imports of a VM, as xapi 26.1.4 did them one after the other: which network each one's VIF goes to.
 //!
-//! `/export` and `/import` are the simulator's methods and no requests, so the story is told to it step by
-//! step.
+//! `/export` and `/import` are methods of the simulator, not requests, so the test calls them step by step.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -31,7 +30,7 @@ fn imports_find_their_networks_as_recorded() {
     assert_eq!(places, 9, "so many imports were looked at");
 }
 
-/// The VM that the task of an import tells, unless it failed.
+/// The VM that an import's task reports, unless it failed.
 fn imported(task: &Json) -> Option<&str> {
     let result = task["response"]["result"]["result"].as_str()?;
     let at = result.find("OpaqueRef:vm")?;
@@ -43,7 +42,7 @@ fn import(simulator: &Simulator, exported: &ExportedVm, head: &str, vm: &str, na
     names.insert(vm.to_owned(), simulator.import_vm(exported, options).unwrap());
 }
 
-/// Does what a call of the recording did, as far as it matters here. Whether it told where a VIF is.
+/// Replays the relevant effect of a recorded call. Returns whether the call showed a VIF's network.
 fn follow(simulator: &Simulator, line: &Json, names: &mut Names) -> bool {
     let argument = |index: usize| line["request"]["params"][index].clone();
     let known = |names: &Names, index: usize| Value::text(&names[argument(index).as_str().unwrap()]);

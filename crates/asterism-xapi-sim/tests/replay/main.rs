@@ -1,11 +1,11 @@
 //! Replays every exchange that was recorded of a real xapi against the simulator, and compares what both
 //! answer.
 //!
-//! The recordings stand in `tests/wire`; its README tells their form. References, uuids, MACs and tokens
-//! differ from run to run: [`names`] learns which one of ours is which one of the recording's. Compared are
-//! status and headers, codes and parameters of errors, fields and types of records, values of fields,
-//! relations, and the set of events of each batch. What may differ stands in [`exceptions`], each with its
-//! reason.
+//! The recordings are in `tests/wire`; its README describes their format. References, uuids, MACs and tokens
+//! differ from run to run: [`names`] learns which one of ours is which one of the recording's. The test
+//! compares status and headers, codes and parameters of errors, fields and types of records, values of
+//! fields, relations, and the set of events of each batch. Permitted differences are listed in
+//! [`exceptions`], each with its reason.
 
 #![allow(clippy::unwrap_used)]
 
@@ -106,7 +106,7 @@ fn start(file: &str) -> Simulator {
     });
     let mut spec = PoolSpec::new("pool-a", hosts.collect());
     spec.version = Version::V23_4;
-    // A slave that cannot reach its master thinks for 14 s.
+    // A slave that cannot reach its master blocks for 14 s.
     spec.time_factor = if file.starts_with("02") { 100.0 } else { 1.0 };
     // The addresses of the records are not ours to listen on: 10.0.0.11 is 127.0.0.11 here.
     let listen = Listen::http(0).with_binder(|mut to| {

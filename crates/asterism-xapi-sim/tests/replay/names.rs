@@ -1,4 +1,4 @@
-//! Which of our references, uuids, MACs and tokens is which one of the recording's.
+//! Maps the recording's references, uuids, MACs and tokens to the simulator's.
 
 use std::collections::BTreeMap;
 
@@ -71,7 +71,7 @@ impl Names {
         names
     }
 
-    /// Takes note that a name of theirs is one of ours. Answers whether that agrees with what was known.
+    /// Maps a recorded name to ours. Returns whether that agrees with earlier mappings.
     pub(super) fn learn(&mut self, theirs: &str, ours: &str) -> bool {
         let (known_ours, known_theirs) = (self.ours.get(theirs), self.theirs.get(ours));
         // A token may be given twice: what counts is the latest.

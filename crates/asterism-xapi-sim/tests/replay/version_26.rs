@@ -1,7 +1,7 @@
 //! Replays the recordings of xapi 26.1.4 (XCP-ng 8.3), and lists every exchange that the simulator answers in
 //! another way.
 //!
-//! The lists stand in `tests/replay/differences`, one exchange a line with the first thing that differs. They
+//! The lists are in `tests/replay/differences`, one exchange a line with the first thing that differs. They
 //! are expected texts: an exchange that begins to differ, or does not any more, fails the test.
 //! `UPDATE_EXPECT=1` writes them again.
 
@@ -30,7 +30,7 @@ use super::{
     names::{Kind, Names, kind},
 };
 
-/// After that a host of the recordings was held for silent.
+/// After this time the recording counted a host as silent.
 const SILENT: Duration = Duration::from_secs(4);
 /// So much of a difference is listed.
 const SHOWN: usize = 160;
@@ -136,7 +136,7 @@ fn start(name: &str, seed: u64, hosts: &[u8]) -> Simulator {
     };
     let mut spec = PoolSpec::new(name, hosts.iter().map(host).collect());
     (spec.version, spec.seed) = (Version::V26_1, seed);
-    // The recorded pools held a silent host for dead after 20 s.
+    // The recorded pools marked a silent host as dead after 20 s.
     spec.time_factor = 30.0;
     let listen = Listen::http(0).with_binder(|mut to| {
         if let IpAddr::V4(address) = to.ip() {
@@ -263,8 +263,7 @@ impl Replay {
         }
     }
 
-    /// The recorded pool held a silent host for dead after a time that passes sooner here: now, if this line
-    /// says so.
+    /// The recorded pool marked a silent host as dead after a timeout. Do that now if this line shows it.
     fn note_deaths(&self, line: &Json) {
         let is_asked =
             line["request"]["method"].as_str().is_some_and(|method| method.starts_with("host_metrics."));

@@ -1,4 +1,4 @@
-//! Ordered trouble of calls, and what HTTP refuses.
+//! Tests injected faults of calls, and invalid HTTP requests.
 
 use std::{io::ErrorKind, time::Duration};
 

@@ -1,4 +1,4 @@
-//! What befalls a simulated pool, seen as a client sees it: over HTTP, with a connection that is kept.
+//! Tests faults of a simulated pool through HTTP, on a persistent connection.
 
 #![allow(clippy::unwrap_used)]
 
@@ -21,7 +21,7 @@ use asterism_xapi_sim::{HostSpec, Listen, PoolSpec, RecordingAgent, Simulator};
 use client::Client;
 use serde_json::json;
 
-/// A pool of three hosts whose long waits are short, with the agent that notes what hosts are told.
+/// A pool of three hosts whose long waits are short, with the agent that records host operations.
 fn pool() -> (Simulator, Arc<RecordingAgent>) {
     pool_with(|spec| spec)
 }

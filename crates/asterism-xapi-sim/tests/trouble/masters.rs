@@ -1,4 +1,4 @@
-//! Who is master, who says so, and what is lost when that changes.
+//! Tests changes of the master, and the data that they lose.
 
 use asterism_xapi_sim::{PoolSpec, Simulator};
 use serde_json::json;
@@ -56,7 +56,7 @@ fn a_master_designated_by_a_call_takes_over() {
 
 #[test]
 fn an_emergency_goes_back_to_the_last_backup() {
-    // Real time: nobody is held for dead while the test lasts.
+    // Real time, so that no host is marked dead during the test.
     let (simulator, _) = pool_with(|spec| PoolSpec { time_factor: 1.0, ..spec });
     let mut client = Client::of(&simulator, "h1");
     let kept = client.text("network.create", json!([{ "other_config": {} }]));

@@ -1,4 +1,4 @@
-//! Exchanges that were recorded with real XAPIs (23.4, and 26.1.4). They stand with the simulator, which
+//! Exchanges that were recorded with real XAPIs (23.4, and 26.1.4). They are stored with the simulator, which
 //! replays them whole.
 
 use std::fs;

@@ -1,4 +1,4 @@
-//! Three replicas of ours, and operators.
+//! Three Asterism replicas and their clients.
 
 use std::{
     fs,
@@ -38,7 +38,7 @@ pub struct Cluster {
 pub struct Client {
     admins: Vec<AdminClient<client::Channel>>,
     session: u64,
-    /// So that no two at a time ask for the same.
+    /// Gives concurrent clients different values.
     number: u64,
 }
 
@@ -130,7 +130,7 @@ impl contender::Client for Client {
     }
 }
 
-/// Makes those of a cluster, and says with which an admin calls.
+/// Creates the certificates of a cluster, and returns the admin's.
 pub fn certificates(dir: &Path, addresses: &[SocketAddr]) -> anyhow::Result<Security> {
     let node = |(id, address): (u64, &SocketAddr)| Subject::Node {
         node: NodeId(id),
@@ -152,7 +152,7 @@ pub fn security(dir: &Path, name: &str) -> anyhow::Result<Security> {
     })
 }
 
-/// The defaults, but for limits that keep one caller, who is all there is here, from asking for more.
+/// The defaults, except for the limits that would throttle the benchmark's single caller.
 fn configuration(node: u64, address: SocketAddr) -> String {
     format!(
         r#"

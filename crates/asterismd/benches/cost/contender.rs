@@ -10,17 +10,17 @@ use crate::servers::Servers;
 /// Longer than a start or an election takes on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Three servers that agree. Servers are told apart by their place, from 0 on.
+/// A cluster of three servers, indexed from 0.
 pub trait Contender {
     const NAME: &'static str;
     type Client: Client;
 
     fn servers(&mut self) -> &mut Servers;
 
-    /// Somebody who was never there before, with connections of their own.
+    /// A new client with its own connections.
     async fn client(&self) -> anyhow::Result<Self::Client>;
 
-    /// Who leads, if all three answer and stand at the same entry.
+    /// The leader, if all three servers answer and have the same last entry.
     async fn settled(&self) -> anyhow::Result<Option<usize>>;
 }
 
@@ -34,7 +34,7 @@ pub trait Client: Clone + Send + Sync + 'static {
     fn read(&self, server: usize) -> impl Future<Output = anyhow::Result<()>> + Send;
 }
 
-/// Waits until the cluster is whole, and says who leads.
+/// Waits until all servers are up to date, and returns the leader.
 pub async fn leader(cluster: &impl Contender) -> anyhow::Result<usize> {
     let deadline = Instant::now() + PATIENCE;
     loop {

@@ -52,7 +52,7 @@ struct Range {
     key: Vec<u8>,
 }
 
-/// An answer that nobody looks into, and a question without anything in it.
+/// An empty request, or an ignored response.
 #[derive(Clone, PartialEq, Message)]
 struct Empty {}
 
@@ -80,7 +80,7 @@ impl Cluster {
         fs::create_dir(dir)?;
         let (addresses, peers) = (ports::free(3), ports::free(3));
         asterism::certificates(dir, &addresses)?;
-        // etcd holds a client's address against its certificate, and finds only nodes' addresses in theirs.
+        // etcd checks a client's address against its certificate, and only node certificates have addresses.
         let security = if in_clear { Security::Plaintext } else { asterism::security(dir, "node1")? };
         let scheme = if in_clear { "http" } else { "https" };
         let members: Vec<String> =

@@ -8,7 +8,7 @@ use tokio::{task::JoinSet, time::Instant};
 
 use crate::contender::{Client, Contender, leader};
 
-/// Asked before the time is taken, so that connections are made and the first sizes grown.
+/// A warm-up period that opens connections and grows buffers.
 const WARM_UP: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy)]
@@ -17,7 +17,7 @@ pub enum Kind {
     Read,
 }
 
-/// What so many clients got.
+/// The results for one number of clients.
 #[derive(Serialize)]
 pub struct Load {
     pub clients: usize,

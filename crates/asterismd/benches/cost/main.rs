@@ -1,12 +1,12 @@
-//! What agreement costs here, beside what it costs elsewhere: three `asterismd` and then three `etcd`, on the
-//! same machine and disk, each write synced by a majority before it is answered.
+//! Compares the cost of consensus in three `asterismd` and three `etcd`, on the same machine and disk, each
+//! write synced by a majority before it is answered.
 //!
 //! A write is an operator's: `cluster settings --bfd-budget`, in a session, over mutual TLS. etcd gets a
 //! value of the size that such a command has in the log. Clients run in this process, ask the leader, and
 //! wait for an answer before they ask again. Judges nothing: it prints a table, and keeps it as text and
 //! JSON.
 
-// What a benchmark finds is its output.
+// A benchmark prints its results.
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
 mod asterism;
@@ -28,7 +28,7 @@ use report::{Figures, Rest};
 
 /// Clients at a time.
 const CLIENTS: [usize; 3] = [1, 16, 256];
-/// How long the servers are left alone before and while they are looked at.
+/// How long the servers are idle before and during the idle measurement.
 const SETTLING: Duration = Duration::from_secs(3);
 const RESTING: Duration = Duration::from_secs(5);
 
@@ -47,7 +47,7 @@ struct Arguments {
     /// Where `cost.txt` and `cost.json` are written
     #[arg(long, default_value = concat!(env!("CARGO_MANIFEST_DIR"), "/../../target/bench"))]
     out: PathBuf,
-    /// Said by cargo
+    /// Passed by cargo
     #[arg(long, hide = true)]
     bench: bool,
 }

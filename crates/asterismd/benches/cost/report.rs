@@ -1,4 +1,4 @@
-//! The two beside one another, as text and JSON.
+//! Writes the comparison as text and JSON.
 
 use std::{fmt::Write as _, fs, path::Path};
 
@@ -18,7 +18,7 @@ pub struct Figures {
     pub failovers: Failovers,
 }
 
-/// Nobody asks for anything, and nothing has been asked for yet.
+/// The resource use before any request.
 #[derive(Serialize)]
 pub struct Rest {
     /// Of the largest server.

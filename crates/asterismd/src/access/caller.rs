@@ -26,7 +26,7 @@ pub fn attach(metadata: &mut MetadataMap, caller: &Caller) {
     metadata.insert_bin(HEADER, MetadataValue::from_bytes(&text));
 }
 
-/// Whom a node names.
+/// The caller that a forwarding node names.
 ///
 /// # Errors
 /// The header can't be parsed, for example because the node runs a newer version.

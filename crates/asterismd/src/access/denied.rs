@@ -26,7 +26,7 @@ const QUIET: Duration = Duration::from_secs(60);
 /// Callers and methods that are remembered.
 const REMEMBERED: usize = 1024;
 
-/// Where the gate puts them.
+/// The queue of denied calls.
 #[derive(Clone)]
 pub struct Denied {
     queue: mpsc::Sender<(Caller, String)>,
@@ -86,7 +86,7 @@ async fn send_to_leader(
     }
 }
 
-/// Keeps one in the trail; this replica leads.
+/// Records a denial in the audit trail. Called on the leader.
 ///
 /// # Errors
 /// As any proposal.

@@ -61,7 +61,7 @@ enum Party {
 }
 
 impl Gate {
-    /// `callers` is told who shows which certificate.
+    /// `callers` records the certificate of each caller.
     pub fn new(
         replica: Replica,
         clock: Clock,
@@ -85,7 +85,7 @@ impl Gate {
 }
 
 impl Inner {
-    /// Lets a request in, and says on whose behalf it comes; `None` for a node's own.
+    /// Admits a request and returns its caller; `None` for a node's own request.
     fn admit(&self, request: &http::Request<Body>) -> Result<Option<Caller>, ApiError> {
         let path = request.uri().path();
         let (party, _) = self.authenticate(request)?;
@@ -157,7 +157,7 @@ impl Inner {
         }
     }
 
-    /// A node speaks for others as long as it is one of the replicas.
+    /// Only current members may forward requests.
     fn require_member(&self, node: NodeId) -> Result<(), ApiError> {
         let members = self.replica.status().members;
         if members.is_empty() || members.iter().any(|member| member.peer.node == node) {

@@ -26,10 +26,10 @@ pub struct Seen {
 
 /// How long before its expiry a certificate causes a warning.
 const SOON_SECONDS: i64 = 14 * asterism_pki::DAY;
-/// People whose certificates are remembered; those whose end first go first.
+/// The most remembered client certificates. Those that expire first are dropped first.
 const CALLERS: usize = 256;
 
-/// When the certificates of people end, by name: the latest that each has shown.
+/// The latest certificate expiry of each caller, by name.
 #[derive(Debug, Clone, Default)]
 pub struct SeenCallers {
     ends: Arc<Mutex<BTreeMap<String, i64>>>,

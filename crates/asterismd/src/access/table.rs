@@ -46,7 +46,7 @@ type Row = (&'static str, Effect, Need, AnsweredBy);
 
 /// The calls of the admin service.
 const CALLS: &[Row] = &[
-    // Replicas ask one another how they are.
+    // Replicas query each other's status.
     ("GetClusterStatus", Reads, Need::NodeOr(Viewer), Receiver),
     // Its entry changes nothing, so monitoring may call it.
     ("Probe", Reads, Need::Role(Viewer), Leader),
@@ -73,7 +73,7 @@ const CALLS: &[Row] = &[
     ("AddXapiPool", Changes, Need::Role(Operator), Leader),
     ("ChangeXapiAccess", Changes, Need::Role(Operator), Leader),
     ("RotateKeys", Changes, Need::Role(Operator), Leader),
-    // It dials where it is told to. A stored account that works there is tried again from then on.
+    // The call connects to any given address. If the stored account works, the leader uses it again.
     ("CheckPool", Reads, Need::Role(Operator), Leader),
     ("PreviewWrite", Reads, Need::Role(Operator), Leader),
     ("MapVifs", Reads, Need::Role(Operator), Leader),

@@ -226,8 +226,8 @@ mod tests {
 
     use super::*;
 
-    /// Found by chaos with real processes: clients took the refusal for their own, and gave up though others
-    /// would have answered.
+    /// Found by the process chaos tests: clients treated the refusal as their own, and gave up although other
+    /// replicas would have answered.
     #[test]
     fn a_replica_that_was_removed_sends_callers_to_others() {
         let refusal = ApiError::NotPermitted("node c2 is no member of the cluster".into());

@@ -30,8 +30,7 @@ use crate::{
 
 /// The interval for checking this replica's own state.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The same just after the start, until the clocks were compared: who leads after a cold start needs the
-/// time.
+/// The interval after the start, until the clocks are compared. The first leader needs that comparison.
 const STARTUP_INTERVAL: Duration = Duration::from_millis(100);
 const STARTUP_PERIOD: Tick = Tick(3000);
 /// The interval between comparisons. The first runs as soon as there is something to compare.

@@ -7,7 +7,7 @@ use tracing::error;
 
 const NAME: &str = "DIVERGED";
 
-/// Leaves the note, and returns the sentence for operators.
+/// Writes the marker file, and returns the message for operators.
 pub fn leave(data_dir: &Path, index: u64) -> String {
     let sentence = format!(
         "this replica's state after entry {index} differs from the majority's, so it has stopped serving. Keep {} for \
@@ -21,7 +21,7 @@ pub fn leave(data_dir: &Path, index: u64) -> String {
 }
 
 /// # Errors
-/// There is a note.
+/// The marker file exists.
 pub fn check(data_dir: &Path) -> anyhow::Result<()> {
     let path = data_dir.join(NAME);
     match fs::read_to_string(&path) {

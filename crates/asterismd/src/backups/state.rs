@@ -57,11 +57,11 @@ impl BackupState {
     }
 }
 
-/// Whether backups can be written where the plan wants them. What it makes for that, it removes.
+/// Checks that the backup directory is writable, and removes anything that the check created.
 ///
 /// # Errors
-/// Names the key, the directory and the cause. A full disk is none: it may have room later, and then it is an
-/// alarm.
+/// Names the key, the directory and the cause. A full disk is an alarm, not an error, since space
+/// may be freed later.
 pub fn check_writable(plan: &SnapshotPlan) -> anyhow::Result<()> {
     if plan.every.is_none() {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Values that several keys of the configuration have, and what is said of wrong ones.
+//! Value types that several configuration keys share, and their error messages.
 
 use std::{
     fmt,

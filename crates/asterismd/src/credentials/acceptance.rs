@@ -32,11 +32,10 @@ pub(super) fn client_verifier(roots: Arc<RootCertStore>) -> anyhow::Result<Arc<d
         .context("tls.ca: it can't be trusted")
 }
 
-/// Shows the node's certificate to a replica as a client, and to a client as a replica, at `now` (seconds
-/// since the Unix epoch).
+/// Verifies the node's certificate both as a client and as a server, at `now` (seconds since the Unix epoch).
 ///
 /// # Errors
-/// Why one of them turns it down, and what to do.
+/// The reason for the rejection, and the remedy.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other errors keep the library's text")]
 pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> Result<(), String> {
     let refused = match verify(tls, now) {

@@ -1,7 +1,6 @@
 //! The files of `[tls]`, `[ovsdb.tls]` and `[secrets]`: where they are, and what they hold.
 //!
-//! What was read is in one form, whatever form the files have ([`asterism_pki::Chain`]); that it fits
-//! together is for [`super::Credentials`] to say.
+//! The content is normalised ([`asterism_pki::Chain`]). [`super::Credentials`] checks that the files match.
 
 use std::path::{Path, PathBuf};
 
@@ -60,7 +59,7 @@ pub(super) struct HostTexts {
 }
 
 impl std::fmt::Debug for CredentialTexts {
-    /// Never a key.
+    /// Omits the keys.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("CredentialTexts")
     }
@@ -78,7 +77,8 @@ impl CredentialFiles {
         Ok(CredentialTexts { tls, hosts, keys, exposed: self.exposed() })
     }
 
-    /// These keys were always taken whatever their mode is; a cluster key that others can read never was.
+    /// For compatibility, these keys are accepted with any file mode. A cluster key that others can read is
+    /// refused.
     fn exposed(&self) -> Vec<String> {
         let hosts = self.hosts.as_ref().map(|hosts| ("ovsdb.tls.key", &hosts.key));
         let keys = [("tls.key", &self.key)].into_iter().chain(hosts);

@@ -1,4 +1,4 @@
-//! Whether certificates can be used now: those that can't must not take the place of those that can.
+//! Checks validity periods, so that an invalid certificate does not replace a valid one.
 
 use std::{
     collections::BTreeSet,

@@ -61,7 +61,7 @@ pub struct PoolHealth {
     pub problems: Vec<String>,
     /// The last failed calls, by the host that had to act.
     pub troubles: Vec<(Option<XapiUuid>, String)>,
-    /// The hosts and networks that currently wait in vain for the pool.
+    /// The hosts and networks that the pool currently blocks.
     pub blocked: BTreeSet<Blocked>,
     /// Calls without an answer yet.
     pub under_way: Vec<String>,

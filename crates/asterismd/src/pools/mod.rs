@@ -127,7 +127,7 @@ impl PoolAccess {
         self.own().identity.clone()
     }
 
-    /// Shows and opens with something else from now on.
+    /// Replaces the certificate for hosts and the cluster keys.
     pub fn update_credentials(&self, keys: Option<Keyring>, identity: Option<HostIdentity>) {
         *self.own() = Own { keys, identity };
     }
@@ -156,7 +156,7 @@ impl PoolAccess {
         Ok(XapiConfig { members, refused_for, ..config })
     }
 
-    /// How to reach a pool, said in full.
+    /// The client configuration from explicit access data.
     pub fn with(
         &self,
         addresses: BTreeSet<XapiAddress>,
@@ -175,7 +175,7 @@ impl PoolAccess {
     }
 }
 
-/// How much longer an account is left alone that was refused then; `None` when it may be tried.
+/// The time until a refused account may be tried again; `None` if it may be tried now.
 fn rest_of_refusal(now: Timestamp, refused_at: Timestamp, pause: Duration) -> Option<Duration> {
     let since = Duration::from_millis(now.0.saturating_sub(refused_at.0));
     pause.checked_sub(since).filter(|rest| !rest.is_zero())

@@ -18,7 +18,7 @@ const DIAL: Duration = Duration::from_secs(3);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Port {
     Open,
-    /// Nobody listens there.
+    /// The connection was refused.
     Refused,
     /// The host did not answer: a firewall blocks the port, or there is no route.
     Silent(String),

@@ -1,7 +1,6 @@
-//! Judges what a survey saw: all that would stop a private network in a pool, or part of it.
+//! Finds everything in a survey that prevents a private network in all or part of a pool.
 //!
-//! Pure: a survey and the ports in, items out. It says what holds too, so that an operator sees what was
-//! looked at.
+//! Pure. Passed checks are listed too, so that an operator sees what was checked.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -18,12 +17,12 @@ use super::Port;
 const VXLAN_SINCE: (u32, u32) = (8, 2);
 /// The first with a supported Open vSwitch, 2.17; 8.2 has 2.5.
 const SUPPORTED_SINCE: (u32, u32) = (8, 3);
-/// That of all before.
+/// The Open vSwitch version of all earlier releases.
 const OLD_SWITCH: OvsVersion = OvsVersion(2, 5);
-/// What Xen Orchestra's plugin sdn-controller needs beside us.
+/// How to configure Xen Orchestra's plugin sdn-controller to work alongside Asterism.
 const BESIDE: &str = "turn off the option `override-certs` of Xen Orchestra's plugin sdn-controller, or give the plugin a certificate of \
                       this cluster (`asterctl pki issue --orchestra`)";
-/// How a switch says that it can carry tunnels.
+/// The network backend that tunnels need.
 const OPEN_VSWITCH: &str = "openvswitch";
 
 /// What was seen of a pool.
@@ -35,7 +34,7 @@ pub struct Sight<'a> {
     pub authority: Option<CertificateFingerprint>,
     /// The cluster's previous CA, if the pool last had that one.
     pub former: Option<CertificateFingerprint>,
-    /// What became of the cluster's authority in the pool.
+    /// The history of the cluster's CA in the pool.
     pub history: History,
 }
 
@@ -50,7 +49,7 @@ pub enum History {
     Contested,
 }
 
-/// Everything that was looked at, worst first.
+/// The results of all checks, worst first.
 pub fn judge(sight: &Sight<'_>) -> Vec<CheckItem> {
     let mut items = Vec::new();
     items.extend(certificates(sight));
@@ -75,7 +74,7 @@ fn names<'a>(hosts: impl IntoIterator<Item = &'a Name>) -> String {
     hosts.into_iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
 }
 
-/// Names of the hosts of which something holds.
+/// The names of the hosts that match a predicate.
 fn hosts_that(survey: &PoolSurvey, holds: impl Fn(&SurveyedHost) -> bool) -> Vec<&Name> {
     survey.hosts.iter().filter(|(_, host)| holds(host)).map(|(name, _)| name).collect()
 }

@@ -20,7 +20,7 @@ use tonic_prost::ProstCodec;
 
 /// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Between two looks at what is waited for.
+/// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 pub const STATUS: &str = "/asterism.admin.v1.Admin/GetClusterStatus";
@@ -137,7 +137,7 @@ pub async fn ask(
     timeout(PATIENCE, call).await.expect("an answer or a refusal")
 }
 
-/// Whether a replica said something: what breaks before that is told by the transport.
+/// Whether the answer came from a replica rather than from the transport.
 pub fn was_heard(answer: &Result<(), Status>) -> bool {
     let is_transports =
         |code| [Code::Unavailable, Code::Unknown, Code::Cancelled, Code::Internal].contains(&code);

@@ -1,7 +1,6 @@
-//! Who gets in, who may do what, who changed what, and certificates that change under way: replicas with TLS
-//! on loopback.
+//! Tests authentication, roles, the audit trail and certificate reloads, with TLS replicas on loopback.
 
-// Clippy takes only functions with #[test] for tests; all of this is one.
+// Clippy treats only #[test] functions as tests, not their helpers.
 #![allow(clippy::unwrap_used)]
 
 mod cluster;
@@ -26,7 +25,7 @@ use cluster::{
 };
 use v1::audit_entry::Result as Outcome;
 
-/// The trail in short: who, as what, which operation, on what, and what came of it.
+/// A summary of the audit trail: caller, role, operation, subject and result.
 async fn trail(cluster: &Cluster) -> Vec<String> {
     let mut admin = cluster.client("admin", &cluster.addresses);
     let entries = admin.call(v1::ListAuditRequest::default()).await.unwrap().entries;
@@ -75,7 +74,7 @@ async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
     let told = trail(&cluster).await;
     let changes: Vec<&String> = told.iter().filter(|entry| !entry.contains("not permitted")).collect();
     assert_eq!(changes, expected);
-    // They come by themselves, also from followers.
+    // Denials are recorded asynchronously, also from followers.
     for denied in [
         "victor viewer 127.0.0.1 Write : not permitted",
         "olga operator 127.0.0.1 InitCluster : not permitted",
@@ -102,7 +101,7 @@ async fn a_node_speaks_with_replicas_and_for_others_and_never_for_itself() {
     let listed = ask(at, &ca, Some(&node), LIST, tell(named("victor", AccessRole::Viewer))).await;
     assert!(listed.is_ok(), "{listed:?}");
 
-    // A node that is no member speaks for nobody, and nobody but a node speaks for others.
+    // Only member nodes may name another caller.
     let stranger = Subject::Node { node: NodeId(9), addresses: vec!["127.0.0.1".into()] };
     let stranger = cluster.authority().issue(&stranger, now(), 1).unwrap();
     assert!(is_denied(&ask(at, &ca, Some(&stranger), LIST, tell(named("root", AccessRole::Admin))).await));
@@ -145,7 +144,7 @@ async fn missing_foreign_expired_and_roleless_certificates_are_refused_everywher
             assert!(is_denied(&answer), "{what} at {path}: {answer:?}");
         }
     }
-    // The same way in works for who may.
+    // The same request works with a permitted certificate.
     assert!(ask(at, &ca, Some(&cluster.pair("admin")), STATUS, |_| {}).await.is_ok());
     assert!(was_heard(&ask(at, &ca, Some(&cluster.pair("admin")), HEALTH, |_| {}).await));
 }
@@ -189,7 +188,7 @@ async fn another_authority_takes_over_without_a_restart() {
         })
         .await;
     }
-    // A key that is not the certificate's is not taken up, and told.
+    // A key that does not match the certificate is not loaded, and is reported.
     copy("node1.key");
     let mut admin = client(&both, &new_admin, &cluster.addresses[..1]);
     until("what does not fit is told", async || {

@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep};
 
 /// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
 pub const PATIENCE: Duration = Duration::from_secs(60);
-/// Between two looks at what is waited for.
+/// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 pub struct Cluster {

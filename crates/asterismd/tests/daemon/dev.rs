@@ -1,4 +1,4 @@
-//! `asterismd dev`, as somebody uses it who tries Asterism out.
+//! Tests `asterismd dev` as a new user runs it.
 
 use std::{
     collections::BTreeMap,

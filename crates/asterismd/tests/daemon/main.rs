@@ -1,6 +1,6 @@
-//! The program as its supervisor, its scraper and its fellow replicas meet it.
+//! Tests the daemon's interfaces to its supervisor, Prometheus and other replicas.
 
-// Clippy takes only functions with #[test] for tests; all of this is one.
+// Clippy treats only #[test] functions as tests, not their helpers.
 #![allow(clippy::unwrap_used)]
 
 mod cluster;
@@ -77,8 +77,7 @@ async fn a_replica_ends_in_time_while_a_file_hangs() {
     let ca = cluster.file("ca.pem");
     fs::remove_file(&ca).unwrap();
     mkfifo(&ca, Mode::S_IRUSR | Mode::S_IWUSR).unwrap();
-    // This succeeds once the replica looks whether its certificates are new; then it reads, and nothing ever
-    // comes.
+    // This succeeds when the replica checks its certificates. Its read then blocks for ever.
     let _never_written = eventually("the replica to read it", async || {
         let mut options = fs::File::options();
         options.write(true).custom_flags(OFlag::O_NONBLOCK.bits());
@@ -141,7 +140,7 @@ async fn a_configuration_is_checked_beside_the_replica_that_runs_with_it() {
     assert!(is_valid && told.contains("node c1 runs with this data directory now, as process"), "{told}");
     cluster.client.call(v1::ProbeRequest {}).await.unwrap();
 
-    // Another's port is refused all the same: the next start would meet it.
+    // A port of another process is still an error, since the next start would fail.
     let other = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let changed = format!("listen = \"{}\"", other.local_addr().unwrap());
     cluster.reconfigure(1, &format!("listen = \"{}\"", cluster.metrics(1)), &changed);
@@ -151,7 +150,7 @@ async fn a_configuration_is_checked_beside_the_replica_that_runs_with_it() {
     assert!(cluster.ended(1).await.success());
 }
 
-/// Another name for a pool, and a checksum that fits: what a machine does whose memory flips bits.
+/// Renames a pool and corrects the checksum, as faulty memory would.
 fn corrupt_snapshots(dir: &Path) {
     let mut corrupted = 0;
     for entry in fs::read_dir(dir).unwrap() {

@@ -1,5 +1,4 @@
-//! Real replicas on loopback: what an operator asks of the membership, and of snapshots, comes about by
-//! itself.
+//! Tests membership changes and snapshots with real replicas on loopback.
 
 #![allow(clippy::unwrap_used)] // in tests, and in what helps them
 
@@ -44,7 +43,7 @@ async fn one_node_grows_to_three_and_a_majority_is_never_given_away() {
     let refused = nodes.change(Change::Add(other_address)).await.unwrap_err();
     assert_eq!(refused.reason, "member_known", "{refused}");
 
-    // With one of three dead, another can't go; and says why, with numbers.
+    // With one of three dead, removing another is refused, with the numbers.
     nodes.kill(3);
     nodes
         .status_where("node 3 is silent", |status| {
@@ -61,7 +60,7 @@ async fn one_node_grows_to_three_and_a_majority_is_never_given_away() {
         "{refused}"
     );
 
-    // The dead one can, and for ever.
+    // The dead one can be removed permanently.
     nodes.change(Change::Remove(3)).await.unwrap();
     nodes.voters_are(&[1, 2]).await;
     let refused = nodes.change(Change::Add(add(&nodes, 3))).await.unwrap_err();

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep};
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Is added to a node's id to name the files of a copy.
 const COPY: u64 = 100;
-/// Between two looks at what is waited for.
+/// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// They end with this.

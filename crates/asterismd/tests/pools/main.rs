@@ -1,7 +1,7 @@
 //! XAPI pools, from an operator's request to what is stored: a replica as a process against
 //! simulated pools.
 
-// Clippy takes only functions with #[test] for tests; all of this is one.
+// Clippy treats only #[test] functions as tests, not their helpers.
 #![allow(clippy::unwrap_used)]
 
 mod replica;
@@ -81,7 +81,7 @@ fn web_server() -> String {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
             let mut request = [0; 1024];
-            // What was asked, and whether the answer is heard, is the client's concern.
+            // The server ignores the request and any write error.
             let _ = stream.read(&mut request);
             let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello");
         }
@@ -348,7 +348,7 @@ async fn a_host_that_is_down_is_named_with_what_it_keeps_from_the_pool() {
     replica.pool_where("xcp", "h2 is named", says_so).await;
     until("h1 has its part", || tunnels(&pool, "blue") == [("h1".to_owned(), true)]).await;
     assert!(!installed(&pool));
-    // Whoever waits for the network is told the same, and not that it is there.
+    // A client that waits for the network gets the same reason instead of success.
     let request = v1::AwaitRequest { revision: 0, stage: v1::Stage::Programmed.into(), ..Default::default() };
     let mut progress = replica.client.follow(request).await.unwrap();
     while let told = progress.next().await.unwrap().unwrap()
@@ -418,7 +418,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
     replica.pool_where("xcp", "the move is told", is_moved).await;
     until("all hosts have the network on the bond", is_whole).await;
 
-    // What is told makes it permanent.
+    // The suggested command makes the move permanent.
     let transport = pool.database().text("network", network.as_text(), "bridge").to_owned();
     let attachment = v1::PoolAttachment { transport, preferred_host: None };
     let update = v1::UpdateNetwork {
@@ -466,7 +466,7 @@ async fn deletions_blocked_by_ha_complete_when_ha_is_disabled() {
         waits.into_iter().any(|text| text.contains("HA_IS_ENABLED") && text.contains("xe pool-ha-disable"))
     };
     replica.pool_where("xcp", "HA is told", is_told).await;
-    // They may have been asked for before the pool's word of HA came, and then not again.
+    // The calls may have been made before the pool reported HA, but not afterwards.
     let refused = pool.calls().iter().filter(|call| call.method == "tunnel.destroy").count();
     assert!(refused <= 2, "{refused} calls for 2 tunnels");
     set_ha(false);

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 /// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Between two looks at what is waited for.
+/// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// A cluster of one, and who may ask it. It ends with this.
@@ -87,7 +87,7 @@ impl Replica {
         }
     }
 
-    /// Waits for an event that was not waited for before, and says this.
+    /// Waits for a new event that contains this text.
     pub async fn event(&mut self, text: &str) {
         let deadline = Instant::now() + PATIENCE;
         loop {

@@ -1,4 +1,4 @@
-//! Whom the hosts of a pool are told to trust, while others change it, and while the cluster changes itself.
+//! Tests the CA that a pool's hosts trust, while other controllers or the cluster change it.
 
 use std::{fs, path::Path};
 
@@ -29,7 +29,7 @@ fn new_authority() -> Authority {
 
 /// What Xen Orchestra's plugin does when it starts with `override-certs`.
 fn override_certificates(pool: &Simulator, authority: &Authority) {
-    // It does not look at what comes of it either.
+    // The plugin ignores the result too.
     let _ = pool.call("pool.certificate_uninstall", vec![Value::text(FILE)]);
     let arguments = vec![Value::text(FILE), Value::text(authority.certificate_pem())];
     let _ = pool.call("pool.certificate_install", arguments);
@@ -71,7 +71,7 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
     replica.pool_where("xcp", "nothing is left to tell", |xapi| !is_told(xapi)).await;
 }
 
-/// More attempts might lock the account, whoever else uses it.
+/// More attempts might lock the account for all its users.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_account_is_reported_with_a_fix_and_retried_rarely() {
     let pool = pool(53, 1);

@@ -11,7 +11,7 @@ use asterism_xapi_sim::{ImportOptions, Simulator};
 
 use super::{PASSWORD, access, first_use, pool, replica::Replica};
 
-/// Longer than a leader takes to destroy what it takes for left over.
+/// Longer than a leader needs to destroy a leftover network.
 const PAUSE: Duration = Duration::from_secs(2);
 
 fn name(text: &str) -> Name {

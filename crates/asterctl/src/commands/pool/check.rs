@@ -19,7 +19,7 @@ use crate::{
 /// network.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Checks: versions, the switch of every host, transports without addresses and their MTU, certificates of other SDN
+Checks: versions, the switch of every host, transports without addresses and their MTU, certificates of other SDN \
 controllers, other SDN controllers, Xen Orchestra's keys, and whether the hosts' OVSDBs (TCP 6640) can be reached.
 
 Examples:

@@ -7,9 +7,8 @@ use crate::{args::WriteArgs, wait::moves::Goal};
 
 /// Remove a pool that carries no network.
 ///
-/// Remove the hosts of a static pool first. From the hosts of an XCP-ng pool, Asterism removes its tunnels
-/// and bridges, and from the pool the networks that it created there. VMs keep their interfaces; the command
-/// lists what delays the removal.
+/// Remove the hosts of a static pool first. In an XCP-ng pool, Asterism removes its tunnels, bridges and
+/// networks. VMs keep their interfaces; the command lists what delays the removal.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -21,8 +21,8 @@ use crate::{
 
 /// Save the cluster state to a file.
 ///
-/// The file has a checksum, and passwords of pools stay encrypted in it. It is checked before it appears
-/// under its name. With --stale it holds the state of the contacted replica, and no quorum is needed.
+/// The file has a checksum, and passwords of pools stay encrypted in it. The file is verified before it gets
+/// its final name. With --stale it holds the state of the contacted replica, and no quorum is needed.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

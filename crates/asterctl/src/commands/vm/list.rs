@@ -10,8 +10,8 @@ use crate::{context::Context, output::OutputArgs};
 
 /// List the interfaces of VMs on private networks.
 ///
-/// Hosts report them: the port, and what XCP-ng, libvirt, OpenStack or Proxmox VE wrote about the VM. Halted
-/// VMs are not listed.
+/// Shows each port as its host reports it, with the VM data from XCP-ng, libvirt, OpenStack or Proxmox VE.
+/// Halted VMs are not listed.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

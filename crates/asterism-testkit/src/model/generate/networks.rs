@@ -8,7 +8,7 @@ use proptest::{collection, option, prelude::*, sample};
 use super::{TRANSPORTS, host_name, network_name, pick, pool_name, transport_named};
 
 pub fn network_spec() -> impl Strategy<Value = NetworkSpec> {
-    // None is refused; few as that is, it is met.
+    // An empty set is refused, and is generated rarely.
     let size = prop_oneof![1 => Just(0), 20 => 1..4_usize];
     let pools = size.prop_flat_map(|size| collection::btree_map(pool_name(), attachment(), size));
     (

@@ -151,7 +151,7 @@ impl XapiPools {
         Ok(v1::PoolCheck { survey: Some(survey_to_proto(&seen)), items })
     }
 
-    /// The account works, so that the leader need not leave it alone any longer.
+    /// The account works, so the leader may use it again.
     async fn accept_account(&self, pool: PoolId, epoch: u64) {
         let report = PoolReport::AcceptsAccount;
         let operation = Operation::RecordPoolReport { pool, epoch, report };

@@ -220,7 +220,7 @@ fn the_state_of_our_ca_is_reported_with_a_fix() {
     assert!(severity == Severity::Warning && text.contains("replaced automatically"), "{text}");
 }
 
-/// Xen Orchestra's keys say that somebody uses it, and nothing against that.
+/// Xen Orchestra's keys show that it is in use, which is no problem.
 #[test]
 fn xen_orchestra_is_no_reason_to_warn() {
     for (rules, text) in [

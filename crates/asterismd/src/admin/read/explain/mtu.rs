@@ -1,7 +1,7 @@
 //! The sizes with which an operator probes a network's MTU. Pure.
 //!
-//! Nothing in OVSDB sends a packet of a given size, and BFD cannot be padded, so that the controllers compute
-//! MTUs and prove none; a ping that must not be fragmented does.
+//! The controllers compute MTUs but can't test them: OVSDB sends no packets, and BFD can't be padded. A ping
+//! without fragmentation can.
 
 use std::net::IpAddr;
 

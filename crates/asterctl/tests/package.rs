@@ -18,8 +18,8 @@ fn the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed
     install(&debs, &root);
 
     let version = concat!("asterctl ", env!("CARGO_PKG_VERSION"));
-    let told = run(Command::new(root.join("usr/bin/asterctl")).arg("--version"));
-    assert_eq!(String::from_utf8_lossy(&told.stdout).trim(), version);
+    let message = run(Command::new(root.join("usr/bin/asterctl")).arg("--version"));
+    assert_eq!(String::from_utf8_lossy(&message.stdout).trim(), version);
     let refused = Command::new(root.join("usr/bin/asterismd")).arg("--check").output().unwrap();
     let refused = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(refused.contains("/etc/asterism/asterismd.toml"), "{refused}");

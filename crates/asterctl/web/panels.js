@@ -107,8 +107,8 @@ function outcome(killed, interruptions, cut) {
 }
 
 function succession({ subject, pool, to }) {
-  const office = pool ? `${term(subject)} of ${pool}` : term(subject);
-  return to ? h("p", to.includes("/") ? hostLink(to) : to, ` becomes ${office}.`) : h("p", `No ${office} is left.`);
+  const role = pool ? `${term(subject)} of ${pool}` : term(subject);
+  return to ? h("p", to.includes("/") ? hostLink(to) : to, ` becomes ${role}.`) : h("p", `No ${role} is left.`);
 }
 
 function quorumForecast({ voters, voters_left, has_quorum, leader_within_ms }) {

@@ -27,7 +27,7 @@ pub type Received = BTreeMap<String, BTreeMap<Vec<u8>, usize>>;
 #[derive(Debug)]
 pub struct BroadcastProbe {
     sockets: Vec<(String, UdpSocket)>,
-    heard: Received,
+    received: Received,
 }
 
 impl BroadcastProbe {
@@ -43,8 +43,8 @@ impl BroadcastProbe {
                 Ok((name, open(&endpoint, BROADCAST_PORT)?))
             })
             .collect::<Result<Vec<_>>>()?;
-        let heard = sockets.iter().map(|(name, _)| (name.clone(), BTreeMap::new())).collect();
-        Ok(Self { sockets, heard })
+        let received = sockets.iter().map(|(name, _)| (name.clone(), BTreeMap::new())).collect();
+        Ok(Self { sockets, received })
     }
 
     /// Broadcasts `payload` from one of the VMs.
@@ -85,7 +85,7 @@ impl BroadcastProbe {
                 (last, count) = (Instant::now(), count + arrived);
             }
         }
-        Ok(&self.heard)
+        Ok(&self.received)
     }
 
     fn read_all(&mut self, at_most: Duration) -> usize {
@@ -97,7 +97,7 @@ impl BroadcastProbe {
         let mut buffer = [0; 2048];
         for (name, socket) in &self.sockets {
             while let Ok((length, _)) = socket.recv_from(&mut buffer) {
-                let copies = self.heard.entry(name.clone()).or_default().entry(buffer[..length].to_vec());
+                let copies = self.received.entry(name.clone()).or_default().entry(buffer[..length].to_vec());
                 *copies.or_default() += 1;
                 arrived += 1;
             }

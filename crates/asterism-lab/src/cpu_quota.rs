@@ -67,12 +67,12 @@ mod tests {
         let cpu_quota = CpuQuota::of(busy.id(), 20);
         thread::sleep(Duration::from_secs(1));
         drop(cpu_quota);
-        let rationed = cpu_time(busy.id());
+        let throttled = cpu_time(busy.id());
         thread::sleep(Duration::from_millis(500));
-        let free = cpu_time(busy.id()).saturating_sub(rationed);
+        let free = cpu_time(busy.id()).saturating_sub(throttled);
         busy.kill().unwrap();
         busy.wait().unwrap();
-        assert!(rationed <= Duration::from_millis(500), "{rationed:?} of a second");
+        assert!(throttled <= Duration::from_millis(500), "{throttled:?} of a second");
         assert!(free > Duration::ZERO, "it stands still for ever");
     }
 }

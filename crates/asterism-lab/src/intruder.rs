@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_vni_stands_in_bytes_four_to_six() {
+    fn the_vni_is_in_bytes_four_to_six() {
         assert_eq!(vxlan_packet(0x01_02_03, b"x"), [8, 0, 0, 0, 1, 2, 3, 0, b'x']);
     }
 

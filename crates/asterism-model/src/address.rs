@@ -246,7 +246,7 @@ mod tests {
 
     #[test]
     fn a_refusal_says_what_is_wrong_and_how_it_is_right() {
-        for (text, told) in [
+        for (text, expected) in [
             ("", "HOST:PORT"),
             ("10.0.0.1", "HOST:PORT"),
             (":7400", "HOST:PORT"),
@@ -263,7 +263,7 @@ mod tests {
             ("a:7400/path", "`7400/path`"),
         ] {
             let refused = text.parse::<HostPort>().unwrap_err().to_string();
-            assert!(refused.contains(told) && refused.contains("expected"), "{text}: {refused}");
+            assert!(refused.contains(expected) && refused.contains("expected"), "{text}: {refused}");
         }
     }
 
@@ -297,14 +297,14 @@ mod tests {
     #[test]
     fn one_listens_at_an_ip_address() {
         assert_eq!(listen_address(" [::]:7400 ").unwrap().to_string(), "[::]:7400");
-        for (text, told) in [
+        for (text, expected) in [
             ("7400", "0.0.0.0:7400"),
             ("*:7400", "0.0.0.0:7400"),
             ("localhost:7400", "127.0.0.1:7400"),
             ("::1:7400", "expected [::1]:7400"),
         ] {
             let refused = listen_address(text).unwrap_err().to_string();
-            assert!(refused.contains(told), "{text}: {refused}");
+            assert!(refused.contains(expected), "{text}: {refused}");
         }
     }
 }

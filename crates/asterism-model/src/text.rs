@@ -71,8 +71,8 @@ mod tests {
         let latin1 = b"a = 1\r\n# caf\xe9\r\n";
         assert_eq!(decode(latin1), Err(TextError::Encoding { line: 2 }));
         assert_eq!(decode(b"a = 1\r\r# caf\xe9\r"), Err(TextError::Encoding { line: 3 }));
-        let told = decode(latin1).unwrap_err().to_string();
-        assert!(told.contains("line 2") && told.contains("save it as UTF-8"), "{told}");
+        let message = decode(latin1).unwrap_err().to_string();
+        assert!(message.contains("line 2") && message.contains("save it as UTF-8"), "{message}");
     }
 
     #[test]

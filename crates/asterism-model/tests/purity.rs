@@ -127,7 +127,7 @@ fn no_edge_knows_another_and_none_knows_the_planner() {
 }
 
 #[test]
-fn versions_stand_in_one_place() {
+fn versions_are_only_in_the_workspace_manifest() {
     for name in members() {
         for (kind, table) in Manifest::read(&name).tables {
             for (dependency, value) in table {

@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_greater_fence_and_another_cluster_stand_against_all() {
+    fn a_greater_or_foreign_fence_refuses_all_writers() {
         let ours = fence(1, 5, 7);
         for stored in [fence(1, 6, 0), fence(1, 5, 8)] {
             let refused = Some(FenceRefusal::Superseded { stored, ours });

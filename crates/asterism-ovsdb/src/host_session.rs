@@ -49,7 +49,7 @@ pub struct HostSession {
     host: HostId,
     commands: mpsc::Sender<Command>,
     state: watch::Receiver<SessionState>,
-    heard: watch::Receiver<Option<Instant>>,
+    activity: watch::Receiver<Option<Instant>>,
     dialer: watch::Sender<Dialer>,
     call_deadline: Duration,
     task: AbortHandle,
@@ -171,12 +171,12 @@ impl HostSession {
         let dialer = Dialer::new(endpoint, config.tls.as_ref(), config.connect_deadline)?;
         let (commands, command_queue) = mpsc::channel(QUEUE);
         let (state_sender, state) = watch::channel(SessionState::Connecting { attempt: 1, last_error: None });
-        let (heard_sender, heard) = watch::channel(None);
+        let (activity_sender, activity) = watch::channel(None);
         let (dialer, newest_dialer) = watch::channel(dialer);
         let task =
-            HostTask::new(host, newest_dialer, config.clone(), command_queue, state_sender, heard_sender);
+            HostTask::new(host, newest_dialer, config.clone(), command_queue, state_sender, activity_sender);
         let task = tokio::spawn(task.run()).abort_handle();
-        Ok(Self { host, commands, state, heard, dialer, call_deadline: config.call_deadline, task })
+        Ok(Self { host, commands, state, activity, dialer, call_deadline: config.call_deadline, task })
     }
 
     pub fn host(&self) -> HostId {
@@ -200,7 +200,7 @@ impl HostSession {
 
     /// When the host's server last sent anything, including answers to probes; `None` before the first time.
     pub fn last_heard(&self) -> Option<Instant> {
-        *self.heard.borrow()
+        *self.activity.borrow()
     }
 
     /// Raises the host's fence to that of the stamp, unless the stored fence is greater or belongs to another

@@ -31,7 +31,7 @@ pub(crate) struct HostTask {
     config: SessionConfig,
     commands: mpsc::Receiver<Command>,
     pictures: Pictures,
-    heard: watch::Sender<Option<Instant>>,
+    activity: watch::Sender<Option<Instant>>,
 }
 
 /// The handle was dropped.
@@ -44,9 +44,9 @@ impl HostTask {
         config: SessionConfig,
         commands: mpsc::Receiver<Command>,
         state: watch::Sender<SessionState>,
-        heard: watch::Sender<Option<Instant>>,
+        activity: watch::Sender<Option<Instant>>,
     ) -> Self {
-        Self { host, dialer, config, commands, pictures: Pictures::new(state), heard }
+        Self { host, dialer, config, commands, pictures: Pictures::new(state), activity }
     }
 
     pub(crate) async fn run(mut self) {
@@ -62,7 +62,7 @@ impl HostTask {
             self.pictures.connecting(failures + 1, last_error.clone());
             let began = Instant::now();
             let dialer = self.dialer.borrow().clone();
-            let connecting = connect(dialer, self.config.clone(), self.heard.clone());
+            let connecting = connect(dialer, self.config.clone(), self.activity.clone());
             let error = match self.refusing(connecting).await? {
                 Ok(link) => {
                     info!("connected");
@@ -106,10 +106,11 @@ impl HostTask {
 async fn connect(
     dialer: Dialer,
     config: SessionConfig,
-    heard: watch::Sender<Option<Instant>>,
+    activity: watch::Sender<Option<Instant>>,
 ) -> Result<Link, SessionError> {
     let stream = dialer.dial().await.map_err(|source| SessionError::Connect { source })?;
-    let (session, notifications) = RpcSession::start(stream, "OVSDB", config.liveness, config.limits, heard);
+    let (session, notifications) =
+        RpcSession::start(stream, "OVSDB", config.liveness, config.limits, activity);
     let schema = session
         .call("get_schema", json!([DATABASE]), config.picture_deadline)
         .await

@@ -73,9 +73,9 @@ pub fn stored_fence(root: &Row) -> StoredFence {
 /// Whether the host reports an active guard. Open vSwitch has protected ports since 2.7, and marks packets
 /// since 2.8. Without both, encrypted networks could leak, or their carriers could form a loop.
 fn ipsec_guard(root: &Row, schema: &Schema, ovs_version: Option<&str>) -> Guard {
-    let is_told = root.get("external_ids", GUARD_KEY).is_some();
+    let is_reported = root.get("external_ids", GUARD_KEY).is_some();
     let can_guard = schema.has(Table::Port, "protected") && is_at_least(ovs_version, OvsVersion(2, 8));
-    match (is_told && can_guard, certificate(root)) {
+    match (is_reported && can_guard, certificate(root)) {
         (false, _) => Guard::Absent,
         (true, None) if CERTIFYING.iter().any(|key| root.get("other_config", key).is_some()) => {
             Guard::PartialCertificate

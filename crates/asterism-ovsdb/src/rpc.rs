@@ -130,14 +130,14 @@ pub(crate) struct Request {
 }
 
 impl RpcSession {
-    /// Starts a session on a connected stream. `peer` names the server in errors; `heard` gets the time of
+    /// Starts a session on a connected stream. `peer` names the server in errors; `activity` gets the time of
     /// the last received data.
     pub fn start<S>(
         stream: S,
         peer: impl Into<Arc<str>>,
         liveness: Liveness,
         limits: Limits,
-        heard: watch::Sender<Option<Instant>>,
+        activity: watch::Sender<Option<Instant>>,
     ) -> (Self, mpsc::Receiver<Notification>)
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
@@ -145,7 +145,7 @@ impl RpcSession {
         let (requests, request_queue) = mpsc::channel(MAX_PENDING);
         let (inbox, notifications) = mpsc::channel(INBOX);
         let (end_sender, end) = watch::channel(None);
-        let task = Task::new(stream, liveness, limits, heard, request_queue, inbox);
+        let task = Task::new(stream, liveness, limits, activity, request_queue, inbox);
         let task = tokio::spawn(async move {
             let end = task.run().await;
             // There may be no receiver left.

@@ -32,7 +32,7 @@ pub(crate) struct Task<S> {
     writer: WriteHalf<S>,
     codec: Codec,
     liveness: Liveness,
-    heard: watch::Sender<Option<Instant>>,
+    activity: watch::Sender<Option<Instant>>,
     last_heard: Instant,
     /// When the unanswered probe was queued.
     probed: Option<Instant>,
@@ -51,7 +51,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         stream: S,
         liveness: Liveness,
         limits: Limits,
-        heard: watch::Sender<Option<Instant>>,
+        activity: watch::Sender<Option<Instant>>,
         requests: mpsc::Receiver<Request>,
         inbox: mpsc::Sender<Notification>,
     ) -> Self {
@@ -61,7 +61,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
             writer,
             codec: Codec::new(limits),
             liveness,
-            heard,
+            activity,
             last_heard: Instant::now(),
             probed: None,
             outgoing: Vec::new(),
@@ -136,7 +136,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         let now = Instant::now();
         self.last_heard = now;
         self.probed = None;
-        self.heard.send_replace(Some(now));
+        self.activity.send_replace(Some(now));
     }
 
     /// Delivers all complete messages, until the queue is full.

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_somebody_changed_is_no_longer_ours() {
+    fn a_modified_secret_is_no_longer_ours() {
         let secret = TunnelSecret::new(SecretId(1), &[7; 32]);
         let text = secret.expose();
         for at in 0..text.len() {

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_at_commit_stands_behind_the_last_operation() {
+    fn an_error_at_commit_follows_the_last_operation() {
         let error = json!({"error": "constraint violation", "details": "twice"});
         assert_eq!(
             verdict(json!([{}, {}, {"count": 1}, {}, error])),

@@ -74,9 +74,9 @@ fn an_encrypted_key_is_distinguished_from_a_damaged_one() {
     assert!(text(traditional.clone()).contains("Proc-Type: 4,ENCRYPTED"));
     let key = PKey::from_ec_key(key).unwrap();
     for content in [traditional, key.private_key_to_pem_pkcs8_passphrase(cipher, b"x").unwrap()] {
-        let told = read(content).unwrap_err();
-        assert!(told.contains("has a passphrase"), "{told}");
-        assert!(told.contains("`openssl pkey -in node.key -out plain.key`"), "{told}");
+        let message = read(content).unwrap_err();
+        assert!(message.contains("has a passphrase"), "{message}");
+        assert!(message.contains("`openssl pkey -in node.key -out plain.key`"), "{message}");
     }
 }
 
@@ -85,7 +85,7 @@ fn a_file_error_names_the_line_but_not_the_key() {
     let pkcs8 = text(PKey::from_ec_key(ec()).unwrap().private_key_to_pem_pkcs8().unwrap());
     let secret = pkcs8.lines().nth(1).unwrap().to_owned();
     let utf16: Vec<u8> = pkcs8.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for (content, told) in [
+    for (content, message) in [
         (Vec::new(), "node.key contains no private key"),
         (PARAMETERS.into(), "node.key contains no private key"),
         (format!("# ours\n{}", &pkcs8[..100]).into(), "node.key: the block that begins in line 2 has no end"),
@@ -94,7 +94,7 @@ fn a_file_error_names_the_line_but_not_the_key() {
         (vec![0x30, 0x82, 1, 2, 3], "`openssl pkcs12 -nodes -in node.key -out new.pem`"),
     ] {
         let refused = read(content).unwrap_err();
-        assert!(refused.contains(told) && !refused.contains(&secret[4..]), "{refused}");
+        assert!(refused.contains(message) && !refused.contains(&secret[4..]), "{refused}");
     }
 }
 
@@ -143,11 +143,14 @@ fn a_secret_that_others_can_read_is_reported_with_two_fixes() {
     fs::write(&path, "").unwrap();
     for (mode, is_private) in [(0o600, true), (0o400, true), (0o640, false), (0o444, false)] {
         fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
-        let told = files::require_private(&path).map_err(|error| error.to_string());
-        assert_eq!(told.is_ok(), is_private, "{mode:o}");
-        let Err(told) = told else { continue };
-        assert!(told.contains(&format!("its mode is {mode:o}")) && told.contains("chmod 600"), "{told}");
-        assert!(told.contains("the mounted files, or use a copy"), "{told}");
+        let message = files::require_private(&path).map_err(|error| error.to_string());
+        assert_eq!(message.is_ok(), is_private, "{mode:o}");
+        let Err(message) = message else { continue };
+        assert!(
+            message.contains(&format!("its mode is {mode:o}")) && message.contains("chmod 600"),
+            "{message}"
+        );
+        assert!(message.contains("the mounted files, or use a copy"), "{message}");
     }
     fs::remove_file(&path).unwrap();
     assert!(matches!(files::require_private(&path).unwrap_err(), PkiError::Io { .. }));

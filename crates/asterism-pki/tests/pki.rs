@@ -41,13 +41,13 @@ fn issue(authority: &Authority, subject: &Subject) -> Certificate {
     certificate
 }
 
-fn outset() -> InitialPki {
+fn initial_pki() -> InitialPki {
     let nodes = vec![node(1, "10.0.0.1"), node(2, "node2.example")];
     InitialPki { nodes, admin: "alice".parse().unwrap(), days: 3650 }
 }
 
 #[test]
-fn a_certificate_says_whose_it_is_and_can_be_made_again() {
+fn a_certificate_names_its_holder_and_can_be_renewed() {
     let authority = authority();
     let own = Certificate::from_pem("it", authority.certificate_pem().as_bytes()).unwrap();
     assert_eq!(own.holder(), Holder::Authority);
@@ -131,9 +131,9 @@ fn an_authority_is_opened_with_its_own_key_only() {
 }
 
 #[test]
-fn an_outset_is_made_once_and_keys_are_private() {
+fn the_initial_pki_is_created_once_and_keys_are_private() {
     let dir = tempfile::tempdir().unwrap();
-    let names = outset().make(dir.path(), NOW).unwrap();
+    let names = initial_pki().make(dir.path(), NOW).unwrap();
     assert_eq!(names, ["ca", "node1", "node2", "alice", "ovsdb"]);
     for entry in fs::read_dir(dir.path()).unwrap() {
         let path = entry.unwrap().path();
@@ -142,17 +142,17 @@ fn an_outset_is_made_once_and_keys_are_private() {
         assert_eq!(mode, expected, "{}", path.display());
     }
     let before = contents(dir.path());
-    let error = outset().make(dir.path(), NOW).unwrap_err();
+    let error = initial_pki().make(dir.path(), NOW).unwrap_err();
     assert!(matches!(error, PkiError::Exists { .. }), "{error}");
     assert_eq!(contents(dir.path()), before);
 }
 
 #[test]
-fn an_outset_that_can_t_be_made_leaves_nothing_behind() {
+fn a_failed_initial_pki_leaves_no_files() {
     let dir = tempfile::tempdir().unwrap();
-    let twice = InitialPki { nodes: vec![node(1, "10.0.0.1"), node(1, "10.0.0.2")], ..outset() };
+    let twice = InitialPki { nodes: vec![node(1, "10.0.0.1"), node(1, "10.0.0.2")], ..initial_pki() };
     assert!(matches!(twice.make(dir.path(), NOW).unwrap_err(), PkiError::Twice { name } if name == "node1"));
-    let malformed = InitialPki { nodes: vec![node(1, "10.0.0")], ..outset() };
+    let malformed = InitialPki { nodes: vec![node(1, "10.0.0")], ..initial_pki() };
     assert!(matches!(malformed.make(dir.path(), NOW).unwrap_err(), PkiError::Address { .. }));
     assert_eq!(contents(dir.path()), Vec::new());
 }
@@ -160,7 +160,7 @@ fn an_outset_that_can_t_be_made_leaves_nothing_behind() {
 #[test]
 fn a_pair_is_replaced_and_the_old_one_kept() {
     let dir = tempfile::tempdir().unwrap();
-    outset().make(dir.path(), NOW).unwrap();
+    initial_pki().make(dir.path(), NOW).unwrap();
     let authority = files::open_authority(dir.path()).unwrap();
     let old = fs::read(dir.path().join("node1.pem")).unwrap();
     let issued = authority.issue(&node(1, "10.0.0.9"), NOW, 9).unwrap();
@@ -176,7 +176,7 @@ fn a_pair_is_replaced_and_the_old_one_kept() {
 #[test]
 fn an_authority_whose_key_others_can_read_is_refused() {
     let dir = tempfile::tempdir().unwrap();
-    outset().make(dir.path(), NOW).unwrap();
+    initial_pki().make(dir.path(), NOW).unwrap();
     fs::set_permissions(dir.path().join("ca.key"), fs::Permissions::from_mode(0o640)).unwrap();
     let error = files::open_authority(dir.path()).unwrap_err();
     assert!(matches!(error, PkiError::Exposed { .. }), "{error}");

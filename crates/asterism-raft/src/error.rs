@@ -44,12 +44,12 @@ pub enum StartError {
 #[error("{sentence}")]
 pub struct FatalError {
     sentence: String,
-    pub cure: Cure,
+    pub remedy: Remedy,
 }
 
 /// The remedy for a replica that has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cure {
+pub enum Remedy {
     /// An operator must intervene: the disk failed or is full, or this version is too old for the cluster.
     Operator,
     /// A restart: the cause is a bug, and the data on disk is intact.
@@ -57,8 +57,8 @@ pub enum Cure {
 }
 
 impl FatalError {
-    pub(crate) fn new(sentence: impl Into<String>, cure: Cure) -> Self {
-        Self { sentence: sentence.into(), cure }
+    pub(crate) fn new(sentence: impl Into<String>, remedy: Remedy) -> Self {
+        Self { sentence: sentence.into(), remedy }
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 
 use asterism_model::chain;
 
-use crate::{Cure, FatalError};
+use crate::{FatalError, Remedy};
 
 /// Shared by everything that touches the disk; the first failure stays.
 #[derive(Clone, Default)]
@@ -33,13 +33,13 @@ impl Failure {
 
     /// Records a failure that needs an operator. Only the first failure is kept and returned.
     pub fn fail(&self, sentence: String, kind: io::ErrorKind) -> io::Error {
-        let first = self.latch(FatalError::new(sentence, Cure::Operator));
+        let first = self.latch(FatalError::new(sentence, Remedy::Operator));
         io::Error::new(kind, first)
     }
 
     /// Remembers a failure of the program, unless there is one of any kind already.
     pub fn stop(&self, sentence: String) {
-        self.latch(FatalError::new(sentence, Cure::Restart));
+        self.latch(FatalError::new(sentence, Remedy::Restart));
     }
 
     fn latch(&self, new: FatalError) -> FatalError {

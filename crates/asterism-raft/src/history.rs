@@ -79,9 +79,14 @@ impl From<&History> for proto::DirectoryHistory {
 }
 
 impl From<&proto::DirectoryHistory> for History {
-    fn from(told: &proto::DirectoryHistory) -> Self {
-        let last = Position { term: told.last_term, index: told.last_index };
-        Self { starts: told.starts.clone(), term: told.term, last, readmissions: told.readmissions }
+    fn from(reported: &proto::DirectoryHistory) -> Self {
+        let last = Position { term: reported.last_term, index: reported.last_index };
+        Self {
+            starts: reported.starts.clone(),
+            term: reported.term,
+            last,
+            readmissions: reported.readmissions,
+        }
     }
 }
 
@@ -122,7 +127,7 @@ pub enum Loss {
         found: u64,
     },
     /// The peer reports that another replica refused it.
-    Told(String),
+    SelfReported(String),
 }
 
 impl fmt::Display for Loss {
@@ -132,7 +137,7 @@ impl fmt::Display for Loss {
             Self::MissingStart => {
                 f.write_str("its data directory is an older copy: its last known start is missing")
             }
-            Self::Told(why) => f.write_str(why),
+            Self::SelfReported(why) => f.write_str(why),
             Self::MissingEntries { promised, found } => write!(
                 f,
                 "its data directory ends at entry {}, but it had acknowledged entry {}",
@@ -147,9 +152,16 @@ impl fmt::Display for Loss {
 
 impl Promise {
     /// The record of a directory at the first contact.
-    pub fn first(directory: DirectoryId, told: &History, readmissions: u64) -> Self {
-        let start = told.starts.last().copied().unwrap_or(0);
-        Self { directory, start, term: told.term, last: told.last, sent: Position::default(), readmissions }
+    pub fn first(directory: DirectoryId, reported: &History, readmissions: u64) -> Self {
+        let start = reported.starts.last().copied().unwrap_or(0);
+        Self {
+            directory,
+            start,
+            term: reported.term,
+            last: reported.last,
+            sent: Position::default(),
+            readmissions,
+        }
     }
 
     /// Whether the record describes that directory since the node's last readmission.
@@ -171,25 +183,25 @@ impl Promise {
     ///
     /// # Errors
     /// What it has lost.
-    pub fn check(&self, told: &History) -> Result<(), Loss> {
-        if told.starts.last() == Some(&self.start) {
+    pub fn check(&self, reported: &History) -> Result<(), Loss> {
+        if reported.starts.last() == Some(&self.start) {
             return Ok(());
         }
-        if !told.starts.contains(&self.start) && told.starts.len() < MAX_STARTS {
+        if !reported.starts.contains(&self.start) && reported.starts.len() < MAX_STARTS {
             return Err(Loss::MissingStart);
         }
-        if told.last < self.last {
-            return Err(Loss::MissingEntries { promised: self.last, found: told.last });
+        if reported.last < self.last {
+            return Err(Loss::MissingEntries { promised: self.last, found: reported.last });
         }
-        if told.term < self.term {
-            return Err(Loss::MissingVote { promised: self.term, found: told.term });
+        if reported.term < self.term {
+            return Err(Loss::MissingVote { promised: self.term, found: reported.term });
         }
         Ok(())
     }
 
     /// Records a contact with a checked directory. Returns whether the record changed.
-    pub fn meet(&mut self, told: &History) -> bool {
-        let Some(start) = told.starts.last() else { return false };
+    pub fn meet(&mut self, reported: &History) -> bool {
+        let Some(start) = reported.starts.last() else { return false };
         let is_new = *start != self.start;
         self.start = *start;
         is_new

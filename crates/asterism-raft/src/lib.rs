@@ -31,7 +31,7 @@ mod types;
 pub use config::{ReplicaConfig, Timing};
 pub use data_dir::set_aside;
 pub use error::{
-    ConnectError, Cure, FatalError, InitError, MembershipError, ProposeError, ReadError, StartError,
+    ConnectError, FatalError, InitError, MembershipError, ProposeError, ReadError, Remedy, StartError,
     TransferError,
 };
 pub use meters::{Meters, ProposalLabels};

@@ -13,7 +13,7 @@ use asterism_model::{
 use asterism_raft::{ProposeError, ReadError, Role, TransferError};
 use futures::future::join_all;
 use support::{
-    PATIENCE,
+    TIMEOUT,
     cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool, is_applied, propose},
     eventually,
 };
@@ -75,7 +75,7 @@ async fn all_killed_at_once_come_back_with_all_that_was_acknowledged() {
         cluster.start(node).await;
     }
     let leader = cluster.leader().await;
-    let view = cluster.replica(leader).read_linearizable(PATIENCE).await.unwrap();
+    let view = cluster.replica(leader).read_linearizable(TIMEOUT).await.unwrap();
     assert!(view.index > index);
     assert_eq!(view.state.pools().len(), 10);
     cluster.agree(index).await;
@@ -221,7 +221,7 @@ async fn a_node_cut_off_for_long_does_not_depose_the_leader_when_it_is_back() {
 }
 
 #[tokio::test]
-async fn a_peer_that_accepts_and_never_answers_holds_up_nobody() {
+async fn a_peer_that_accepts_and_never_answers_delays_no_other() {
     let cluster = Cluster::new(3).await;
     let leader = cluster.leader().await;
     let (frozen, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
@@ -262,7 +262,7 @@ async fn leadership_is_handed_to_the_node_that_was_named() {
     let cluster = Cluster::new(3).await;
     let leader = cluster.leader().await;
     let (target, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
-    let new = cluster.replica(leader).transfer_leadership(Some(NodeId(target)), PATIENCE).await.unwrap();
+    let new = cluster.replica(leader).transfer_leadership(Some(NodeId(target)), TIMEOUT).await.unwrap();
     assert_eq!(new.node, NodeId(target));
     assert_eq!(cluster.leader_among(&[target]).await, target);
     let index = cluster.commit(add_pool("p")).await.index;

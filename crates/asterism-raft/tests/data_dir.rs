@@ -87,10 +87,10 @@ fn last_index(data: &DataDir) -> Option<u64> {
 fn refusal(dir: &Path) -> String {
     let error = open(dir).err().unwrap();
     assert!(matches!(error, StartError::Damaged { .. }), "{error}");
-    let said = error.to_string();
-    assert!(said.starts_with(&dir.display().to_string()), "{said}");
-    assert!(said.contains("under a new node id"), "{said}");
-    said
+    let message = error.to_string();
+    assert!(message.starts_with(&dir.display().to_string()), "{message}");
+    assert!(message.contains("under a new node id"), "{message}");
+    message
 }
 
 #[tokio::test]
@@ -190,8 +190,11 @@ async fn a_flipped_byte_is_refused_wherever_it_is() {
         fs::write(&log, &whole).unwrap();
         flip(&log, at);
         let copy = copied(dir.path());
-        let said = refusal(copy.path());
-        assert!(said.contains("orruption") || said.contains("is damaged at byte"), "at byte {at}: {said}");
+        let message = refusal(copy.path());
+        assert!(
+            message.contains("orruption") || message.contains("is damaged at byte"),
+            "at byte {at}: {message}"
+        );
     }
 }
 
@@ -293,9 +296,9 @@ async fn a_rehearsal_finds_what_a_start_does_and_changes_nothing() {
     assert!(rehearsal(dir.path(), 2).unwrap_err().contains("holds the data of node c1"));
     assert_eq!(contents(dir.path()), before);
     flip(&write_ahead_log(dir.path()), 2000);
-    let (before, told) = (contents(dir.path()), rehearsal(dir.path(), 1).unwrap_err());
+    let (before, message) = (contents(dir.path()), rehearsal(dir.path(), 1).unwrap_err());
     assert_eq!(contents(dir.path()), before);
-    assert_eq!(told, refusal(dir.path()));
+    assert_eq!(message, refusal(dir.path()));
 
     let absent = dir.path().join("not/yet");
     assert_eq!(rehearsal(&absent, 1), Ok(()));

@@ -38,7 +38,7 @@ async fn start(node: u64, disk: &Arc<SimLog>, now: &Arc<AtomicU64>) -> Started {
 }
 
 impl Started {
-    async fn hears(&self, other: &Self) -> Result<(), Misdirected> {
+    async fn accepts(&self, other: &Self) -> Result<(), Misdirected> {
         let envelope = other.local_node.write(self.local_node.node(), &()).unwrap();
         let sender = self.local_node.check(&envelope)?;
         let known_peers = &self.local_node.known_peers;
@@ -69,7 +69,7 @@ async fn a_leader_with_a_reverted_disk_votes_for_no_node_that_lacks_its_former_e
     leader.append_up_to(3);
     let backup = Arc::new(disks[0].copy());
     leader.append_up_to(6);
-    follower.hears(&leader).await.unwrap();
+    follower.accepts(&leader).await.unwrap();
     follower.append_up_to(5);
     follower.local_node.known_peers.led(NodeId(1), 1, position(6)).unwrap();
     let known_peers = &follower.local_node.known_peers;
@@ -100,16 +100,16 @@ async fn a_message_from_before_the_last_start_is_no_sign_of_a_second_process() {
     let (disks, now) = ([1, 2].map(|_| Arc::new(SimLog::default())), Arc::new(AtomicU64::new(1_000)));
     let judge = start(1, &disks[0], &now).await;
     let before = start(2, &disks[1], &now).await;
-    judge.hears(&before).await.unwrap();
+    judge.accepts(&before).await.unwrap();
     let after = start(2, &disks[1], &now).await;
-    judge.hears(&after).await.unwrap();
-    assert!(matches!(judge.hears(&before).await, Err(Misdirected::Lost { .. })));
+    judge.accepts(&after).await.unwrap();
+    assert!(matches!(judge.accepts(&before).await, Err(Misdirected::Lost { .. })));
     now.store(1_100, Ordering::SeqCst);
-    judge.hears(&after).await.unwrap();
+    judge.accepts(&after).await.unwrap();
     assert!(judge.local_node.known_peers.refused(LATELY).is_empty());
 
     now.store(2_100, Ordering::SeqCst);
-    judge.hears(&before).await.unwrap_err();
+    judge.accepts(&before).await.unwrap_err();
     let refused = judge.local_node.known_peers.refused(LATELY);
     assert!(refused[&NodeId(2)].has_rival, "one that still sends a second later is another process");
 }
@@ -118,11 +118,11 @@ async fn a_message_from_before_the_last_start_is_no_sign_of_a_second_process() {
 async fn a_node_that_lost_data_reports_it_and_judges_no_peer() {
     let (disks, now) = ([1, 2].map(|_| Arc::new(SimLog::default())), Arc::default());
     let (lost, other) = (start(1, &disks[0], &now).await, start(2, &disks[1], &now).await);
-    lost.hears(&other).await.unwrap();
+    lost.accepts(&other).await.unwrap();
     // The other one came back with another directory since, of which an older disk knows nothing.
     let renewed = start(2, &Arc::new(SimLog::default()), &now).await;
-    assert!(lost.hears(&renewed).await.is_err());
+    assert!(lost.accepts(&renewed).await.is_err());
     lost.local_node.take_loss_report(NodeId(2), LossReport::Data, "its data directory is an older copy");
-    lost.hears(&renewed).await.unwrap();
+    lost.accepts(&renewed).await.unwrap();
     assert_eq!(lost.local_node.require_clearance().unwrap_err().loss(), Some(LossReport::Own));
 }

@@ -11,7 +11,7 @@ use asterism_model::{
 };
 use asterism_raft::{Peer, RecoverError, Role, Survivor};
 use support::{
-    PATIENCE,
+    TIMEOUT,
     cluster::{Cluster, Settings, add_pool, has_pool, propose},
     eventually,
 };
@@ -20,7 +20,7 @@ use support::{
 async fn some_of(nodes: u64, members: u64) -> Cluster {
     let cluster = Cluster::started(nodes, Settings::default()).await;
     let first: BTreeMap<_, _> = cluster.members().into_iter().filter(|(node, _)| node.0 <= members).collect();
-    cluster.replica(1).initialise(first, PATIENCE).await.unwrap();
+    cluster.replica(1).initialise(first, TIMEOUT).await.unwrap();
     let name = cluster.settings.cluster.parse().unwrap();
     cluster.commit(Operation::InitCluster { cluster: ClusterId(1), name }).await;
     cluster
@@ -39,12 +39,12 @@ fn voters(cluster: &Cluster, node: u64) -> BTreeSet<u64> {
 async fn grow(cluster: &Cluster, node: u64) {
     eventually("a learner", async || {
         let leader = cluster.replica(cluster.leader().await);
-        leader.add_learner(&peer(cluster, node), PATIENCE).await.map_err(|error| error.to_string())
+        leader.add_learner(&peer(cluster, node), TIMEOUT).await.map_err(|error| error.to_string())
     })
     .await;
     eventually("a voter", async || {
         let leader = cluster.replica(cluster.leader().await);
-        leader.promote(NodeId(node), None, PATIENCE).await.map_err(|error| error.to_string())
+        leader.promote(NodeId(node), None, TIMEOUT).await.map_err(|error| error.to_string())
     })
     .await;
 }
@@ -66,7 +66,7 @@ async fn a_cluster_grows_from_one_to_five_and_back_without_stopping() {
             let leader = cluster.leader().await;
             match voters(&cluster, leader).into_iter().find(|node| *node != leader) {
                 Some(node) if voters(&cluster, leader).len() > left => {
-                    let removed = cluster.replica(leader).remove_member(NodeId(node), PATIENCE).await;
+                    let removed = cluster.replica(leader).remove_member(NodeId(node), TIMEOUT).await;
                     removed.map_err(|error| error.to_string())
                 }
                 _ => Ok(()),
@@ -88,8 +88,8 @@ async fn a_dead_voter_is_replaced_in_one_step_and_its_vote_never_counts_beside_i
     cluster.kill(dead);
     let leader = cluster.leader_among(&[1, 3]).await;
     let leading = cluster.replica(leader);
-    leading.add_learner(&peer(&cluster, 4), PATIENCE).await.unwrap();
-    leading.promote(NodeId(4), Some(NodeId(dead)), PATIENCE).await.unwrap();
+    leading.add_learner(&peer(&cluster, 4), TIMEOUT).await.unwrap();
+    leading.promote(NodeId(4), Some(NodeId(dead)), TIMEOUT).await.unwrap();
     assert_eq!(voters(&cluster, leader), BTreeSet::from([1, 3, 4]));
     assert!(leading.status().members.iter().all(|member| member.peer.node != NodeId(dead)));
     let index = cluster.commit(add_pool("q")).await.index;
@@ -101,7 +101,7 @@ async fn a_voter_that_is_demoted_still_follows() {
     let cluster = some_of(3, 3).await;
     let leader = cluster.leader().await;
     let node = (1..=3).find(|node| *node != leader).unwrap();
-    cluster.replica(leader).demote(NodeId(node), PATIENCE).await.unwrap();
+    cluster.replica(leader).demote(NodeId(node), TIMEOUT).await.unwrap();
     assert!(!voters(&cluster, leader).contains(&node));
     let index = cluster.commit(add_pool("p")).await.index;
     cluster.agree(index).await;
@@ -119,8 +119,8 @@ async fn a_removed_node_that_keeps_running_is_refused_and_disturbs_no_member() {
     let gone = (1..=3).find(|node| *node != leader).unwrap();
     let leading = cluster.replica(leader);
     propose(leading, retire(gone)).await.unwrap();
-    leading.remove_member(NodeId(gone), PATIENCE).await.unwrap();
-    let error = leading.add_learner(&peer(&cluster, gone), PATIENCE).await.unwrap_err();
+    leading.remove_member(NodeId(gone), TIMEOUT).await.unwrap();
+    let error = leading.add_learner(&peer(&cluster, gone), TIMEOUT).await.unwrap_err();
     assert!(error.to_string().contains("its id can't be used again"), "{error}");
     // The node contacts its former leader, and gets the refusal.
     let removed = cluster.replica(gone);
@@ -170,14 +170,14 @@ async fn leadership_is_not_handed_to_a_drained_node() {
     let drain = MemberChange::Drain { node: NodeId(drained) };
     cluster.commit(Operation::ChangeMembers(drain)).await;
     let leading = cluster.replica(leader);
-    let error = leading.transfer_leadership(Some(NodeId(drained)), PATIENCE).await.unwrap_err();
+    let error = leading.transfer_leadership(Some(NodeId(drained)), TIMEOUT).await.unwrap_err();
     assert!(error.to_string().contains("it is drained"), "{error}");
-    let taken = leading.transfer_leadership(None, PATIENCE).await.unwrap();
+    let taken = leading.transfer_leadership(None, TIMEOUT).await.unwrap();
     assert_ne!(taken.node, NodeId(drained));
 }
 
 #[tokio::test]
-async fn a_survivor_goes_on_alone_with_all_that_it_held_and_hears_the_lost_ones_no_more() {
+async fn a_recovered_survivor_keeps_its_entries_and_refuses_the_lost_nodes() {
     let mut cluster = some_of(4, 3).await;
     let index = cluster.commit_pools("p", 5).await;
     let survivor = cluster.leader().await;
@@ -211,9 +211,9 @@ async fn a_survivor_goes_on_alone_with_all_that_it_held_and_hears_the_lost_ones_
 
     // A new node joins the survivor, and all of it survives a restart.
     let leading = cluster.replica(survivor);
-    leading.add_learner(&peer(&cluster, 4), PATIENCE).await.unwrap();
-    leading.promote(NodeId(4), None, PATIENCE).await.unwrap();
-    let index = leading.read_linearizable(PATIENCE).await.unwrap().index;
+    leading.add_learner(&peer(&cluster, 4), TIMEOUT).await.unwrap();
+    leading.promote(NodeId(4), None, TIMEOUT).await.unwrap();
+    let index = leading.read_linearizable(TIMEOUT).await.unwrap().index;
     cluster.kill(survivor);
     cluster.start(survivor).await;
     eventually("both to hold it", async || {
@@ -250,7 +250,7 @@ async fn a_dead_voter_is_removed_and_the_others_go_on() {
     cluster.kill(3);
     cluster.commit(add_pool("p")).await;
     let leader = cluster.leader_among(&[1, 2]).await;
-    cluster.replica(leader).remove_member(NodeId(3), PATIENCE).await.unwrap();
+    cluster.replica(leader).remove_member(NodeId(3), TIMEOUT).await.unwrap();
     cluster.commit(add_pool("q")).await;
     assert_eq!(voters(&cluster, leader), BTreeSet::from([1, 2]));
 }

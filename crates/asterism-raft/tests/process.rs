@@ -80,27 +80,27 @@ fn fill_the_disk() -> Result<(), Failed> {
     command.args(["sh", "-c", script]);
     command.arg(env::current_exe()?).arg(dir.path());
     let output = command.stderr(Stdio::inherit()).output()?;
-    let said = String::from_utf8(output.stdout)?;
+    let stdout = String::from_utf8(output.stdout)?;
     if !output.status.success() {
-        return Err(format!("the script ended early:\n{said}").into());
+        return Err(format!("the script ended early:\n{stdout}").into());
     }
     let number = |word: &str| -> Result<u64, Failed> {
-        let found = said.lines().rev().find_map(|line| line.strip_prefix(word)?.trim().parse().ok());
-        found.ok_or_else(|| format!("no `{word}` in:\n{said}").into())
+        let found = stdout.lines().rev().find_map(|line| line.strip_prefix(word)?.trim().parse().ok());
+        found.ok_or_else(|| format!("no `{word}` in:\n{stdout}").into())
     };
     let (held, counted) = (number("held")?, number("counted")?);
     for word in ["exited", "without space"] {
         let exit = number(word)?;
         if exit != u64::from(STOPPED) {
-            return Err(format!("{word} {exit}, and expected {STOPPED}:\n{said}").into());
+            return Err(format!("{word} {exit}, and expected {STOPPED}:\n{stdout}").into());
         }
     }
-    let sentence = said.lines().find_map(|line| line.strip_prefix("failed ")).ok_or("no sentence")?;
+    let sentence = stdout.lines().find_map(|line| line.strip_prefix("failed ")).ok_or("no sentence")?;
     if !sentence.contains("No space left on device") {
         return Err(format!("it said `{sentence}`").into());
     }
     if held == 0 || counted < held {
-        return Err(format!("{held} were promised, and {counted} are there:\n{said}").into());
+        return Err(format!("{held} were promised, and {counted} are there:\n{stdout}").into());
     }
     Ok(())
 }

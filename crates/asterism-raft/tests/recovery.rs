@@ -190,8 +190,8 @@ fn unsynced_entries_are_not_acknowledged_and_are_lost_from_the_end() {
         let (done, acknowledged) = channel();
         for index in 0..5 {
             let done = done.clone();
-            let tell = move |result: std::io::Result<()>| done.send((index, result.is_ok())).unwrap();
-            log.append(vec![blank(1, index)], Box::new(tell)).unwrap();
+            let on_done = move |result: std::io::Result<()>| done.send((index, result.is_ok())).unwrap();
+            log.append(vec![blank(1, index)], Box::new(on_done)).unwrap();
         }
         assert_eq!(log.read_all(0..10).unwrap().len(), 5, "what was written is readable at once");
         assert!(acknowledged.try_recv().is_err(), "and not acknowledged");

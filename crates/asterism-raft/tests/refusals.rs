@@ -9,7 +9,7 @@ use std::fs;
 use asterism_model::NodeId;
 use asterism_raft::{InitError, MembershipError, Peer, StartError};
 use support::{
-    PATIENCE,
+    TIMEOUT,
     cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool},
     eventually,
     pki::Pki,
@@ -97,14 +97,14 @@ async fn a_member_that_does_not_answer_is_named_before_anything_is_written() {
     cluster.kill(2);
     assert_refused(&cluster, &[]).await;
     cluster.start(2).await;
-    cluster.replica(1).initialise(cluster.members(), PATIENCE).await.unwrap();
+    cluster.replica(1).initialise(cluster.members(), TIMEOUT).await.unwrap();
 }
 
 #[tokio::test]
 async fn the_first_boot_can_be_asked_for_again_on_any_member_but_not_with_others() {
     let cluster = Cluster::new(3).await;
     for (_, replica) in cluster.running() {
-        replica.initialise(cluster.members(), PATIENCE).await.unwrap();
+        replica.initialise(cluster.members(), TIMEOUT).await.unwrap();
     }
     let mut fewer = cluster.members();
     fewer.remove(&NodeId(3));
@@ -151,7 +151,7 @@ async fn a_node_whose_directory_was_wiped_is_refused_until_it_is_added_under_a_n
 
     let address = cluster.addresses[&wiped].to_string();
     let leading = cluster.replica(leader);
-    leading.remove_member(NodeId(wiped), PATIENCE).await.unwrap();
+    leading.remove_member(NodeId(wiped), TIMEOUT).await.unwrap();
     cluster.kill(wiped);
     let mut config = cluster.config(wiped);
     config.node = NodeId(4);
@@ -160,8 +160,8 @@ async fn a_node_whose_directory_was_wiped_is_refused_until_it_is_added_under_a_n
     cluster.reroute(wiped, 4);
     let peer = Peer { node: NodeId(4), address };
     let leading = cluster.replica(leader);
-    leading.add_learner(&peer, PATIENCE).await.unwrap();
-    leading.promote(NodeId(4), None, PATIENCE).await.unwrap();
+    leading.add_learner(&peer, TIMEOUT).await.unwrap();
+    leading.promote(NodeId(4), None, TIMEOUT).await.unwrap();
     cluster.agree(index).await;
     assert!(has_pool(cluster.replica(wiped), "q-4"));
     let members = cluster.replica(leader).status().members;
@@ -195,9 +195,9 @@ async fn another_nodes_directory_is_refused() {
     config.data_dir = cluster.data_dir(2);
     let error = cluster.start_as(1, config, cluster.pki.node(1)).await.unwrap_err();
     assert!(matches!(error, StartError::Foreign { found_node: NodeId(2), .. }), "{error}");
-    let said = error.to_string();
+    let message = error.to_string();
     assert!(
-        said.contains("node c2 of cluster `test`") && said.contains("node c1 of cluster `test`"),
-        "{said}"
+        message.contains("node c2 of cluster `test`") && message.contains("node c1 of cluster `test`"),
+        "{message}"
     );
 }

@@ -83,11 +83,12 @@ pub fn replay(input: impl BufRead) -> Result<Replayed, ReadError> {
             }
         };
         now = at;
-        let told: Event = serde_json::from_value(event.clone()).map_err(|error| malformed(number, &error))?;
-        if let Some(of) = subject(&told) {
+        let parsed: Event =
+            serde_json::from_value(event.clone()).map_err(|error| malformed(number, &error))?;
+        if let Some(of) = subject(&parsed) {
             last_events.0.insert(of, event);
         }
-        reconciler.handle(told, at);
+        reconciler.handle(parsed, at);
         replayed.events += 1;
     }
     Ok(replayed)

@@ -73,7 +73,7 @@ impl World {
 
     /// A readable description for test failures.
     pub fn describe(&self) -> String {
-        let mut out = self.fixture.iter().map(|line| format!("{line}\n")).collect::<String>();
+        let mut out = self.write_log.iter().map(|line| format!("{line}\n")).collect::<String>();
         writeln!(out, "at {}, epoch {}", self.now, self.state().epoch()).unwrap();
         for (host, it) in &self.hosts {
             let label = self.state().host_label(*host);

@@ -14,7 +14,7 @@ use nix::{
 };
 use tempfile::TempDir;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The schema of the Open vSwitch that is under test.
 pub fn schema() -> String {
@@ -182,7 +182,7 @@ fn spawn(dir: &Path, scheme: &str, port: u16, options: &[String]) -> (Child, u16
         if let Some(status) = child.try_wait().unwrap() {
             panic!("ovsdb-server ended with {status}: {text}");
         }
-        assert!(began.elapsed() < PATIENCE, "ovsdb-server does not start: {text}");
+        assert!(began.elapsed() < TIMEOUT, "ovsdb-server does not start: {text}");
         std::thread::sleep(Duration::from_millis(2));
     }
 }

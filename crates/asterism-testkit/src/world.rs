@@ -50,7 +50,7 @@ pub struct World {
     /// Interfaces whose BFD was up at some time.
     pub was_up: BTreeSet<(HostId, RowUuid)>,
     /// A readable log of the writes.
-    pub fixture: Vec<String>,
+    pub write_log: Vec<String>,
 }
 
 /// A message in flight.
@@ -87,7 +87,7 @@ impl World {
             switch_disconnected: BTreeSet::new(),
             active: BTreeMap::new(),
             was_up: BTreeSet::new(),
-            fixture: Vec::new(),
+            write_log: Vec::new(),
         };
         world.commit(Operation::InitCluster { cluster: CLUSTER, name: "lab".parse().unwrap() });
         for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -346,7 +346,7 @@ impl World {
             | Event::Wake
             | Event::Deposed => return,
         };
-        self.fixture.push(format!("{} {host} {what}{has}", self.now));
+        self.write_log.push(format!("{} {host} {what}{has}", self.now));
     }
 
     /// Shows a host's rows, or those of so many changes before.

@@ -35,7 +35,7 @@ pub struct PoolSession {
     pool: PoolId,
     commands: mpsc::Sender<Command>,
     state: watch::Receiver<PoolSessionState>,
-    heard: watch::Receiver<Option<Instant>>,
+    activity: watch::Receiver<Option<Instant>>,
     task: AbortHandle,
 }
 
@@ -99,10 +99,10 @@ impl PoolSession {
         let (commands, command_queue) = mpsc::channel(QUEUE);
         let connecting = PoolSessionState::Connecting { attempt: 1, last_error: None };
         let (state_sender, state) = watch::channel(connecting);
-        let (heard_sender, heard) = watch::channel(None);
-        let task = PoolTask::new(pool, config, command_queue, state_sender, heard_sender);
+        let (activity_sender, activity) = watch::channel(None);
+        let task = PoolTask::new(pool, config, command_queue, state_sender, activity_sender);
         let task = tokio::spawn(task.run()).abort_handle();
-        Ok(Self { pool, commands, state, heard, task })
+        Ok(Self { pool, commands, state, activity, task })
     }
 
     pub fn pool(&self) -> PoolId {
@@ -116,7 +116,7 @@ impl PoolSession {
 
     /// When `event.from` last returned. In an idle pool it returns at each timeout.
     pub fn last_heard(&self) -> Option<Instant> {
-        *self.heard.borrow()
+        *self.activity.borrow()
     }
 
     /// Executes a call, within the deadline for its kind. If the session lasts, a picture with the call's

@@ -29,7 +29,7 @@ pub(crate) struct PoolTask {
     config: XapiConfig,
     commands: mpsc::Receiver<Command>,
     state: watch::Sender<PoolSessionState>,
-    heard: watch::Sender<Option<Instant>>,
+    activity: watch::Sender<Option<Instant>>,
     known: Known,
 }
 
@@ -52,9 +52,9 @@ impl PoolTask {
         config: XapiConfig,
         commands: mpsc::Receiver<Command>,
         state: watch::Sender<PoolSessionState>,
-        heard: watch::Sender<Option<Instant>>,
+        activity: watch::Sender<Option<Instant>>,
     ) -> Self {
-        Self { pool, config, commands, state, heard, known: Known::default() }
+        Self { pool, config, commands, state, activity, known: Known::default() }
     }
 
     pub(crate) async fn run(mut self) {
@@ -128,7 +128,7 @@ impl PoolTask {
 
     async fn serve(&mut self, session: Session) -> Result<XapiError, Dropped> {
         self.known.master = Some(session.address().clone());
-        Serving::new(&self.config, session, &mut self.known, &self.state, &self.heard)
+        Serving::new(&self.config, session, &mut self.known, &self.state, &self.activity)
             .run(&mut self.commands)
             .await
     }

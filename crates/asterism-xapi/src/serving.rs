@@ -36,7 +36,7 @@ pub(crate) struct Serving<'a> {
     session: Arc<Session>,
     known: &'a mut Known,
     state: &'a watch::Sender<PoolSessionState>,
-    heard: &'a watch::Sender<Option<Instant>>,
+    activity: &'a watch::Sender<Option<Instant>>,
     since: Instant,
     authority: Option<Arc<str>>,
     authorities: Authorities,
@@ -66,7 +66,7 @@ impl<'a> Serving<'a> {
         session: Session,
         known: &'a mut Known,
         state: &'a watch::Sender<PoolSessionState>,
-        heard: &'a watch::Sender<Option<Instant>>,
+        activity: &'a watch::Sender<Option<Instant>>,
     ) -> Self {
         let authority: Option<Arc<str>> = config.authority.as_deref().map(Arc::from);
         let ours = authority.as_deref().and_then(|pem| fingerprint_of_pem(pem).ok());
@@ -75,7 +75,7 @@ impl<'a> Serving<'a> {
             session: Arc::new(session),
             known,
             state,
-            heard,
+            activity,
             since: Instant::now(),
             authority,
             authorities: Authorities { installed: None, ours },
@@ -130,7 +130,7 @@ impl<'a> Serving<'a> {
 
     fn apply_update(&mut self, next_update: Result<WatchUpdate, CallError>) -> Result<(), XapiError> {
         let next_update = next_update.map_err(|error| self.session.explain("event.from", error))?;
-        self.heard.send_replace(Some(Instant::now()));
+        self.activity.send_replace(Some(Instant::now()));
         let is_first = self.records.replace(next_update.records).is_none();
         if self.is_list_due(&next_update.changed) {
             self.list_authorities();

@@ -433,13 +433,13 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(64))]
 
         #[test]
-        fn whatever_stands_in_the_file_is_taken_or_refused_with_a_sentence(
+        fn any_file_is_accepted_or_refused_with_a_message(
             at in 0..VALID.len(), cut in 0..60_usize, text in "\\PC{0,30}",
         ) {
             let mut changed = VALID.to_owned();
             changed.replace_range(at..VALID.len().min(at + cut), &text);
-            let told = load(&changed).err();
-            prop_assert!(told.is_none_or(|told| told.contains("node.toml")));
+            let message = load(&changed).err();
+            prop_assert!(message.is_none_or(|message| message.contains("node.toml")));
         }
     }
 }

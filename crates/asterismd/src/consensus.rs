@@ -70,7 +70,7 @@ impl Consensus {
         let voters = members.iter().filter(|member| member.voter);
         let takes_part = |member: &&MemberStatus| {
             let node = member.peer.node;
-            let is_silent = member.last_heard.is_some_and(|heard| heard > self.failover);
+            let is_silent = member.last_heard.is_some_and(|silence| silence > self.failover);
             !gone.contains(&node) && (node == self.node || !is_silent)
         };
         Voters { all: voters.clone().count(), left: voters.filter(takes_part).count() }

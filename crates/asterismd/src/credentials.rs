@@ -162,11 +162,11 @@ impl Credentials {
     /// Messages about expiring and expired certificates; `now` is in seconds since the Unix epoch.
     pub fn ending(&self, now: i64) -> Vec<String> {
         let ending = self.certificates.iter().filter(|(_, certificate)| certificate.ends_soon(now));
-        let told = ending.map(|(key, certificate)| match certificate.days_left(now) {
+        let messages = ending.map(|(key, certificate)| match certificate.days_left(now) {
             days if days < 0 => format!("{key} has expired"),
             days => format!("{key} expires in {days} days"),
         });
-        told.collect()
+        messages.collect()
     }
 }
 

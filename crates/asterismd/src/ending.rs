@@ -5,7 +5,7 @@
 
 use std::{thread, time::Duration};
 
-use asterism_raft::Cure;
+use asterism_raft::Remedy;
 use tracing::error;
 
 /// The deadline of a shutdown. It exceeds the sum of the waits in `run`, and is below `TimeoutStopSec` in
@@ -26,11 +26,11 @@ pub enum Exit {
     Restart = 3,
 }
 
-impl From<Cure> for Exit {
-    fn from(cure: Cure) -> Self {
-        match cure {
-            Cure::Operator => Self::Failed,
-            Cure::Restart => Self::Restart,
+impl From<Remedy> for Exit {
+    fn from(remedy: Remedy) -> Self {
+        match remedy {
+            Remedy::Operator => Self::Failed,
+            Remedy::Restart => Self::Restart,
         }
     }
 }
@@ -45,11 +45,11 @@ impl Exit {
     pub(crate) fn leave_in_time(self) {
         let wait = move || {
             thread::sleep(DEADLINE);
-            let tell = || {
+            let log_timeout = || {
                 error!(after = ?DEADLINE, "the shutdown hangs, possibly on a disk that does not answer: \
                 exiting now")
             };
-            drop(thread::Builder::new().spawn(tell));
+            drop(thread::Builder::new().spawn(log_timeout));
             thread::sleep(LAST_WORDS);
             self.leave()
         };
@@ -71,9 +71,9 @@ mod tests {
     #[test]
     fn the_process_has_ended_before_systemd_kills_it() {
         let unit = include_str!("../../../cluster-config/asterismd.service");
-        let patience = unit.lines().find_map(|line| line.strip_prefix("TimeoutStopSec="));
-        let patience = Duration::from_secs(patience.unwrap().parse().unwrap());
-        assert!(DEADLINE + LAST_WORDS < patience, "{patience:?}");
+        let stop_timeout = unit.lines().find_map(|line| line.strip_prefix("TimeoutStopSec="));
+        let stop_timeout = Duration::from_secs(stop_timeout.unwrap().parse().unwrap());
+        assert!(DEADLINE + LAST_WORDS < stop_timeout, "{stop_timeout:?}");
         let spared = unit.lines().find_map(|line| line.strip_prefix("RestartPreventExitStatus="));
         assert_eq!(
             spared.unwrap().parse(),

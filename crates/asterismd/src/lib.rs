@@ -144,7 +144,8 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         clock: clock.clone(),
         failover: config.failover(),
     };
-    let tending = tokio::spawn(members::run(membership_task, config.advertise.clone(), stopped.clone()));
+    let membership_loop =
+        tokio::spawn(members::run(membership_task, config.advertise.clone(), stopped.clone()));
     let (kept, watch_kept) = watch::channel(BackupState::found(&config.snapshots));
     let moving = tokio::spawn(addresses::run(replica.clone(), config.advertise.clone(), stopped.clone()));
     let timekeeping = tokio::spawn(timekeeping::run(replica.clone(), clock.clone(), stopped.clone()));
@@ -190,7 +191,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         () = replica.renewal() => End::Renew,
         failure = replica.failed() => {
             error!(error = %failure, "this replica has failed and stops");
-            End::Exit(failure.cure.into())
+            End::Exit(failure.remedy.into())
         }
         diverged = &mut agreement => {
             let exit = if diverged.is_ok() { Exit::Failed } else { Exit::Restart };
@@ -209,14 +210,14 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     feeding.abort();
     // The receivers may have ended already.
     let _ = stop.send(true);
-    let patience = match end {
+    let stop_timeout = match end {
         End::Exit(Exit::Stopped) | End::Renew => STOP,
         End::Exit(Exit::Failed | Exit::Restart) => STOP_FAILED,
     };
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + stop_timeout;
     let tasks = [
         ("leader", leading),
-        ("members", tending),
+        ("members", membership_loop),
         ("addresses", moving),
         ("time", timekeeping),
         ("snapshots", saving),
@@ -225,7 +226,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     ];
     for (what, task) in tasks {
         if timeout_at(deadline, task).await.is_err() {
-            warn!(what, ?patience, "did not stop in time");
+            warn!(what, ?stop_timeout, "did not stop in time");
         }
     }
     let traces = tokio::task::spawn_blocking(move || traces.stop());

@@ -36,7 +36,7 @@ const HANDSHAKE: Duration = Duration::from_secs(10);
 /// Connections that are through their handshake and wait to be served.
 const QUEUE: usize = 64;
 /// The interval between log messages about expired certificates.
-const TELL_AGAIN: Duration = Duration::from_secs(60);
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause after a failed accept. Usually file descriptors have run out, and one must be closed first.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -55,7 +55,7 @@ pub fn accept(
     standing: watch::Receiver<CredentialState>,
 ) -> ReceiverStream<io::Result<Connection>> {
     let (ready, connections) = mpsc::channel(QUEUE);
-    let ledger = Ledger { limits, open: Arc::default(), told: Arc::default() };
+    let ledger = Ledger { limits, open: Arc::default(), last_logged: Arc::default() };
     tokio::spawn(async move {
         let mut is_full = false;
         loop {
@@ -101,7 +101,7 @@ async fn shake(
     match timeout(HANDSHAKE, acceptor.accept(stream)).await {
         // A server that has stopped takes none any more.
         Ok(Ok(stream)) => drop(ready.send(Ok(Connection { stream, _permit: permit })).await),
-        Ok(Err(error)) if is_out_of_date(&error) && permit.ledger.is_news() => {
+        Ok(Err(error)) if is_out_of_date(&error) && permit.ledger.should_log() => {
             warn!(%from, error = chain(&error), "a client's certificate is not valid at this machine's time: check \
                 the certificate and the clock");
         }
@@ -128,7 +128,7 @@ struct Ledger {
     limits: ConnectionLimits,
     open: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
     /// When an expired certificate was last logged.
-    told: Arc<Mutex<Option<Instant>>>,
+    last_logged: Arc<Mutex<Option<Instant>>>,
 }
 
 /// One connection's place; given back when it is dropped.
@@ -139,13 +139,13 @@ struct Permit {
 
 impl Ledger {
     /// Limits the log rate, since clients retry constantly.
-    fn is_news(&self) -> bool {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_news = told.is_none_or(|told| told.elapsed() >= TELL_AGAIN);
-        if is_news {
-            *told = Some(Instant::now());
+    fn should_log(&self) -> bool {
+        let mut last_logged = self.last_logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let should_log = last_logged.is_none_or(|last_logged| last_logged.elapsed() >= LOG_INTERVAL);
+        if should_log {
+            *last_logged = Some(Instant::now());
         }
-        is_news
+        should_log
     }
 
     fn enter(&self, from: IpAddr) -> Result<Permit, &'static str> {
@@ -238,7 +238,7 @@ mod tests {
     #[test]
     fn places_are_counted_by_address_and_given_back() {
         let limits = ConnectionLimits { total: 3, per_address: 2 };
-        let ledger = Ledger { limits, open: Arc::default(), told: Arc::default() };
+        let ledger = Ledger { limits, open: Arc::default(), last_logged: Arc::default() };
         let (a, b) = ([10, 0, 0, 1].into(), [10, 0, 0, 2].into());
         let first = ledger.enter(a).ok();
         let second = ledger.enter("::ffff:10.0.0.1".parse().unwrap()).ok();

@@ -69,7 +69,7 @@ pub async fn run(task: MembershipTask, advertise: String, mut stopped: watch::Re
         }
         task.keep_from_leading(led_at.elapsed());
         if status.role == Role::Leader {
-            task.tend(&status, &mut logged).await;
+            task.reconcile(&status, &mut logged).await;
         } else {
             logged.clear();
         }
@@ -95,7 +95,7 @@ impl MembershipTask {
         self.replica.allow_election(is_fit || leaderless > LEADERLESS);
     }
 
-    async fn tend(&self, status: &Status, logged: &mut LoggedProblems) {
+    async fn reconcile(&self, status: &Status, logged: &mut LoggedProblems) {
         let state = self.replica.read_stale().state;
         let membership = state.membership();
         if membership.drained().contains(&self.node) {
@@ -144,7 +144,7 @@ impl MembershipTask {
     async fn bring_in(&self, node: NodeId, invitation: &Invitation, status: &Status) -> Result<(), String> {
         let Some(member) = status.members.iter().find(|member| member.peer.node == node) else {
             let peer = Peer { node, address: invitation.address.clone() };
-            self.replica.add_learner(&peer, STEP).await.map_err(said)?;
+            self.replica.add_learner(&peer, STEP).await.map_err(error_text)?;
             info!(member = %peer, "learner added");
             return Ok(());
         };
@@ -163,7 +163,7 @@ impl MembershipTask {
             None => return Err(format!("node {node}: it has not answered yet")),
         }
         let leaving: BTreeSet<NodeId> = invitation.replaces.into_iter().collect();
-        Electorate::ask(&self.replica, self.failover).await.after(Some(node), &leaving)?;
+        VoterSet::ask(&self.replica, self.failover).await.after(Some(node), &leaving)?;
         if leaving.contains(&self.node) {
             let taken = self.replica.transfer_leadership(None, STEP).await;
             return taken.map(drop).map_err(|error| {
@@ -174,18 +174,18 @@ impl MembershipTask {
             // First, so that the old node is known as retired even if this leader fails.
             self.propose(MemberChange::Retire { node: old }).await?;
         }
-        self.replica.promote(node, invitation.replaces, STEP).await.map_err(said)
+        self.replica.promote(node, invitation.replaces, STEP).await.map_err(error_text)
     }
 
     async fn take_out(&self, node: NodeId) -> Result<(), String> {
-        Electorate::ask(&self.replica, self.failover).await.after(None, &BTreeSet::from([node]))?;
+        VoterSet::ask(&self.replica, self.failover).await.after(None, &BTreeSet::from([node]))?;
         if node == self.node {
             let taken = self.replica.transfer_leadership(None, STEP).await;
             return taken.map(drop).map_err(|error| {
                 format!("node {node} must hand over the leadership before it leaves: {error}")
             });
         }
-        self.replica.remove_member(node, STEP).await.map_err(said)?;
+        self.replica.remove_member(node, STEP).await.map_err(error_text)?;
         info!(%node, "member removed");
         Ok(())
     }
@@ -197,7 +197,7 @@ impl MembershipTask {
     }
 }
 
-fn said(error: MembershipError) -> String {
+fn error_text(error: MembershipError) -> String {
     error.to_string()
 }
 
@@ -227,12 +227,12 @@ pub(crate) fn log_once(logged: &mut LoggedProblems, node: NodeId, problem: Optio
 
 /// The voters, and which of them answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Electorate {
+pub struct VoterSet {
     pub voters: BTreeSet<NodeId>,
     pub answering: BTreeSet<NodeId>,
 }
 
-impl Electorate {
+impl VoterSet {
     /// Asks the voters; they must answer within `deadline`.
     pub async fn ask(replica: &Replica, deadline: Duration) -> Self {
         let answering = replica.answering_voters(deadline).await;
@@ -269,10 +269,10 @@ mod tests {
         ids.into_iter().map(NodeId).collect()
     }
 
-    fn electorate(voters: u64, silent: &[u64]) -> Electorate {
+    fn voter_set(voters: u64, silent: &[u64]) -> VoterSet {
         let voters = nodes(1..=voters);
         let answering = voters.iter().copied().filter(|node| !silent.contains(&node.0)).collect();
-        Electorate { voters, answering }
+        VoterSet { voters, answering }
     }
 
     #[test]
@@ -290,7 +290,7 @@ mod tests {
             (4, vec![3, 4], Some(NodeId(5)), none, true),
             (3, vec![2, 3], Some(NodeId(4)), nodes([1]), false),
         ] {
-            let after = electorate(voters, &silent).after(joining, &leaving);
+            let after = voter_set(voters, &silent).after(joining, &leaving);
             assert_eq!(
                 after.is_ok(),
                 is_safe,
@@ -301,7 +301,7 @@ mod tests {
 
     #[test]
     fn a_refusal_has_the_numbers() {
-        let refused = electorate(3, &[3]).after(None, &nodes([2])).unwrap_err();
+        let refused = voter_set(3, &[3]).after(None, &nodes([2])).unwrap_err();
         let expected =
             "the quorum would be lost: 2 voters would be left, 1 of them answer now, and 2 are needed";
         assert_eq!(refused, expected);

@@ -26,7 +26,7 @@ use tracing::warn;
 pub struct Supervisor {
     socket: Option<Arc<(UnixDatagram, SocketAddr)>>,
     /// The supervisor kills the process after this long without a notification.
-    patience: Option<Duration>,
+    watchdog_timeout: Option<Duration>,
 }
 
 impl Supervisor {
@@ -43,7 +43,7 @@ impl Supervisor {
         let (micros, pid) = (env::var("WATCHDOG_USEC").ok(), env::var("WATCHDOG_PID").ok());
         Ok(Self {
             socket: Some(Arc::new((UnixDatagram::unbound()?, address))),
-            patience: patience(micros.as_deref(), pid.as_deref(), process::id()),
+            watchdog_timeout: watchdog_timeout(micros.as_deref(), pid.as_deref(), process::id()),
         })
     }
 
@@ -58,9 +58,9 @@ impl Supervisor {
 
     /// Feeds the watchdog until the task is aborted, if there is a watchdog.
     pub async fn feed(self, replica: Replica) {
-        let Some(patience) = self.patience else { return };
+        let Some(watchdog_timeout) = self.watchdog_timeout else { return };
         // Twice per timeout, as sd_watchdog_enabled(3) advises, with time left for the answer.
-        let pause = patience / 3;
+        let pause = watchdog_timeout / 3;
         loop {
             match replica.is_alive(pause).await {
                 true => self.send("WATCHDOG=1"),
@@ -82,7 +82,7 @@ impl Supervisor {
 
 /// How long the watchdog waits for this process; it may wait for another one, whose environment this one was
 /// given.
-fn patience(micros: Option<&str>, pid: Option<&str>, own_pid: u32) -> Option<Duration> {
+fn watchdog_timeout(micros: Option<&str>, pid: Option<&str>, own_pid: u32) -> Option<Duration> {
     let is_ours = pid.is_none_or(|pid| pid.parse() == Ok(own_pid));
     let micros = micros?.parse().ok().filter(|micros| is_ours && *micros > 0)?;
     Some(Duration::from_micros(micros))
@@ -95,10 +95,10 @@ mod tests {
     #[test]
     fn a_watchdog_is_fed_by_the_process_that_it_waits_for() {
         let half_a_minute = Some(Duration::from_secs(30));
-        assert_eq!(patience(Some("30000000"), Some("7"), 7), half_a_minute);
-        assert_eq!(patience(Some("30000000"), None, 7), half_a_minute);
-        assert_eq!(patience(Some("30000000"), Some("8"), 7), None);
-        assert_eq!(patience(Some("0"), Some("7"), 7), None);
-        assert_eq!(patience(None, Some("7"), 7), None);
+        assert_eq!(watchdog_timeout(Some("30000000"), Some("7"), 7), half_a_minute);
+        assert_eq!(watchdog_timeout(Some("30000000"), None, 7), half_a_minute);
+        assert_eq!(watchdog_timeout(Some("30000000"), Some("8"), 7), None);
+        assert_eq!(watchdog_timeout(Some("0"), Some("7"), 7), None);
+        assert_eq!(watchdog_timeout(None, Some("7"), 7), None);
     }
 }

@@ -11,7 +11,7 @@ use asterism_model::{Invitation, MemberChange, MemberRole, Membership, NodeId};
 use asterism_raft::{MemberStatus, Peer, Refused, Status};
 use tracing::{info, warn};
 
-use crate::members::{Electorate, LoggedProblems, MembershipTask, STEP, is_member, log_once};
+use crate::members::{LoggedProblems, MembershipTask, STEP, VoterSet, is_member, log_once};
 
 /// A duplicate process that was last refused longer ago than this may have stopped.
 pub const RECENT: Duration = Duration::from_secs(10);
@@ -87,7 +87,7 @@ impl MembershipTask {
     }
 
     async fn check_without(&self, node: NodeId) -> Result<(), String> {
-        Electorate::ask(&self.replica, self.failover).await.after(None, &[node].into()).map(drop)
+        VoterSet::ask(&self.replica, self.failover).await.after(None, &[node].into()).map(drop)
     }
 }
 

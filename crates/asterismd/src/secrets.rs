@@ -352,7 +352,7 @@ mod tests {
         ] {
             let error = read(content, mode).unwrap_err();
             assert!(error.contains(what) && error.contains("cluster.key"), "{error}");
-            assert!(!error.contains("0a0a"), "the content is not told: {error}");
+            assert!(!error.contains("0a0a"), "the content is not shown: {error}");
         }
         fs::remove_file(&path).unwrap();
         assert!(format!("{:#}", Keyring::read(&path).unwrap_err()).contains("cluster.key"));

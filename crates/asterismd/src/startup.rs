@@ -164,7 +164,7 @@ mod tests {
     fn check_and_startup_refuse_with_the_same_messages() {
         let dir = files();
         fs::write(dir.path().join("file"), "").unwrap();
-        for (from, to, told) in [
+        for (from, to, reported) in [
             ("node1.key", "node2.key", "tls.key: it is not the key"),
             ("node1", "node2", "and `node-1.asterism`"),
             ("node1", "admin", "and `node-1.asterism`"),
@@ -174,7 +174,7 @@ mod tests {
         ] {
             let config = load(dir.path(), from, to);
             let refusals = check(&config, NOW).refusals;
-            assert!(refusals.iter().any(|refusal| refusal.contains(told)), "{to}: {refusals:?}");
+            assert!(refusals.iter().any(|refusal| refusal.contains(reported)), "{to}: {refusals:?}");
             let refused = Startup::prepare(&config).err().map(|error| format!("{error:#}"));
             assert!(refused.as_ref().is_some_and(|refused| refusals.contains(refused)), "{to}: {refused:?}");
         }
@@ -228,11 +228,11 @@ mod tests {
             let refusals = check(&config, NOW).refusals;
             let refused = Startup::prepare(&config).err().map(|error| format!("{error:#}"));
             assert_eq!(refusals, refused.into_iter().collect::<Vec<_>>());
-            let told = refusals.iter().any(|refusal| {
+            let reported = refusals.iter().any(|refusal| {
                 refusal.starts_with("tls.ca: it may not sign others")
                     && lacks.is_some_and(|lacks| refusal.contains(lacks))
             });
-            assert_eq!(told, lacks.is_some(), "{refusals:?}");
+            assert_eq!(reported, lacks.is_some(), "{refusals:?}");
         }
     }
 
@@ -248,9 +248,9 @@ mod tests {
             fs::read(files::key_path(dir.path(), "node2")).unwrap(),
         )
         .unwrap();
-        let told = check(&load(dir.path(), "127.0.0.1:0", &listen), NOW).refusals.join("\n");
+        let reported = check(&load(dir.path(), "127.0.0.1:0", &listen), NOW).refusals.join("\n");
         for part in ["tls.key: ", "identity.json can't be read", "listen: binding"] {
-            assert!(told.contains(part), "{told}");
+            assert!(reported.contains(part), "{reported}");
         }
     }
 
@@ -258,12 +258,12 @@ mod tests {
     fn a_certificate_that_no_replica_accepts_is_reported_with_the_reason() {
         let dir = files();
         let config = load(dir.path(), "1", "1");
-        for (now, told) in [
+        for (now, reported) in [
             (NOW + 91 * DAY, "tls.cert: no other replica accepts it: it expired at 2026-08-"),
             (NOW - 2 * DAY, "check this machine's clock"),
         ] {
             let refusals = check(&config, now).refusals;
-            assert!(refusals.len() == 1 && refusals[0].contains(told), "{refusals:?}");
+            assert!(refusals.len() == 1 && refusals[0].contains(reported), "{refusals:?}");
         }
         assert!(Startup::prepare(&config).is_ok(), "a node runs with it, and takes a newer one up");
 

@@ -31,7 +31,7 @@ pub async fn run(replica: Replica, clock: Clock, mut stopped: watch::Receiver<bo
     let mut looks = interval(PACE);
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut ahead_since: Option<Instant> = None;
-    let mut is_told = false;
+    let mut has_warned = false;
     loop {
         tokio::select! {
             _ = looks.tick() => {}
@@ -53,8 +53,8 @@ pub async fn run(replica: Replica, clock: Clock, mut stopped: watch::Receiver<bo
             Ok(proposed) => {
                 info!(%ahead, reply = ?proposed.reply, "the cluster's clock was ahead and has been corrected")
             }
-            Err(ProposeError::Closed(refusal)) if !is_told => {
-                is_told = true;
+            Err(ProposeError::Closed(refusal)) if !has_warned => {
+                has_warned = true;
                 warn!(%ahead, %refusal, "the cluster's clock is ahead: new events have wrong timestamps");
             }
             Err(error) => debug!(%error, "the cluster's clock is not corrected yet"),

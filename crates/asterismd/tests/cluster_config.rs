@@ -90,7 +90,7 @@ fn a_key_for_passwords_that_others_can_read_is_refused() {
 }
 
 #[test]
-fn certificates_are_for_whom_they_say_and_keys_are_private() {
+fn certificates_have_the_right_holders_and_keys_are_private() {
     let dir = cluster_config();
     let certificates = dir.path().join("certificates");
     for (certificate, purpose, name) in [

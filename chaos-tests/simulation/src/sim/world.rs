@@ -319,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_that_goes_on_hears_old_news_before_new() {
+    fn a_resumed_replica_receives_old_events_before_new_ones() {
         let mut world = World::new(1, &Options::default(), Vec::new());
         let incarnation = world.replicas[0].incarnation;
         let news = |number| Message::Notify { generation: number, event: Event::Wake };

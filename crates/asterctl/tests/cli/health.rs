@@ -141,8 +141,8 @@ async fn a_bundle_that_failed_leaves_no_file_and_one_without_a_cluster_says_so()
     assert_eq!((failed.status.code(), file.exists()), (Some(7), false));
     let alone = setup.run(&format!("{words} --endpoints 127.0.0.1:1 --timeout 200ms")).await;
     assert_eq!((alone.status.code(), file.exists()), (Some(5), true));
-    let told = String::from_utf8_lossy(&alone.stderr).into_owned();
-    assert!(told.contains("contains no data of the cluster"), "{told}");
+    let message = String::from_utf8_lossy(&alone.stderr).into_owned();
+    assert!(message.contains("contains no data of the cluster"), "{message}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -206,8 +206,8 @@ async fn the_exit_code_of_verify_follows_the_severity() {
         text: "p1/a does not answer".into(),
         ..Default::default()
     };
-    let ill = v1::Verification { problems: vec![problem], broken: 1, hosts: 1, ..Default::default() };
-    setup.cluster.set_verification(ill);
+    let faulty = v1::Verification { problems: vec![problem], broken: 1, hosts: 1, ..Default::default() };
+    setup.cluster.set_verification(faulty);
     setup
         .check(
             "verify",

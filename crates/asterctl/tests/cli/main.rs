@@ -286,14 +286,14 @@ test!(an_unknown_outcome_is_learnt_with_the_request_id, 1, |setup| {
     let replica = &setup.cluster.replicas[0];
     replica.fail([Fault::None].into_iter().chain(vec![Fault::LoseAnswer; 1000]));
     let output = setup.run("pool add p1 --timeout 2s").await;
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(6), "{said}");
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(6), "{message}");
     // The text between these parts is the last attempt's error, which depends on timing.
     let parts = [
         "no answer within 2s, and the request may have taken effect (",
         "); run it again with --request-id 1:1 to learn the outcome",
     ];
-    assert!(parts.iter().all(|part| said.contains(part)), "{said}");
+    assert!(parts.iter().all(|part| message.contains(part)), "{message}");
     replica.clear();
     setup
         .check(

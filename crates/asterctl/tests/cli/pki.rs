@@ -20,9 +20,9 @@ fn shown(dir: &Path, words: &str) -> String {
 
 fn refused(dir: &Path, words: &str, code: i32, why: &str) {
     let output = pki(dir, words);
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(code), "{words}: {told}");
-    assert!(told.contains(why), "{words}: {told}");
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "{words}: {message}");
+    assert!(message.contains(why), "{words}: {message}");
 }
 
 #[test]
@@ -85,8 +85,8 @@ fn new_certificates_are_renewed_only_by_name() {
 fn xen_orchestra_gets_a_certificate_in_its_own_form() {
     let dir = tempfile::tempdir().unwrap();
     shown(dir.path(), "init --node 1=10.0.0.1");
-    let told = shown(dir.path(), "issue --orchestra");
-    assert!(told.contains("xen-orchestra/client-cert.pem"), "{told}");
+    let message = shown(dir.path(), "issue --orchestra");
+    assert!(message.contains("xen-orchestra/client-cert.pem"), "{message}");
     let read = |name: &str| std::fs::read_to_string(dir.path().join("certificates").join(name)).unwrap();
     let authority = read("xen-orchestra/ca-cert.pem");
     assert_eq!(authority, read("ca.pem"), "the hosts are told to trust the same");

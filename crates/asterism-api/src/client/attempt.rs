@@ -196,14 +196,14 @@ impl History {
     pub fn add(&mut self, address: String, attempted: Attempted) {
         self.may_have_happened |= attempted.may_have_happened();
         let Attempted { failure, reach } = attempted;
-        let tells_less = |known: &Known| match (known.reach, known.failure.class) {
+        let is_less_informative = |known: &Known| match (known.reach, known.failure.class) {
             (Reach::NotSent | Reach::TurnedAway | Reach::NotAnswered, Class::NotPermitted) => {
                 reach != Reach::Answered && failure.class == Class::Unavailable
             }
             (Reach::Answered, _) => reach == Reach::NotAnswered,
             (Reach::NotSent | Reach::TurnedAway | Reach::NotAnswered, _) => false,
         };
-        if !self.last.get(&address).is_some_and(tells_less) {
+        if !self.last.get(&address).is_some_and(is_less_informative) {
             self.last.insert(address, Known { failure, reach });
         }
     }
@@ -214,7 +214,7 @@ impl History {
 
     /// Whether waiting won't help: this client's certificate is refused, or all replicas presented invalid
     /// certificates.
-    pub fn is_hopeless(&self) -> bool {
+    pub fn is_permanent(&self) -> bool {
         let is_known_as = |reach| self.last.values().any(|known| known.reach == reach);
         (is_known_as(Reach::TurnedAway) && !is_known_as(Reach::Answered))
             || self.last.values().all(|known| known.failure.class == Class::NotPermitted)
@@ -222,14 +222,14 @@ impl History {
 
     /// The result of the last attempt at each address.
     pub fn describe(&self) -> String {
-        let told = self.last.iter().map(|(address, known)| format!("{address}: {}", known.failure));
-        told.collect::<Vec<_>>().join("; ")
+        let failures = self.last.iter().map(|(address, known)| format!("{address}: {}", known.failure));
+        failures.collect::<Vec<_>>().join("; ")
     }
 
     /// The failure if all replicas that were asked report that there is no cluster.
     pub fn no_cluster(&self) -> Option<Failure> {
-        let is_said = |known: &Known| known.failure.is(Reason::NotInitialised);
-        let is_certain = !self.may_have_happened && self.last.values().all(is_said);
+        let is_uninitialised = |known: &Known| known.failure.is(Reason::NotInitialised);
+        let is_certain = !self.may_have_happened && self.last.values().all(is_uninitialised);
         self.last.values().next().filter(|_| is_certain).map(|known| known.failure.clone())
     }
 
@@ -237,7 +237,7 @@ impl History {
     pub fn conclude(self, retry: Retry, timeout: Duration) -> Failure {
         let class = if self.may_have_happened && retry != Retry::ReadOnly {
             Class::OutcomeUnknown
-        } else if !self.last.is_empty() && self.is_hopeless() {
+        } else if !self.last.is_empty() && self.is_permanent() {
             Class::NotPermitted
         } else {
             Class::Unavailable
@@ -274,25 +274,25 @@ mod tests {
         let mut history = History::default();
         history.add("a".into(), failed(Class::NotPermitted, Reach::NotSent));
         history.add("a".into(), failed(Class::Unavailable, Reach::NotAnswered));
-        assert!(history.is_hopeless());
+        assert!(history.is_permanent());
         history.add("a".into(), failed(Class::Unavailable, Reach::Answered));
-        assert!(!history.is_hopeless(), "a replica that answers has taken the certificate");
+        assert!(!history.is_permanent(), "a replica that answers has taken the certificate");
     }
 
     #[test]
-    fn nobody_waits_for_another_replica_with_a_certificate_that_was_refused() {
+    fn a_refused_certificate_fails_without_waiting_for_other_replicas() {
         let mut history = History::default();
         history.add("a".into(), failed(Class::Unavailable, Reach::NotSent));
         history.add("b".into(), failed(Class::NotPermitted, Reach::NotSent));
-        assert!(!history.is_hopeless(), "the replica's own may be wrong, and the other's right");
+        assert!(!history.is_permanent(), "the replica's own may be wrong, and the other's right");
         history.add("b".into(), failed(Class::NotPermitted, Reach::TurnedAway));
-        assert!(history.is_hopeless());
+        assert!(history.is_permanent());
         assert_eq!(history.conclude(Retry::Idempotent, Duration::ZERO).class, Class::NotPermitted);
     }
 
     #[test]
     fn a_silent_replica_keeps_its_last_report() {
-        let said = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
+        let conclusion = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
         let attempt =
             |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };
         let history = |last| {
@@ -301,8 +301,11 @@ mod tests {
             history.add("a".into(), last);
             history
         };
-        assert!(said(history(attempt("no answer", Reach::NotAnswered))).contains("no quorum"));
-        assert!(said(history(attempt("refused", Reach::NotSent))).contains("refused"), "it has gone since");
-        assert!(said(history(attempt("starting", Reach::Answered))).contains("starting"));
+        assert!(conclusion(history(attempt("no answer", Reach::NotAnswered))).contains("no quorum"));
+        assert!(
+            conclusion(history(attempt("refused", Reach::NotSent))).contains("refused"),
+            "it has gone since"
+        );
+        assert!(conclusion(history(attempt("starting", Reach::Answered))).contains("starting"));
     }
 }

@@ -61,9 +61,9 @@ pub(super) fn certificate_problem(error: &(dyn Error + 'static)) -> Option<Certi
     None
 }
 
-fn classify(told: &str) -> CertificateProblem {
-    match KNOWN.iter().find(|(sign, ..)| told.contains(sign)) {
+fn classify(message: &str) -> CertificateProblem {
+    match KNOWN.iter().find(|(sign, ..)| message.contains(sign)) {
         Some((_, text, is_own)) => CertificateProblem { text: (*text).to_owned(), is_own: *is_own },
-        None => CertificateProblem { text: format!("TLS: {told}"), is_own: false },
+        None => CertificateProblem { text: format!("TLS: {message}"), is_own: false },
     }
 }

@@ -220,7 +220,7 @@ impl Client {
             if let Some(failure) = history.no_cluster() {
                 return Err(failure);
             }
-            if history.is_hopeless() {
+            if history.is_permanent() {
                 return Err(history.conclude(retry, timeout));
             }
             if let Some(notify) = on_delay.take_if(|_| start.elapsed() >= SILENCE) {

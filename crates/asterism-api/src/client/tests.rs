@@ -34,12 +34,12 @@ async fn the_leaders_address_is_followed_even_if_it_is_no_endpoint() {
 #[tokio::test]
 async fn a_replica_that_leads_only_now_is_asked_again_at_once() {
     let cluster = FakeCluster::start(2).await;
-    let [heir, other] = &cluster.replicas[..] else { unreachable!() };
+    let [successor, other] = &cluster.replicas[..] else { unreachable!() };
     let mut client = Client::new(cluster.config()).unwrap();
     let id = client.next_request_id().await.unwrap();
-    heir.fail([Fault::LeaderReplaced(heir.address.clone())]);
+    successor.fail([Fault::LeaderReplaced(successor.address.clone())]);
     client.write_as(id, &add_pool("p1")).await.unwrap();
-    assert_eq!(heir.calls(), ["write", "write", "write"]);
+    assert_eq!(successor.calls(), ["write", "write", "write"]);
     assert!(other.calls().is_empty(), "{:?}", other.calls());
 }
 

@@ -10,8 +10,8 @@ use asterism_model::{
 use super::{
     FieldError, bytes_of_packet,
     enums::known,
-    office::offices,
     parse, parse_host, parse_map, parse_name, parse_optional,
+    role::roles,
     xapi::{xapi_host, xapi_pool},
 };
 use crate::{ApiError, v1};
@@ -104,7 +104,7 @@ pub fn host(state: &NetworkState, host: &Host) -> v1::Host {
         status: None,
         uplinks: v1::Uplinks::from(host.uplinks).into(),
         bfd: None,
-        offices: offices(state, host),
+        offices: roles(state, host),
         xapi: xapi_host(state, host),
         encryption_obstacle: host
             .encryption_obstacle()

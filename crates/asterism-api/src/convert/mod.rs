@@ -10,9 +10,9 @@ mod enums;
 mod event;
 mod host;
 mod network;
-mod office;
 mod operation;
 mod receipt;
+mod role;
 mod settings;
 #[cfg(test)]
 mod tests;

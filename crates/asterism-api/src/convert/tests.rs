@@ -360,7 +360,7 @@ fn an_error_names_the_field_and_what_would_be_valid() {
 }
 
 #[test]
-fn an_event_has_its_kind_its_fields_and_its_words() {
+fn an_event_has_kind_fields_and_text() {
     let mut state = NetworkState::default();
     let init = Operation::InitCluster { cluster: asterism_model::ClusterId(1), name: "c".parse().unwrap() };
     let claim = Operation::ClaimEpoch { node: asterism_model::NodeId(2) };

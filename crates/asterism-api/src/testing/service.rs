@@ -425,16 +425,16 @@ impl v1::Admin for Replica {
     async fn r#await(&self, request: Request<v1::AwaitRequest>) -> Answer<Self::AwaitStream> {
         let fault = self.admit("await").await?;
         let v1::AwaitRequest { revision, stage, .. } = request.into_inner();
-        let mut told: Vec<v1::Progress> = self.shared.lock().progress.drain(..).collect();
-        let hangs = told.iter().any(|progress| progress.planner == "forever");
+        let mut updates: Vec<v1::Progress> = self.shared.lock().progress.drain(..).collect();
+        let hangs = updates.iter().any(|progress| progress.planner == "forever");
         if !hangs {
-            told.push(v1::Progress { revision, stage, is_reached: true, ..Default::default() });
+            updates.push(v1::Progress { revision, stage, is_reached: true, ..Default::default() });
         }
-        let told = tokio_stream::iter(told.into_iter().map(Ok));
+        let updates = tokio_stream::iter(updates.into_iter().map(Ok));
         if hangs {
-            return Ok(Response::new(Box::pin(told.chain(tokio_stream::pending()))));
+            return Ok(Response::new(Box::pin(updates.chain(tokio_stream::pending()))));
         }
-        Ok(Response::new(broken(fault, told)))
+        Ok(Response::new(broken(fault, updates)))
     }
 }
 

@@ -53,19 +53,19 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
     for host in lab.hosts() {
         lab.intruder().send_vxlan(host.name().transport(), vni, &frame, 3)?;
     }
-    let heard = broadcast_probe.listen(QUIET, TIMEOUT)?;
+    let received = broadcast_probe.listen(QUIET, TIMEOUT)?;
     let mut wrong = Vec::new();
     for to in lab.vms() {
         for from in lab.vms() {
             let payload = format!("from {}", from.name()).into_bytes();
-            let copies = heard[to.name()].get(&payload).copied().unwrap_or(0);
+            let copies = received[to.name()].get(&payload).copied().unwrap_or(0);
             let same = to.spec().network == from.spec().network;
             // It does not matter whether a VM receives its own broadcast.
             if copies != usize::from(same) && to.name() != from.name() {
                 wrong.push(format!("{} received the broadcast of {} {copies} times", to.name(), from.name()));
             }
         }
-        if heard[to.name()].contains_key(b"from an intruder".as_slice()) {
+        if received[to.name()].contains_key(b"from an intruder".as_slice()) {
             wrong.push(format!("{} received the intruder's frame", to.name()));
         }
     }

@@ -217,12 +217,12 @@ fn endpoint(address: IpAddr) -> OvsdbEndpoint {
 /// reports all, others are no longer trusted.
 fn learn(trust: &mut XapiTrust, inventory: &PoolInventory) {
     let XapiTrust::Fingerprints(known) = trust else { return };
-    let told: BTreeSet<CertificateFingerprint> =
+    let reported: BTreeSet<CertificateFingerprint> =
         inventory.hosts.values().filter_map(|host| host.fingerprint).collect();
-    let tells_all = inventory.hosts.values().all(|host| host.fingerprint.is_some());
-    if tells_all && !told.is_empty() {
-        *known = told;
+    let reports_all = inventory.hosts.values().all(|host| host.fingerprint.is_some());
+    if reports_all && !reported.is_empty() {
+        *known = reported;
     } else {
-        known.extend(told);
+        known.extend(reported);
     }
 }

@@ -151,7 +151,7 @@ const ENCRYPTING: &str = "
 
 #[test]
 fn each_refusal_says_what_is_wrong_and_what_would_be_valid() {
-    let said: Vec<String> =
+    let messages: Vec<String> =
         cases().iter().map(|(case, refusal)| format!("{case}\n    {refusal}\n")).collect();
     expect![[r#"
         (empty) pool p1
@@ -318,7 +318,7 @@ fn each_refusal_says_what_is_wrong_and_what_would_be_valid() {
             node c4 is to join already, at 10.9.0.4:7400; remove it first, and choose another id for the new one
         (another cluster's) restore
             the snapshot is of another cluster, `other` (00000000000000000000000000000009); a cluster's state is restored from its own alone
-    "#]].assert_eq(&said.concat());
+    "#]].assert_eq(&messages.concat());
 }
 
 #[test]

@@ -5,7 +5,7 @@ use expect_test::expect;
 use crate::check;
 
 #[test]
-fn settings_change_in_part_and_stand_in_the_events() {
+fn settings_change_in_part_and_appear_in_the_events() {
     check(
         "
         init lab

@@ -331,8 +331,8 @@ fn what_only_a_newer_version_knows_is_refused_by_name() {
         (decode_command(&kept("state.json")).unwrap_err(), "missing field `at`"),
     ] {
         assert!(matches!(error, StoredError::Unknown { .. }) && error.is_newer(), "{error:?}");
-        let told = asterism_model::chain(&error);
-        assert!(told.contains(StoredError::UNKNOWN) && told.contains(names), "{told}");
+        let message = asterism_model::chain(&error);
+        assert!(message.contains(StoredError::UNKNOWN) && message.contains(names), "{message}");
     }
 }
 

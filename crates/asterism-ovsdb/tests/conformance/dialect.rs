@@ -17,7 +17,7 @@ use tokio::{
     sync::{mpsc, watch},
 };
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Watcher {
     session: RpcSession,
@@ -30,12 +30,12 @@ impl Watcher {
     async fn start(server: &Server, dialect: Dialect) -> Self {
         let path = String::from(server.unix_endpoint());
         let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
-        let liveness = Liveness { probe_interval: PATIENCE, probe_deadline: PATIENCE };
+        let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT };
         let (session, notifications) =
             RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
-        let schema = session.call("get_schema", json!(["Open_vSwitch"]), PATIENCE).await.unwrap();
+        let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();
         let schema = Schema::from_json(&schema).unwrap();
-        let monitor = Monitor::start_with(&session, schema, dialect, PATIENCE).await.unwrap();
+        let monitor = Monitor::start_with(&session, schema, dialect, TIMEOUT).await.unwrap();
         Self { session, notifications, taken: 0, monitor }
     }
 
@@ -93,7 +93,7 @@ fn random_operations(rng: &mut StdRng) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn both_dialects_keep_the_copy_that_a_new_look_gives() {
+async fn both_dialects_keep_a_copy_equal_to_a_fresh_read() {
     let server = Server::start();
     server.vsctl(&["add-br", "br"]);
     let mut plain = Watcher::start(&server, Dialect::Plain).await;

@@ -123,14 +123,15 @@ async fn a_host_says_whether_its_guard_is_in_force() {
     picture(&session, |seen| seen.guard == Guard::Present).await;
     let daemon = "external_ids:asterism-ipsec=Linux_strongSwan_U5.9.8/K6.1.0-37-amd64";
     server.vsctl(&["set", "open_vswitch", ".", daemon]);
-    let is_told = |told: &IpsecDaemon| told.to_string() == "Linux strongSwan U5.9.8/K6.1.0-37-amd64";
-    picture(&session, |seen| seen.ipsec_daemon.as_ref().is_some_and(is_told)).await;
+    let is_expected =
+        |reported: &IpsecDaemon| reported.to_string() == "Linux strongSwan U5.9.8/K6.1.0-37-amd64";
+    picture(&session, |seen| seen.ipsec_daemon.as_ref().is_some_and(is_expected)).await;
     server.vsctl(&["remove", "open_vswitch", ".", "external_ids", "asterism-guard"]);
     picture(&session, |seen| seen.guard == Guard::Absent).await;
 }
 
 #[tokio::test]
-async fn ways_that_others_have_encrypted_are_known_without_their_secrets() {
+async fn paths_that_others_encrypt_are_reported_without_their_secrets() {
     let server = Server::start();
     let session = claimed(server.endpoint(), &config()).await;
     server.vsctl(&[

@@ -12,7 +12,7 @@ use asterism_ovsdb::{Backoff, HostSession, Liveness, SessionConfig, SessionState
 use tokio::time::timeout;
 
 pub const HOST: HostId = HostId(1);
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Long timeouts and short reconnect pauses.
 pub fn config() -> SessionConfig {
@@ -47,7 +47,7 @@ pub async fn until<T>(session: &HostSession, wanted: impl Fn(&SessionState) -> O
             states.changed().await.expect("the session's task runs");
         }
     };
-    match timeout(PATIENCE, reached).await {
+    match timeout(TIMEOUT, reached).await {
         Ok(found) => found,
         Err(_) => panic!("the state is still {:?}", session.state().borrow().clone()),
     }

@@ -25,7 +25,7 @@ use crate::fixture::{
     add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, port, tunnel, unchanged,
 };
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The rows of a server at one moment, and a session to act on them later.
 struct Look {
@@ -39,16 +39,16 @@ impl Look {
     async fn at(server: &Server) -> Self {
         let path = String::from(server.unix_endpoint());
         let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
-        let liveness = Liveness { probe_interval: PATIENCE, probe_deadline: PATIENCE };
+        let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT };
         let (session, _) =
             RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
-        let schema = session.call("get_schema", json!(["Open_vSwitch"]), PATIENCE).await.unwrap();
+        let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();
         let schema = Schema::from_json(&schema).unwrap();
         // A session of its own for the monitor, which would end with nobody to take its updates.
         let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
         let (monitored, _notifications) =
             RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
-        let monitor = Monitor::start(&monitored, schema.clone(), PATIENCE).await.unwrap();
+        let monitor = Monitor::start(&monitored, schema.clone(), TIMEOUT).await.unwrap();
         let replica = monitor.replica().clone();
         let (root, _) = replica.root().unwrap();
         Self { session, replica, schema, root }
@@ -68,7 +68,7 @@ impl Look {
     }
 
     async fn commit(&self, transaction: &Transaction) -> Verdict {
-        let result = self.session.call("transact", transaction.params(), PATIENCE).await.unwrap();
+        let result = self.session.call("transact", transaction.params(), TIMEOUT).await.unwrap();
         transaction.verdict(&result)
     }
 

@@ -31,7 +31,7 @@ impl Peer {
         self.stream.write_all(message.to_string().as_bytes()).await.unwrap();
     }
 
-    async fn hear(&mut self) -> Value {
+    async fn receive(&mut self) -> Value {
         let mut buffer = [0; 4096];
         loop {
             if let Some(message) = self.codec.next_message().unwrap() {
@@ -55,17 +55,17 @@ fn start(window: usize) -> (RpcSession, mpsc::Receiver<Notification>, Peer) {
 async fn an_echo_is_answered_and_any_other_request_refused() {
     let (_session, _notifications, mut peer) = start(4096);
     peer.say(json!({"id": "e", "method": "echo", "params": [1, {"a": null}]})).await;
-    assert_eq!(peer.hear().await, json!({"id": "e", "result": [1, {"a": null}], "error": null}));
+    assert_eq!(peer.receive().await, json!({"id": "e", "result": [1, {"a": null}], "error": null}));
     peer.say(json!({"id": 9, "method": "steal", "params": []})).await;
-    assert_eq!(peer.hear().await, json!({"id": 9, "result": null, "error": "unknown method"}));
+    assert_eq!(peer.receive().await, json!({"id": 9, "result": null, "error": "unknown method"}));
 }
 
 #[tokio::test(start_paused = true)]
 async fn silence_is_probed_and_then_the_end() {
     let (session, _notifications, mut peer) = start(4096);
-    assert_eq!(peer.hear().await, json!({"id": 0, "method": "echo", "params": []}));
+    assert_eq!(peer.receive().await, json!({"id": 0, "method": "echo", "params": []}));
     peer.say(json!({"id": 0, "result": [], "error": null})).await;
-    assert_eq!(peer.hear().await["method"], "echo");
+    assert_eq!(peer.receive().await["method"], "echo");
     let end = session.ended().await;
     assert!(matches!(*end, RpcEnd::Unanswered { .. }), "{end}");
 }
@@ -79,7 +79,7 @@ async fn replies_find_their_requests_in_any_order() {
         tokio::spawn(async move { session.call(method, json!([]), MINUTE).await.unwrap() })
     };
     let (first, second) = (call("a"), call("b"));
-    let requests = [peer.hear().await, peer.hear().await];
+    let requests = [peer.receive().await, peer.receive().await];
     for request in requests.iter().rev() {
         peer.say(json!({"id": request["id"], "result": request["method"], "error": null})).await;
     }
@@ -92,10 +92,10 @@ async fn a_late_reply_does_no_harm() {
     let error = session.call("transact", json!([]), Duration::from_secs(1)).await.unwrap_err();
     assert!(matches!(error, CallError::TimedOut { .. }));
     assert_eq!(error.to_string(), "transact on host h1 timed out after 1s");
-    let late = peer.hear().await;
+    let late = peer.receive().await;
     peer.say(json!({"id": late["id"], "result": 1, "error": null})).await;
     let (answer, ()) = tokio::join!(session.call("a", json!([]), MINUTE), async {
-        let id = peer.hear().await["id"].clone();
+        let id = peer.receive().await["id"].clone();
         peer.say(json!({"id": id, "result": 2, "error": null})).await;
     });
     assert_eq!(answer.unwrap(), json!(2));
@@ -109,10 +109,10 @@ async fn a_reply_to_nothing_ends_the_session() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_refused_call_carries_the_servers_words() {
+async fn a_refused_call_carries_the_servers_error() {
     let (session, _notifications, mut peer) = start(4096);
     let (answer, ()) = tokio::join!(session.call("foo", json!([]), MINUTE), async {
-        let id = peer.hear().await["id"].clone();
+        let id = peer.receive().await["id"].clone();
         peer.say(json!({"id": id, "error": "unknown method"})).await;
     });
     let Err(CallError::Refused { error, .. }) = answer else { panic!("{answer:?}") };
@@ -143,7 +143,7 @@ async fn a_slow_consumer_slows_the_server_and_loses_nothing() {
             pending.wait().await.unwrap()
         },
         async {
-            let id = peer.hear().await["id"].clone();
+            let id = peer.receive().await["id"].clone();
             peer.say(json!({"id": id, "result": null, "error": null})).await;
         }
     );

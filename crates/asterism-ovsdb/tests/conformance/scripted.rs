@@ -115,7 +115,7 @@ async fn no_picture_is_shown_while_an_answer_is_late() {
 }
 
 #[tokio::test]
-async fn an_update_that_does_not_fit_leads_to_a_new_look() {
+async fn an_inconsistent_update_causes_a_resync() {
     let (script, mut connection, session) = Script::start(&config()).await;
     let before = shown(&session);
     connection.update(json!({"Interface": {OTHER: {"modify": {"name": "x"}}}})).await;
@@ -130,7 +130,7 @@ async fn an_update_that_does_not_fit_leads_to_a_new_look() {
 }
 
 #[tokio::test]
-async fn an_answer_without_sense_is_unknown_and_leads_to_a_new_look() {
+async fn a_malformed_answer_gives_an_unknown_outcome_and_a_resync() {
     let (script, mut connection, session) = Script::start(&config()).await;
     let (done, ()) =
         tokio::join!(session.transact(no_diff(), fence(1, 0)), connection.answer("transact", json!([])));
@@ -178,7 +178,7 @@ async fn a_transaction_that_was_outrun_is_fenced_by_a_greater_fence_alone() {
 }
 
 #[tokio::test]
-async fn a_transact_that_the_server_will_not_hear_is_rejected_in_its_words() {
+async fn a_refused_transact_is_rejected_with_the_servers_error() {
     let (_script, mut connection, session) = Script::start(&config()).await;
     let (done, ()) = tokio::join!(session.transact(no_diff(), fence(1, 0)), async {
         let id = connection.request("transact").await;

@@ -162,8 +162,8 @@ async fn only_the_receiving_end_shows_a_drained_path_as_drained() {
     }
     let session = open(server.endpoint(), &config());
     let _switch = Switch::start(&server);
-    let states = |tells, told| {
-        move |seen: &ObservedHost| (end(seen, 7).bfd_state, end(seen, 8).bfd_state) == (tells, told)
+    let states = |draining, drained| {
+        move |seen: &ObservedHost| (end(seen, 7).bfd_state, end(seen, 8).bfd_state) == (draining, drained)
     };
     picture(&session, states(BfdState::Up, BfdState::Up)).await;
     server.vsctl(&["set", "interface", "patch7", "bfd:cpath_down=true"]);

@@ -128,8 +128,8 @@ async fn a_host_that_wants_a_certificate_and_gets_none_refuses() {
 async fn other_certificates_are_shown_from_the_next_session_on() {
     let certificates = Certificates::new();
     let server = certificates.serve(&XCP_NG.join(":"));
-    let stranger = Authority::new().issue("controller.example");
-    let identity = Identity { certificate_pem: stranger.certificate, key_pem: stranger.key };
+    let untrusted = Authority::new().issue("controller.example");
+    let identity = Identity { certificate_pem: untrusted.certificate, key_pem: untrusted.key };
     let ours = certificates.config(certificates.authority());
     let session = open_tls(&server, TlsConfig { identity: Some(identity.clone()), ..ours.clone() });
     let error = last_error(&session).await;

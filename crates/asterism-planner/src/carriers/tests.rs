@@ -112,7 +112,7 @@ fn a_host_that_gets_another_certificate_is_known_to_others_by_that() {
 }
 
 #[test]
-fn each_way_between_two_hosts_has_its_carrier() {
+fn each_path_between_two_hosts_has_its_carrier() {
     let world = state(&format!(
         "{HOSTS}
          network n1 p1 encrypted=yes
@@ -183,7 +183,7 @@ fn new_keys_wait_for_a_peer_that_does_not_answer() {
 }
 
 #[test]
-fn libreswans_hosts_turn_their_keys_a_pair_at_a_time() {
+fn libreswan_hosts_rotate_their_keys_a_pair_at_a_time() {
     let mut world = encrypted();
     for host in [1, 2, 3] {
         let is_libreswan = |rows: &mut asterism_model::ObservedHost| {
@@ -220,7 +220,7 @@ fn libreswans_hosts_turn_their_keys_a_pair_at_a_time() {
 }
 
 #[test]
-fn a_way_that_others_have_encrypted_gets_no_second_secret() {
+fn a_path_that_others_encrypt_gets_no_second_secret() {
     let mut world = encrypted();
     let way = ("vxlan".to_owned(), "10.0.0.2".to_owned());
     let center = world.hosts.get_mut(&HostId(1)).unwrap();
@@ -238,17 +238,17 @@ fn a_way_that_others_have_encrypted_gets_no_second_secret() {
 
 /// The state of the carriers from h1 to h2 and h3, checked every second; one line per change.
 fn watch(world: &mut World, seconds: u64) -> Vec<String> {
-    let mut fixture = Vec::new();
+    let mut timeline = Vec::new();
     for second in 1..=seconds {
         world.pass(Duration::from_secs(1));
         world.deliver_all();
         let peers = |host| secrets(world, host).into_keys().collect::<Vec<_>>();
         let seen = format!("h1 {:?}, h2 {:?}, h3 {:?}", peers(1), peers(2), peers(3));
-        if fixture.last().is_none_or(|(_, last)| *last != seen) {
-            fixture.push((second, seen));
+        if timeline.last().is_none_or(|(_, last)| *last != seen) {
+            timeline.push((second, seen));
         }
     }
-    fixture.into_iter().map(|(second, seen)| format!("{second} s: {seen}")).collect()
+    timeline.into_iter().map(|(second, seen)| format!("{second} s: {seen}")).collect()
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn the_carriers_of_a_dead_path_are_recreated() {
 }
 
 #[test]
-fn a_way_that_was_not_needed_for_a_while_is_not_taken_for_a_silent_one() {
+fn a_path_that_was_unused_for_a_while_does_not_count_as_failed() {
     let mut world = encrypted();
     world.set_link_cut(HostId(1), HostId(2), true);
     world.deliver_all();

@@ -34,7 +34,7 @@ const STAR: &str = "
     h3 up 0: h1 up 100";
 
 #[test]
-fn a_star_that_works_is_able_since_its_ways_are_up() {
+fn a_working_star_is_available_since_its_paths_came_up() {
     check(
         STAR,
         5000,
@@ -64,7 +64,7 @@ fn a_cut_of_the_management_network_moves_nothing() {
 }
 
 #[test]
-fn a_controller_that_reaches_nobody_moves_nothing() {
+fn a_controller_that_reaches_no_host_moves_nothing() {
     let alone = "
         h1 lost 4000: h2 down 4000
         h2 lost 4000: h1 down 4000";
@@ -108,7 +108,7 @@ fn a_killed_center_is_dead_when_the_grace_is_over() {
 }
 
 #[test]
-fn a_way_that_was_lost_long_before_the_session_says_nothing_of_it() {
+fn a_path_lost_long_before_the_session_is_no_evidence() {
     // h2's own transport has been broken for a minute when the management network takes h1 and h3 away.
     let cut = "
         h1 lost 70000
@@ -151,7 +151,7 @@ fn a_host_without_tunnel_reports_is_dead_after_the_silence_timeout() {
 }
 
 #[test]
-fn a_new_leader_gives_itself_the_time_to_reach_everybody() {
+fn a_new_leader_allows_time_to_reach_all_hosts() {
     // h2 is the first to be reached, and its transport is broken: its report looks like that of a dead
     // center's leaf.
     let beginning = "
@@ -241,7 +241,7 @@ fn a_host_lost_after_new_carriers_may_be_waiting_for_its_ipsec_daemon() {
 }
 
 #[test]
-fn the_last_word_of_a_dead_switch_is_not_believed() {
+fn the_last_report_of_a_dead_switch_is_not_trusted() {
     // h1's ovs-vswitchd was killed; its ovsdb-server lives, and still shows `up`.
     let stale = "
         h1 up 0: h2 up 100, h3 up 100

@@ -108,7 +108,7 @@ fn a_port_to_a_dead_host_makes_room_for_a_link_between_living_ones() {
 }
 
 #[test]
-fn a_dead_hosts_port_stays_where_it_is_in_nobodys_way() {
+fn a_dead_hosts_port_stays_if_it_blocks_no_link() {
     let ledger = ledger(&[(8, &[1]), (1, &[8]), (2, &[1])]);
     check(&ledger, 1, &[(8, Want::Spare), (2, Want::Link)], &[]);
 }

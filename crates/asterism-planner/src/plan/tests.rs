@@ -126,7 +126,7 @@ fn a_dead_center_is_replaced_and_the_pool_center_stays_with_its_pool() {
 }
 
 #[test]
-fn a_dead_root_without_a_heir_in_its_pool_gives_the_middle_to_another_pool() {
+fn a_dead_root_without_a_successor_in_its_pool_moves_the_pool_center() {
     let dead = "h1 lost 1000\nh2 lost 1000\nh3 up 0: h1 down 1300";
     check(
         &settled(""),
@@ -264,7 +264,7 @@ fn a_preferred_host_that_is_disabled_is_passed_over_and_not_waited_for() {
 }
 
 #[test]
-fn a_preferred_host_whose_way_came_back_is_waited_for_from_then_on() {
+fn the_wait_for_a_preferred_host_starts_when_its_path_returns() {
     let back = "h1 up 0: h2 up 30000\nh2 up 0: h1 up 30000";
     check(
         &settled("update n host=p1:b"),

@@ -189,7 +189,7 @@ fn root_and_its_standby_at_once_take_an_election() {
 }
 
 #[test]
-fn a_way_that_is_cut_has_another_beside_it() {
+fn a_cut_path_has_an_alternative() {
     let kill = Kill { links: BTreeSet::from([[HostId(6), HostId(4)]]), ..Kill::default() };
     check(
         &dual(),

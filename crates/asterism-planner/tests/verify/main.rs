@@ -91,7 +91,7 @@ fn a_dead_host_is_broken_and_one_that_only_does_not_answer_is_degraded() {
 }
 
 #[test]
-fn of_a_dead_host_whose_session_has_not_ended_nothing_comes_up() {
+fn tunnels_of_a_dead_host_with_an_open_session_are_not_coming_up() {
     let mut world = world();
     let center = host(&world, "p2/d");
     world.pass(2 * HealthTimeouts::default().come_up);

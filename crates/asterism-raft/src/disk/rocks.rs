@@ -137,15 +137,15 @@ fn value_key(slot: Slot) -> [u8; 2] {
 /// RocksDB reports errors as text. This maps those that callers distinguish to an error kind.
 fn to_io(error: rocksdb::Error) -> io::Error {
     let text = error.as_ref();
-    let says = |part| text.contains(part);
+    let contains = |part| text.contains(part);
     let kind = if error.kind() == ErrorKind::Corruption {
         io::ErrorKind::InvalidData
-    } else if says("No space left on device") {
+    } else if contains("No space left on device") {
         io::ErrorKind::StorageFull
-    } else if says("lock file") || says("lock hold by current process") {
+    } else if contains("lock file") || contains("lock hold by current process") {
         // Another process: fcntl's EAGAIN; another handle in this one: RocksDB's own table.
         io::ErrorKind::WouldBlock
-    } else if says("does not exist (create_if_missing is false)") {
+    } else if contains("does not exist (create_if_missing is false)") {
         io::ErrorKind::NotFound
     } else {
         io::ErrorKind::Other

@@ -2,7 +2,7 @@
 //! a power cut, and damage is always detected.
 
 mod flusher;
-mod notes;
+mod pending_values;
 mod raft;
 mod record;
 mod store;

@@ -12,7 +12,7 @@ use tokio::{runtime::Handle, sync::oneshot, time::sleep};
 
 use super::{
     flusher::{Completion, Flusher},
-    notes::{Notes, PATIENCE},
+    pending_values::{MAX_DELAY, PendingValues},
     record::{RecordError, decode_entry, decode_value, encode_entry, encode_value},
     tail::Tail,
 };
@@ -40,7 +40,7 @@ struct Shared {
     failure: Failure,
     bounds: Mutex<Bounds>,
     tail: Mutex<Tail>,
-    notes: Mutex<Notes>,
+    pending_values: Mutex<PendingValues>,
     /// False in simulations, whose disks must lose the same data in each run.
     may_wait: bool,
     snapshots: OnceLock<Snapshots>,
@@ -74,7 +74,7 @@ impl LogStore {
             failure,
             bounds: Mutex::new(bounds),
             tail: Mutex::default(),
-            notes: Mutex::default(),
+            pending_values: Mutex::default(),
             may_wait,
             snapshots: OnceLock::new(),
         };
@@ -231,10 +231,10 @@ impl LogStore {
         let runtime = Handle::try_current().ok().filter(|_| self.shared.may_wait);
         let Some(runtime) = runtime else { return self.note(slot, value) };
         self.shared.failure.check()?;
-        if self.shared.notes.lock().expect(POISON).add(slot, encode_value(slot, value)) {
+        if self.shared.pending_values.lock().expect(POISON).add(slot, encode_value(slot, value)) {
             let shared = Arc::downgrade(&self.shared);
             runtime.spawn(async move {
-                sleep(PATIENCE).await;
+                sleep(MAX_DELAY).await;
                 if let Some(shared) = shared.upgrade() {
                     // A failure is latched, and ends the replica.
                     let _ = Self { shared }.write("write buffered values", Batch::default());
@@ -251,7 +251,7 @@ impl LogStore {
 
     pub fn value<T: DeserializeOwned>(&self, slot: Slot) -> io::Result<Option<T>> {
         let disk = self.disk()?;
-        if let Some(noted) = self.shared.notes.lock().expect(POISON).get(slot) {
+        if let Some(noted) = self.shared.pending_values.lock().expect(POISON).get(slot) {
             return Ok(Some(decode_value(slot, noted)?));
         }
         self.shared.failure.guard(format_args!("read the {slot:?}"), || read_value(disk.as_ref(), slot))
@@ -269,8 +269,8 @@ impl LogStore {
     fn write(&self, what: impl std::fmt::Display, mut batch: Batch) -> io::Result<()> {
         let disk = self.disk()?;
         // Held until it is written, so that an older value never follows a newer one.
-        let mut notes = self.shared.notes.lock().expect(POISON);
-        notes.join(&mut batch);
+        let mut pending_values = self.shared.pending_values.lock().expect(POISON);
+        pending_values.join(&mut batch);
         if batch.is_empty() {
             return Ok(());
         }

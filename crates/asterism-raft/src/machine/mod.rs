@@ -134,7 +134,7 @@ impl StateMachine {
     }
 
     /// Wakes the tasks that wait for an index.
-    fn tell(&self) {
+    fn notify_applied(&self) {
         let index = self.lock().last.map_or(0, |last| last.index);
         self.shared.applied.send_if_modified(|applied| {
             let moved = applied.index != index;

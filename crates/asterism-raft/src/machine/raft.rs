@@ -47,7 +47,7 @@ impl<R: AsyncRuntime> RaftStateMachine<Types<R>> for StateMachine {
                 responder.send(Answer(answer));
             }
         }
-        self.tell();
+        self.notify_applied();
         Ok(())
     }
 
@@ -65,7 +65,7 @@ impl<R: AsyncRuntime> RaftStateMachine<Types<R>> for StateMachine {
         let adopt = move |snapshots: &Snapshots| snapshots.adopt(&adopted, &snapshot);
         let state = self.with_snapshots("install a snapshot", adopt).await?;
         self.replace(meta, state);
-        self.tell();
+        self.notify_applied();
         Ok(())
     }
 

@@ -37,7 +37,7 @@ struct Known {
     hint: Option<String>,
     /// The address at which a search found the peer.
     found: Option<String>,
-    heard: Option<Instant>,
+    last_message: Option<Instant>,
 }
 
 impl Addresses {
@@ -51,10 +51,10 @@ impl Addresses {
     }
 
     /// Records a message from an authenticated node. Older versions send no address.
-    pub fn hear(&self, node: NodeId, announced: &str) {
+    pub fn record_message(&self, node: NodeId, announced: &str) {
         let mut known = self.lock();
         let known = known.entry(node).or_default();
-        known.heard = Some(Instant::now());
+        known.last_message = Some(Instant::now());
         if !announced.is_empty() && known.announced.as_deref() != Some(announced) {
             // The result of an earlier search predates the move.
             known.announced = Some(announced.to_owned());
@@ -90,8 +90,8 @@ impl Addresses {
 
     /// How long ago the last message of a node came; `None` if none ever did.
     pub fn silence_of(&self, node: NodeId) -> Option<Duration> {
-        let heard = self.lock().get(&node).and_then(|known| known.heard);
-        heard.map(|heard| heard.elapsed())
+        let last_message = self.lock().get(&node).and_then(|known| known.last_message);
+        last_message.map(|last_message| last_message.elapsed())
     }
 
     /// The possible addresses of a node, the most likely first.
@@ -100,9 +100,9 @@ impl Addresses {
             .lock()
             .get(&node)
             .map_or((None, None), |known| (known.announced.clone(), known.hint.clone()));
-        let told = [Some(listed.to_owned()), announced, hint, self.configured.get(&node).cloned()];
+        let known_addresses = [Some(listed.to_owned()), announced, hint, self.configured.get(&node).cloned()];
         let mut candidates: Vec<String> = Vec::new();
-        for address in told.into_iter().flatten() {
+        for address in known_addresses.into_iter().flatten() {
             if !candidates.contains(&address) {
                 candidates.push(address);
             }
@@ -143,7 +143,7 @@ impl Links {
                 let envelope = answer.into_inner();
                 let is_it = self.local_node.check_names(&envelope).is_ok_and(|sender| sender.node == node);
                 if is_it {
-                    self.local_node.addresses.hear(node, &envelope.address);
+                    self.local_node.addresses.record_message(node, &envelope.address);
                     if let Ok(Description { members, .. }) = LocalNode::body(&envelope) {
                         self.local_node.addresses.take_hints(members);
                     }
@@ -172,7 +172,7 @@ mod tests {
         assert!(addresses.is_silent(NODE));
         assert_eq!(addresses.current(NODE, "listed:1"), "listed:1");
         assert_eq!(addresses.candidates(NODE, "listed:1"), ["listed:1", "c:1"]);
-        addresses.hear(NODE, "new:1");
+        addresses.record_message(NODE, "new:1");
         assert!(!addresses.is_silent(NODE) && addresses.may_have_moved(NODE, "listed:1"));
         assert_eq!(addresses.current(NODE, "listed:1"), "listed:1", "nobody answered there yet");
         assert_eq!(addresses.candidates(NODE, "listed:1"), ["listed:1", "new:1", "c:1"]);
@@ -180,10 +180,10 @@ mod tests {
         assert_eq!(addresses.candidates(NODE, "listed:1"), ["listed:1", "new:1", "hint:1", "c:1"]);
         addresses.found(NODE, "new:1".into());
         assert!(!addresses.may_have_moved(NODE, "listed:1"));
-        addresses.hear(NODE, "new:1");
-        addresses.hear(NODE, "");
+        addresses.record_message(NODE, "new:1");
+        addresses.record_message(NODE, "");
         assert_eq!(addresses.current(NODE, "listed:1"), "new:1");
-        addresses.hear(NODE, "newer:1");
+        addresses.record_message(NODE, "newer:1");
         assert_eq!(addresses.current(NODE, "listed:1"), "listed:1");
     }
 }

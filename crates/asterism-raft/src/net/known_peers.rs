@@ -86,10 +86,15 @@ impl KnownPeers {
     ///
     /// # Errors
     /// What is wrong with it.
-    pub fn check(&self, node: NodeId, directory: DirectoryId, told: Option<&History>) -> Result<(), Loss> {
+    pub fn check(
+        &self,
+        node: NodeId,
+        directory: DirectoryId,
+        reported: Option<&History>,
+    ) -> Result<(), Loss> {
         let readmitted = self.readmission(node);
         let mut known = self.lock();
-        let checked = known.check(node, directory, readmitted, told);
+        let checked = known.check(node, directory, readmitted, reported);
         checked.inspect_err(|loss| known.refuse(node, loss.clone(), count(readmitted), (self.clock)()))
     }
 
@@ -105,7 +110,7 @@ impl KnownPeers {
         &self,
         node: NodeId,
         directory: DirectoryId,
-        told: Option<&History>,
+        reported: Option<&History>,
         takes_part: bool,
     ) -> io::Result<()> {
         let is_member = takes_part || self.machine.has_member(node);
@@ -118,7 +123,7 @@ impl KnownPeers {
             if !is_member && !known.met.contains_key(&node) {
                 return Ok(());
             }
-            if !known.meet(node, directory, told, readmissions) {
+            if !known.meet(node, directory, reported, readmissions) {
                 return Ok(());
             }
             (known.met.clone(), known.promises.clone())
@@ -249,17 +254,17 @@ impl Known {
         node: NodeId,
         directory: DirectoryId,
         readmitted: Option<Readmission>,
-        told: Option<&History>,
+        reported: Option<&History>,
     ) -> Result<(), Loss> {
         let accepted = readmitted.map(|it| it.directory).or_else(|| self.met.get(&node).copied());
         let readmissions = count(readmitted);
         // The node that knows of more readmissions has the newer information.
-        let is_newer = told.is_some_and(|told| told.readmissions > readmissions);
+        let is_newer = reported.is_some_and(|reported| reported.readmissions > readmissions);
         if accepted.is_some_and(|accepted| accepted != directory) && !is_newer {
             return Err(Loss::OtherDirectory { readmissions });
         }
         let promise = self.promises.get(&node).filter(|promise| promise.is_of(directory, readmissions));
-        promise.zip(told).map_or(Ok(()), |(promise, told)| promise.check(told))
+        promise.zip(reported).map_or(Ok(()), |(promise, reported)| promise.check(reported))
     }
 
     /// Returns whether the record changed.
@@ -267,7 +272,7 @@ impl Known {
         &mut self,
         node: NodeId,
         directory: DirectoryId,
-        told: Option<&History>,
+        reported: Option<&History>,
         readmissions: u64,
     ) -> bool {
         let is_other = self.met.insert(node, directory) != Some(directory);
@@ -275,11 +280,11 @@ impl Known {
             // The node was readmitted with this directory.
             self.refused.remove(&node);
         }
-        let Some(told) = told else { return is_other };
+        let Some(reported) = reported else { return is_other };
         match self.promises.get_mut(&node).filter(|promise| promise.is_of(directory, readmissions)) {
-            Some(promise) => promise.meet(told) || is_other,
+            Some(promise) => promise.meet(reported) || is_other,
             None => {
-                self.promises.insert(node, Promise::first(directory, told, readmissions));
+                self.promises.insert(node, Promise::first(directory, reported, readmissions));
                 true
             }
         }

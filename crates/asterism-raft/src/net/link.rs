@@ -17,7 +17,7 @@ use super::{
     Addresses, Description, Gate, KnownPeers, LocalNode, MAX_MESSAGE_BYTES, PeerConnector,
     SNAPSHOT_CHUNK_BYTES, SnapshotHead,
     local_node::{LossReport, Misdirected, Sender},
-    notes::{News, Notes},
+    peer_problems::{PeerProblems, ProblemChange},
     succession::Claim,
 };
 use crate::{
@@ -56,7 +56,7 @@ pub struct Links {
     pub(super) local_node: Arc<LocalNode>,
     pub(super) connector: Arc<dyn PeerConnector>,
     channels: Mutex<BTreeMap<(NodeId, Class), Known>>,
-    problems: Notes,
+    problems: PeerProblems,
 }
 
 /// A channel, and what it was made for.
@@ -89,7 +89,7 @@ pub enum CallErrorKind {
 
 impl Links {
     pub fn new(local_node: Arc<LocalNode>, connector: Arc<dyn PeerConnector>) -> Self {
-        Self { local_node, connector, channels: Mutex::default(), problems: Notes::default() }
+        Self { local_node, connector, channels: Mutex::default(), problems: PeerProblems::default() }
     }
 
     /// The node that calls.
@@ -184,7 +184,7 @@ impl Links {
     ) -> Result<A, CallError> {
         let envelope = answer.inspect_err(|error| self.learn(peer, error))?.into_inner();
         let (body, sender) = self.local_node.open_answer(&envelope, peer.node).map_err(refused)?;
-        self.local_node.addresses.hear(peer.node, &envelope.address);
+        self.local_node.addresses.record_message(peer.node, &envelope.address);
         let met = self.local_node.known_peers.meet(
             peer.node,
             sender.directory,
@@ -206,7 +206,7 @@ impl Links {
         let envelope = self.local_node.write(peer.node, &()).map_err(refused)?;
         let client = self.client(peer, Class::Control)?;
         let answer = within(deadline, send(client, Method::Describe, envelope, deadline)).await?.into_inner();
-        let (description, sender) = self.local_node.open_anyhow(&answer, peer.node).map_err(refused)?;
+        let (description, sender) = self.local_node.open_from_refused(&answer, peer.node).map_err(refused)?;
         Ok((sender, description))
     }
 
@@ -237,11 +237,13 @@ impl Links {
             None => None,
         };
         match self.problems.note(peer.node, problem) {
-            News::Problem => tracing::warn!(node = %peer.node, address = peer.address, problem, "peer lost"),
-            News::Recovered => {
+            ProblemChange::Problem => {
+                tracing::warn!(node = %peer.node, address = peer.address, problem, "peer lost")
+            }
+            ProblemChange::Recovered => {
                 tracing::info!(node = %peer.node, address = peer.address, "peer reached again")
             }
-            News::Nothing => (),
+            ProblemChange::Nothing => (),
         }
     }
 }
@@ -303,11 +305,11 @@ const LOST_DATA: &str = "data";
 const LOST_OWN: &str = "own";
 
 fn loss_report(status: &Status) -> Option<LossReport> {
-    let told = status.metadata().get(LOST)?.to_str().ok()?;
-    match told {
+    let value = status.metadata().get(LOST)?.to_str().ok()?;
+    match value {
         LOST_DATA => Some(LossReport::Data),
         LOST_OWN => Some(LossReport::Own),
-        told => told.parse().ok().map(|readmissions| LossReport::OtherDirectory { readmissions }),
+        value => value.parse().ok().map(|readmissions| LossReport::OtherDirectory { readmissions }),
     }
 }
 
@@ -363,13 +365,13 @@ fn refused(problem: impl fmt::Display) -> CallError {
 impl From<Misdirected> for Status {
     fn from(problem: Misdirected) -> Self {
         let mut status = Self::failed_precondition(problem.to_string());
-        let told = match problem.loss() {
+        let value = match problem.loss() {
             Some(LossReport::OtherDirectory { readmissions }) => readmissions.to_string(),
             Some(LossReport::Data) => LOST_DATA.to_owned(),
             Some(LossReport::Own) => LOST_OWN.to_owned(),
             None => return status,
         };
-        status.metadata_mut().insert(LOST, told.parse().expect("digits and letters are valid in metadata"));
+        status.metadata_mut().insert(LOST, value.parse().expect("digits and letters are valid in metadata"));
         status
     }
 }

@@ -191,7 +191,7 @@ impl LocalNode {
         match loss {
             LossReport::OtherDirectory { readmissions } if readmissions < own() => {}
             LossReport::OtherDirectory { .. } | LossReport::Data => self.gate.refuse(why),
-            LossReport::Own => self.known_peers.refuse(peer, Loss::Told(why.to_owned())),
+            LossReport::Own => self.known_peers.refuse(peer, Loss::SelfReported(why.to_owned())),
         }
     }
 
@@ -229,7 +229,7 @@ impl LocalNode {
     }
 
     /// Like [`Self::open_answer`], but accepts a node that may not take part.
-    pub fn open_anyhow<T: DeserializeOwned>(
+    pub fn open_from_refused<T: DeserializeOwned>(
         &self,
         envelope: &Envelope,
         expected: NodeId,
@@ -275,9 +275,9 @@ mod tests {
     #[test]
     fn a_command_of_a_newer_version_says_that_this_one_is_too_old() {
         let raised = r#"[{"version":1,"value":{"at":1,"operation":{"raise_level":{"level":99}}}}]"#;
-        let told = open(raised).to_string();
-        assert!(told.starts_with("node c3 runs a version that is too old for its cluster: "), "{told}");
-        assert!(told.contains("feature level 99 is not one that this version understands"), "{told}");
+        let message = open(raised).to_string();
+        assert!(message.starts_with("node c3 runs a version that is too old for its cluster: "), "{message}");
+        assert!(message.contains("feature level 99 is not one that this version understands"), "{message}");
         for unknown in [raised.replace("raise_level", "grow_wings"), r#"[{"version":1}]"#.to_owned()] {
             assert!(matches!(open(&unknown), Misdirected::TooOld { .. }), "{unknown}");
         }

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::types::TokioTypes;
 
 /// How much later a follower applies the last entries. Only reads at a follower wait for this.
-const PATIENCE: Duration = Duration::from_millis(5);
+const MAX_DELAY: Duration = Duration::from_millis(5);
 
 type Message = AppendEntriesRequest<TokioTypes>;
 
@@ -25,7 +25,7 @@ where
     Box::pin(stream::unfold(Some(messages), |messages| async {
         let mut messages = messages?;
         let mut message = messages.next().await?;
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + MAX_DELAY;
         while message.entries.is_empty() {
             match timeout_at(until, messages.next()).await {
                 Ok(Some(next)) => message = next,
@@ -63,7 +63,7 @@ mod tests {
         let together = stream::iter([message(1, &[]), message(2, &[]), message(2, &[3]), message(3, &[])]);
         assert_eq!(sent(together).await, [(2, 1), (3, 0)]);
         let slow = stream::iter([message(1, &[]), message(1, &[2])]).then(|message| async {
-            tokio::time::sleep(2 * PATIENCE).await;
+            tokio::time::sleep(2 * MAX_DELAY).await;
             message
         });
         assert_eq!(sent(slow).await, [(1, 0), (1, 1)]);

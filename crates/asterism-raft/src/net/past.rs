@@ -28,20 +28,24 @@ pub fn check<R: AsyncRuntime>(
     message: &AppendEntriesRequest<Types<R>>,
 ) -> io::Result<Result<(), String>> {
     let Some(applied) = machine.last_applied() else { return Ok(Ok(())) };
-    let told = message.prev_log_id.iter().chain(message.entries.iter().map(|entry| &entry.log_id));
-    let mut told = told.filter(|told| told.index <= applied.index).peekable();
+    let entries = message.prev_log_id.iter().chain(message.entries.iter().map(|entry| &entry.log_id));
+    let mut entries = entries.filter(|entry| entry.index <= applied.index).peekable();
     // A leader of an earlier term knows nothing of what came after it.
-    if told.peek().is_none() || message.vote.leader_id().term < term {
+    if entries.peek().is_none() || message.vote.leader_id().term < term {
         return Ok(Ok(()));
     }
-    for told in told {
-        let own = if told.index == applied.index { Some(applied) } else { entry_at(log, told.index)? };
-        if own.is_some_and(|own| own != *told) {
+    for leader_entry in entries {
+        let own = if leader_entry.index == applied.index {
+            Some(applied)
+        } else {
+            entry_at(log, leader_entry.index)?
+        };
+        if own.is_some_and(|own| own != *leader_entry) {
             return Ok(Err(format!(
                 "this replica applied entry {}, and the leader's log has a different entry there: the cluster \
                 continued without changes that this replica had acknowledged. Keep its data directory, and replace it \
                 with a new node",
-                told.index
+                leader_entry.index
             )));
         }
     }

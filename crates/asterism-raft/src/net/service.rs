@@ -20,8 +20,8 @@ use super::{
     Clearance, Description, LocalNode, MAX_SNAPSHOT_BYTES, PeerConnector, ReadIndex, ReadRounds,
     SNAPSHOT_IDLE, SnapshotHead, Succession,
     local_node::{Misdirected, Sender},
-    notes::{News, Notes},
     past,
+    peer_problems::{PeerProblems, ProblemChange},
     succession::Claim,
 };
 use crate::{
@@ -51,7 +51,7 @@ struct Inner {
     /// Provides the retired ids.
     machine: StateMachine,
     log: LogStore,
-    refusals: Notes,
+    refusals: PeerProblems,
     /// Set when this node must replace its data directory by an empty one.
     renewal: watch::Sender<bool>,
     /// Held while a snapshot comes in: one at a time is kept in memory.
@@ -68,7 +68,7 @@ impl PeerService {
         machine: StateMachine,
         log: LogStore,
     ) -> Self {
-        let (refusals, receiving) = (Notes::default(), Mutex::default());
+        let (refusals, receiving) = (PeerProblems::default(), Mutex::default());
         let renewal = watch::Sender::new(false);
         let inner = Inner {
             raft,
@@ -157,14 +157,14 @@ impl Inner {
         let sender = self.prove(from, certificates, envelope);
         let news = self.refusals.note(from, sender.as_ref().err().map(Status::message));
         match (news, &sender) {
-            (News::Problem, Err(refusal)) => {
+            (ProblemChange::Problem, Err(refusal)) => {
                 tracing::warn!(node = %from, problem = refusal.message(), "peer refused");
             }
-            (News::Recovered, _) => tracing::info!(node = %from, "peer accepted again"),
-            (News::Problem | News::Nothing, _) => (),
+            (ProblemChange::Recovered, _) => tracing::info!(node = %from, "peer accepted again"),
+            (ProblemChange::Problem | ProblemChange::Nothing, _) => (),
         }
         if sender.is_ok() {
-            self.local_node.addresses.hear(from, &envelope.address);
+            self.local_node.addresses.record_message(from, &envelope.address);
         }
         sender
     }
@@ -356,8 +356,8 @@ enum Unfit {
 /// would take it for a failure of this node's own disk.
 fn check_snapshot(head: &SnapshotHead, data: &[u8]) -> Result<(), Unfit> {
     let meta = decode_snapshot(data).map_err(|error| {
-        let told = chain(&error);
-        if error.is_newer() { Unfit::TooOld(told) } else { Unfit::Wrong(told) }
+        let message = chain(&error);
+        if error.is_newer() { Unfit::TooOld(message) } else { Unfit::Wrong(message) }
     })?;
     if meta != head.meta {
         return Err(Unfit::Wrong("the snapshot does not match its header".to_owned()));

@@ -68,7 +68,7 @@ impl Succession {
     /// Monitors the leader as long as openraft runs.
     pub async fn watch(self) {
         // Heartbeats come a little late now and then.
-        let patience = self.heartbeat * 3 / 2;
+        let silence_limit = self.heartbeat * 3 / 2;
         loop {
             let metrics = metrics(&self.raft);
             if metrics.running_state.is_err() {
@@ -76,14 +76,14 @@ impl Succession {
             }
             let silent = self.followed(&metrics).and_then(|leader| self.silence_of(&leader));
             let pause = match silent {
-                Some(silence) if silence >= patience => {
+                Some(silence) if silence >= silence_limit => {
                     if self.follow(&metrics).await.is_err() {
                         return;
                     }
                     self.heartbeat
                 }
-                Some(silence) => patience - silence,
-                None => patience,
+                Some(silence) => silence_limit - silence,
+                None => silence_limit,
             };
             sleep(pause).await;
         }

@@ -37,8 +37,8 @@ pub fn spawn(raft: Raft, links: Arc<Links>) -> JoinHandle<()> {
             looks.tick().await;
             let metrics = metrics(&raft);
             ask_silent(&metrics, &links).await;
-            let sought = sought(&metrics, &links).into_iter();
-            let seeking = sought.map(|(node, candidates)| links.seek(node, candidates, ANSWER));
+            let peers_to_search = peers_to_search(&metrics, &links).into_iter();
+            let seeking = peers_to_search.map(|(node, candidates)| links.seek(node, candidates, ANSWER));
             join_all(seeking).await;
         }
     })
@@ -58,7 +58,7 @@ async fn ask_silent(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) 
 }
 
 /// The peers to search for, and their possible addresses.
-fn sought(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) -> Vec<(NodeId, Vec<String>)> {
+fn peers_to_search(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) -> Vec<(NodeId, Vec<String>)> {
     let (own, addresses) = (links.own_node(), links.addresses());
     let members =
         metrics.membership_config.nodes().map(|(node, address)| (NodeId(*node), address.0.as_str()));

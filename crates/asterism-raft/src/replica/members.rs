@@ -173,8 +173,9 @@ impl Replica {
             refused(peer.node, format!("at {}: {error}", peer.address), "a node that answers")
         })?;
         // The node may have been informed although its confirmation was lost.
-        let is_told = || members.get(&peer.node.0) == Some(&peer.address) && self.is_of_ours(&members);
-        if members.is_empty() || is_told() {
+        let knows_membership =
+            || members.get(&peer.node.0) == Some(&peer.address) && self.is_of_ours(&members);
+        if members.is_empty() || knows_membership() {
             return Ok(());
         }
         let expected = "a new node id with an empty data directory";

@@ -36,7 +36,7 @@ use tokio::{
 pub use watch::leader;
 
 use crate::{
-    Cure, FatalError, ReplicaConfig, StartError,
+    FatalError, Remedy, ReplicaConfig, StartError,
     blocking::Blocking,
     data_dir::DataDir,
     failure::Failure,
@@ -97,7 +97,7 @@ struct Inner {
     closing: Arc<AtomicBool>,
     watcher: JoinHandle<()>,
     /// Looks for peers that moved.
-    seeker: JoinHandle<()>,
+    peer_search: JoinHandle<()>,
     /// Monitors the leader.
     follower: JoinHandle<()>,
     succession: Succession,
@@ -146,7 +146,7 @@ impl Replica {
         );
         let batches = Batches::start(raft.clone(), MAX_PROPOSALS);
         let closing = Arc::new(AtomicBool::new(false));
-        let seeker = addresses::spawn(raft.clone(), links.clone());
+        let peer_search = addresses::spawn(raft.clone(), links.clone());
         let (leadership, watcher) = watch::spawn(&raft, failure.clone(), closing.clone());
         tracing::info!(node = %config.node, cluster = %config.cluster, dir = %config.data_dir.display(), "replica started");
         let inner = Inner {
@@ -165,7 +165,7 @@ impl Replica {
             changing_members: Mutex::default(),
             closing,
             watcher,
-            seeker,
+            peer_search,
             follower: tokio::spawn(succession.clone().watch()),
             succession,
         };
@@ -222,7 +222,7 @@ impl Replica {
         match self.inner.failure.get() {
             Some(fatal) => Err(fatal),
             None if self.inner.closing.load(Ordering::SeqCst) => {
-                Err(FatalError::new("the replica was shut down", Cure::Restart))
+                Err(FatalError::new("the replica was shut down", Remedy::Restart))
             }
             None => Ok(()),
         }
@@ -230,9 +230,9 @@ impl Replica {
 
     /// Why openraft stopped; a disk failure takes precedence.
     fn stopped(&self, error: &dyn std::error::Error) -> FatalError {
-        self.check_running()
-            .err()
-            .unwrap_or_else(|| FatalError::new(format!("openraft stopped: {}", chain(error)), Cure::Restart))
+        self.check_running().err().unwrap_or_else(|| {
+            FatalError::new(format!("openraft stopped: {}", chain(error)), Remedy::Restart)
+        })
     }
 }
 
@@ -255,7 +255,7 @@ impl Inner {
 impl Drop for Inner {
     fn drop(&mut self) {
         self.watcher.abort();
-        self.seeker.abort();
+        self.peer_search.abort();
         self.follower.abort();
     }
 }
@@ -263,13 +263,14 @@ impl Drop for Inner {
 async fn open_data_dir(config: &ReplicaConfig, failure: Failure) -> Result<DataDir, StartError> {
     let (path, cluster, node) = (config.data_dir.clone(), config.cluster.clone(), config.node);
     let opened = tokio::task::spawn_blocking(move || DataDir::open(&path, &cluster, node, failure)).await;
-    opened
-        .unwrap_or_else(|_| Err(FatalError::new("opening the data directory panicked", Cure::Restart).into()))
+    opened.unwrap_or_else(|_| {
+        Err(FatalError::new("opening the data directory panicked", Remedy::Restart).into())
+    })
 }
 
 fn start_failed(failure: &Failure, error: &dyn std::error::Error) -> StartError {
     let fatal = failure.get();
-    let stopped = || FatalError::new(format!("openraft doesn't start: {}", chain(error)), Cure::Restart);
+    let stopped = || FatalError::new(format!("openraft doesn't start: {}", chain(error)), Remedy::Restart);
     fatal.unwrap_or_else(stopped).into()
 }
 

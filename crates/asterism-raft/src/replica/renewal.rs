@@ -42,8 +42,8 @@ impl Replica {
     pub async fn inspect(&self, peer: &Peer, deadline: Duration) -> Result<Inspection, String> {
         let asked = self.inner.links.inspect(peer, deadline).await;
         let (sender, Description { members, refused, .. }) = asked.map_err(|error| error.to_string())?;
-        let (directory, told) = (sender.directory, sender.history.as_ref());
-        let checked = self.inner.links.known_peers().check(peer.node, directory, told);
+        let (directory, reported) = (sender.directory, sender.history.as_ref());
+        let checked = self.inner.links.known_peers().check(peer.node, directory, reported);
         let loss = checked.err().map(|loss| loss.to_string());
         Ok(Inspection { directory, is_empty: members.is_empty(), refused, loss })
     }

@@ -56,8 +56,14 @@ fn member(metrics: &Metrics, peer: Peer, voter: bool) -> MemberStatus {
     // Entries are numbered from 0, so a member that matches none lacks one more than the last number.
     let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
     let lag = matched.map(|matched| next(metrics.last_log_index).saturating_sub(next(matched)));
-    let heard = metrics.heartbeat.as_ref().and_then(|of| of.get(&node)).copied().flatten();
-    MemberStatus { peer, voter, matched: matched.flatten(), lag, last_heard: heard.map(|at| at.elapsed()) }
+    let last_answer = metrics.heartbeat.as_ref().and_then(|of| of.get(&node)).copied().flatten();
+    MemberStatus {
+        peer,
+        voter,
+        matched: matched.flatten(),
+        lag,
+        last_heard: last_answer.map(|at| at.elapsed()),
+    }
 }
 
 /// A replica that stopped by an error still reports its last role; we don't.

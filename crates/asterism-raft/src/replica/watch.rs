@@ -104,7 +104,7 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::{Cure, PlainPeers, Replica, ReplicaConfig};
+    use crate::{PlainPeers, Remedy, Replica, ReplicaConfig};
 
     #[tokio::test]
     async fn a_panic_inside_openraft_stops_the_replica_and_asks_for_a_restart() {
@@ -117,7 +117,7 @@ mod tests {
         assert!(asked.is_err());
 
         let failure = timeout(Duration::from_secs(10), replica.failed()).await.expect("it is noticed");
-        assert_eq!(failure.cure, Cure::Restart, "{failure}");
+        assert_eq!(failure.remedy, Remedy::Restart, "{failure}");
         assert!(failure.to_string().contains("openraft panicked"), "{failure}");
         assert_eq!(replica.status().role, Role::Stopped);
         assert_eq!(replica.watch_leadership().borrow().leader, None);

@@ -25,7 +25,7 @@ use tonic::transport::{
 };
 
 use super::{
-    PATIENCE, RETRY, eventually,
+    RETRY, TIMEOUT, eventually,
     pki::{Certified, Pki},
     proxy::Proxy,
 };
@@ -136,7 +136,7 @@ impl Cluster {
 
     pub async fn with(nodes: u64, settings: Settings) -> Self {
         let cluster = Self::started(nodes, settings).await;
-        cluster.replica(1).initialise(cluster.members(), PATIENCE).await.unwrap();
+        cluster.replica(1).initialise(cluster.members(), TIMEOUT).await.unwrap();
         let name: Name = cluster.settings.cluster.parse().unwrap();
         cluster.commit(Operation::InitCluster { cluster: ClusterId(1), name }).await;
         cluster
@@ -320,7 +320,7 @@ fn own_ip() -> Ipv4Addr {
 
 /// Returns when no task of the runtime runs any more; waiting isn't allowed on a thread that runs tasks.
 fn end(runtime: Runtime) {
-    thread::spawn(move || runtime.shutdown_timeout(PATIENCE)).join().unwrap();
+    thread::spawn(move || runtime.shutdown_timeout(TIMEOUT)).join().unwrap();
 }
 
 /// A killed node's threads let go of its directory a moment later.
@@ -331,7 +331,7 @@ async fn start_when_free(
     let begin = Instant::now();
     loop {
         match Replica::start(config.clone(), peers.clone()).await {
-            Err(StartError::InUse { .. }) if begin.elapsed() < PATIENCE => sleep(RETRY).await,
+            Err(StartError::InUse { .. }) if begin.elapsed() < TIMEOUT => sleep(RETRY).await,
             started => return started,
         }
     }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 pub const RETRY: Duration = Duration::from_millis(20);
 
 /// Long enough for a busy machine; a test that is right never waits so long.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits for a state. `probe` returns it, or describes the current one.
 pub async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Result<T, String>) -> T {
@@ -25,7 +25,7 @@ pub async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Result<T,
             Ok(found) => return found,
             Err(seen) => seen,
         };
-        assert!(start.elapsed() < PATIENCE, "waited in vain for {what}: {seen}");
+        assert!(start.elapsed() < TIMEOUT, "waited in vain for {what}: {seen}");
         sleep(RETRY).await;
     }
 }

@@ -38,7 +38,7 @@ pub fn part(state: &NetworkState, what: &str) -> String {
         topologies(state, &mut out);
     }
     if what == "events" {
-        out.push_str(&fixture(state, 0));
+        out.push_str(&events_after(state, 0));
     }
     if what == "settings" {
         let ClusterSettings { bfd_budget, mode, auto_extend } = state.settings();
@@ -182,7 +182,7 @@ fn choice<T: std::fmt::Display>(choice: &Choice<T>) -> String {
 }
 
 /// The events with a greater sequence.
-pub fn fixture(state: &NetworkState, after: u64) -> String {
+pub fn events_after(state: &NetworkState, after: u64) -> String {
     let mut out = String::new();
     for event in state.events().iter().filter(|event| event.sequence > after) {
         line(&mut out, format_args!("{} @{} {}", event.sequence, event.at.0, event.kind));

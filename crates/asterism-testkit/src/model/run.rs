@@ -62,7 +62,7 @@ pub fn transcript_of(mut world: World, text: &str) -> String {
     for line in lines(text) {
         out.push_str(&format!("> {line}\n"));
         match line.strip_prefix("show ") {
-            Some("story") => out.push_str(&render::fixture(&world.state, earlier)),
+            Some("story") => out.push_str(&render::events_after(&world.state, earlier)),
             Some(what) => out.push_str(&render::part(&world.state, what)),
             None => {
                 let reply = world.apply(&script::parse(line, &world.state));

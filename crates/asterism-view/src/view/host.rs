@@ -148,13 +148,13 @@ impl BfdView {
 }
 
 impl From<v1::Office> for RoleView {
-    fn from(office: v1::Office) -> Self {
+    fn from(role: v1::Office) -> Self {
         Self {
-            rank: word!(Rank, "RANK_", office.rank),
-            network: office.network,
-            is_coming: office.is_coming,
-            successor: office.successor,
-            waiting_for: office.waiting_for,
+            rank: word!(Rank, "RANK_", role.rank),
+            network: role.network,
+            is_coming: role.is_coming,
+            successor: role.successor,
+            waiting_for: role.waiting_for,
         }
     }
 }
@@ -253,9 +253,13 @@ impl HostView {
 
     /// The problems that the pool and the leader report for this host.
     fn remark(&self) -> String {
-        let said = self.xapi.as_ref().map(XapiHostView::remark).unwrap_or_default();
+        let from_pool = self.xapi.as_ref().map(XapiHostView::remark).unwrap_or_default();
         let seen = self.status.as_ref().map(HostStatusView::remark).unwrap_or_default();
-        if said.is_empty() || seen.is_empty() { format!("{said}{seen}") } else { format!("{said}; {seen}") }
+        if from_pool.is_empty() || seen.is_empty() {
+            format!("{from_pool}{seen}")
+        } else {
+            format!("{from_pool}; {seen}")
+        }
     }
 
     fn xapi_text(&self) -> String {
@@ -310,18 +314,18 @@ impl View for HostView {
             ("BFD", self.bfd.as_ref().map(BfdView::text).unwrap_or_default()),
             ("revision", self.revision.to_string()),
         ]);
-        let offices = match self.offices.as_slice() {
+        let roles = match self.offices.as_slice() {
             [] => String::new(),
-            offices => {
-                let rows: Vec<Vec<String>> = offices.iter().map(RoleView::cells).collect();
+            roles => {
+                let rows: Vec<Vec<String>> = roles.iter().map(RoleView::cells).collect();
                 let table = table(&["NETWORK", "ROLE", "MOVING TO", "WAITING FOR"], &rows);
                 format!("roles:\n{}", indent(&table))
             }
         };
         let vms = vm::section(&self.vm_interfaces, &format!("--host {}", self.name));
         match &self.status {
-            Some(status) => format!("{kept}{offices}as the leader sees it:\n{}{vms}", indent(&status.text())),
-            None => kept + &offices,
+            Some(status) => format!("{kept}{roles}as the leader sees it:\n{}{vms}", indent(&status.text())),
+            None => kept + &roles,
         }
     }
 }

@@ -164,23 +164,23 @@ async fn topology(client: &mut Client, network: &Name) -> Result<v1::Topology, F
     Ok(client.call(request).await?.topologies.pop().unwrap_or_default())
 }
 
-fn remaining_roles<'a>(offices: impl Iterator<Item = &'a v1::Office>) -> GoalStatus {
-    let left: Vec<String> = offices.map(describe).collect();
+fn remaining_roles<'a>(roles: impl Iterator<Item = &'a v1::Office>) -> GoalStatus {
+    let left: Vec<String> = roles.map(describe).collect();
     if left.is_empty() { GoalStatus::Reached } else { GoalStatus::InProgress(left.join("; ")) }
 }
 
 /// `root of blue, moving to p1/b: waits for ..`
-fn describe(office: &v1::Office) -> String {
-    let rank = word!(Rank, "RANK_", office.rank).replace('_', " ");
-    let mut text = format!("{rank} of {}", office.network);
-    if office.is_coming {
+fn describe(role: &v1::Office) -> String {
+    let rank = word!(Rank, "RANK_", role.rank).replace('_', " ");
+    let mut text = format!("{rank} of {}", role.network);
+    if role.is_coming {
         text.insert_str(0, "becoming ");
     }
-    if let Some(successor) = &office.successor {
+    if let Some(successor) = &role.successor {
         text.push_str(&format!(", moving to {successor}"));
     }
-    if !office.waiting_for.is_empty() {
-        text.push_str(&format!(": {}", office.waiting_for));
+    if !role.waiting_for.is_empty() {
+        text.push_str(&format!(": {}", role.waiting_for));
     }
     text
 }
@@ -236,21 +236,21 @@ mod tests {
 
     #[test]
     fn a_drain_names_the_remaining_roles() {
-        let office = |network: &str, rank: v1::Rank| v1::Office {
+        let role = |network: &str, rank: v1::Rank| v1::Office {
             network: network.into(),
             rank: rank.into(),
             ..Default::default()
         };
-        let offices = [
+        let roles = [
             v1::Office {
                 successor: Some("p1/b".into()),
                 waiting_for: "until nothing arrives over p1/a from p1/c".into(),
-                ..office("blue", v1::Rank::Root)
+                ..role("blue", v1::Rank::Root)
             },
-            office("green", v1::Rank::Standby),
-            v1::Office { is_coming: true, ..office("red", v1::Rank::StarCenter) },
+            role("green", v1::Rank::Standby),
+            v1::Office { is_coming: true, ..role("red", v1::Rank::StarCenter) },
         ];
-        let GoalStatus::InProgress(line) = remaining_roles(offices.iter()) else { unreachable!() };
+        let GoalStatus::InProgress(line) = remaining_roles(roles.iter()) else { unreachable!() };
         expect!["root of blue, moving to p1/b: until nothing arrives over p1/a from p1/c; standby of green; becoming star center of red"].assert_eq(&line);
         assert_eq!(remaining_roles([].iter()), GoalStatus::Reached);
     }

@@ -250,15 +250,15 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_of_deletions_loses_the_oldest_without_a_word() {
+    fn a_flood_of_deletions_silently_loses_the_oldest() {
         let mut database = Database::new(Version::V23_4, 1);
         let networks: Vec<String> = (0..600).map(|_| database.create("network", [])).collect();
         let since = database.generation();
         for network in &networks {
             database.destroy("network", network);
         }
-        let heard = database.changes(&all(), since).events.len();
-        assert!((256..512).contains(&heard), "{heard} of 600 deletions are remembered");
+        let received = database.changes(&all(), since).events.len();
+        assert!((256..512).contains(&received), "{received} of 600 deletions are remembered");
         let last = database.changes(&all(), since).events[0].get("ref").cloned();
         assert_eq!(last, Some(Value::text(networks.last().unwrap())));
     }

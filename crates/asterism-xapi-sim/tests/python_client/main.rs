@@ -33,19 +33,19 @@ fn drive(python: &str, version: Version) {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut said = Vec::new();
+    let mut lines = Vec::new();
     for line in BufReader::new(client.stdout.take().unwrap()).lines() {
         let line = line.unwrap();
         if line == "expire" {
             simulator.expire_sessions();
             writeln!(client.stdin.as_ref().unwrap()).unwrap();
         }
-        said.push(line);
+        lines.push(line);
     }
     let mut complaint = String::new();
     client.stderr.take().unwrap().read_to_string(&mut complaint).unwrap();
     assert!(client.wait().unwrap().success(), "the client of version {version} ended with\n{complaint}");
-    assert_eq!(said, ["expire", "done"]);
+    assert_eq!(lines, ["expire", "done"]);
     let logins = simulator.calls().into_iter().filter(|call| call.method == "session.login_with_password");
     assert_eq!(
         logins.count(),

@@ -300,9 +300,9 @@ impl Replay {
             };
             theirs.sort();
             let is_bare = theirs.iter().all(|file| !file.contains(' '));
-            let tell = |(file, pem)| if is_bare { file } else { format!("{file} {}", describe(pem)) };
+            let summary = |(file, pem)| if is_bare { file } else { format!("{file} {}", describe(pem)) };
             let ours: Vec<String> = match self.pool.ca_files(&host) {
-                Some(files) => files.into_iter().map(tell).collect(),
+                Some(files) => files.into_iter().map(summary).collect(),
                 None => vec!["off".to_owned()],
             };
             if theirs != ours {

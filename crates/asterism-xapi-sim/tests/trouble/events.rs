@@ -73,8 +73,8 @@ fn counts_reveal_lost_deletions() {
     let token = now(&simulator, &client);
     simulator.edit(|database| networks.iter().for_each(|network| database.destroy("network", network)));
     let answer = client.result("event.from", json!([["network"], token, 1.0]));
-    let heard = answer["events"].as_array().unwrap().len();
-    assert!(heard < 600, "{heard}");
+    let received = answer["events"].as_array().unwrap().len();
+    assert!(received < 600, "{received}");
     assert_eq!(answer["valid_ref_counts"]["network"], 2);
 }
 

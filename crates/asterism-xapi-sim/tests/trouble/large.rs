@@ -22,7 +22,7 @@ fn a_pool_of_64_hosts_has_a_tunnel_on_each() {
 }
 
 #[test]
-fn fifty_pools_of_16_hosts_stand_beside_one_another() {
+fn fifty_pools_of_16_hosts_run_at_once() {
     let simulators: Vec<Simulator> = (0..50).map(|pool| start(100 + pool, 16)).collect();
     let mut uuids = std::collections::BTreeSet::new();
     for simulator in &simulators {

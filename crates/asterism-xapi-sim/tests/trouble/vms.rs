@@ -16,9 +16,9 @@ fn a_start_plugs_what_is_unplugged() {
     let vm = simulator.create_vm("web", &["blue"]);
     agent.clear();
     simulator.start_vm("web", "h2").unwrap();
-    let told = agent.calls_to("h2");
-    assert!(told.contains(&"bridge up xapi0".to_owned()), "{told:?}");
-    assert_eq!(told.last().unwrap(), "vif up vif1.0 on xapi0");
+    let agent_calls = agent.calls_to("h2");
+    assert!(agent_calls.contains(&"bridge up xapi0".to_owned()), "{agent_calls:?}");
+    assert_eq!(agent_calls.last().unwrap(), "vif up vif1.0 on xapi0");
     let record = client.result("VM.get_record", json!([vm]));
     assert_eq!(
         (&record["power_state"], &record["resident_on"]),

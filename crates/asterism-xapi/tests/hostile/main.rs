@@ -137,11 +137,11 @@ async fn a_password_that_is_echoed_is_not_shown() {
 #[tokio::test]
 async fn a_malformed_result_names_its_method() {
     let methods = ["session.login_with_password", "pool.get_all_records", "network.get_all_records"];
-    for spoilt in methods {
+    for broken in methods {
         let script =
-            move |method: &str| Reply::Result(if method == spoilt { json!([7]) } else { good(method) });
+            move |method: &str| Reply::Result(if method == broken { json!([7]) } else { good(method) });
         let error = survey_of("http", script).await.unwrap_err();
-        assert!(chain(&error).contains(spoilt), "{}", chain(&error));
+        assert!(chain(&error).contains(broken), "{}", chain(&error));
     }
     assert!(survey_of("http", |method| Reply::Result(good(method))).await.is_ok());
 }

@@ -246,12 +246,13 @@ async fn a_ca_is_replaced_on_all_hosts() {
         let ours = XapiConfig { authority: Some(ours), ..config(&simulator, &["h1"]) };
         let session = open(&ours);
         // Old versions report only names.
-        let tells = version != Version::V1_249;
-        let before = if tells { ObservedAuthority::Other } else { ObservedAuthority::Installed };
+        let reports_fingerprint = version != Version::V1_249;
+        let before =
+            if reports_fingerprint { ObservedAuthority::Other } else { ObservedAuthority::Installed };
         let picture = picture_where(&session, "the former one", |it| it.observed.authority == before).await;
-        assert_eq!(picture.observed.installed_authority, tells.then_some(former));
+        assert_eq!(picture.observed.installed_authority, reports_fingerprint.then_some(former));
         assert_eq!(session.call(PoolCall::ReplaceAuthority).await, CallOutcome::Done);
-        if tells {
+        if reports_fingerprint {
             assert_eq!(session.call(PoolCall::ReplaceAuthority).await, CallOutcome::Done);
             let installed =
                 |it: &asterism_xapi::PoolPicture| it.observed.authority == ObservedAuthority::Installed;

@@ -120,8 +120,8 @@ fn a_network_with_our_key_is_observed_with_its_tunnels() {
 #[test]
 fn the_inventory_follows_recorded_events() {
     let mut records = Records::default();
-    let mut story = String::new();
-    let mut told = String::new();
+    let mut transcript = String::new();
+    let mut previous = String::new();
     for exchange in exchanges("06-hosts") {
         if exchange.method() != "event.from" {
             continue;
@@ -139,17 +139,17 @@ fn the_inventory_follows_recorded_events() {
             let known = records.count(class);
             assert_eq!(Some(&known), batch.counts.get(&class), "{class:?} after {}", exchange.step);
         }
-        let telling = render_inventory(&records);
-        if telling != told {
-            let lines = telling.lines().filter(|line| !told.lines().any(|known| known == *line));
-            writeln!(story, "{}:", exchange.step).unwrap();
-            lines.for_each(|line| writeln!(story, "  {line}").unwrap());
-            let gone = told.lines().filter(|line| {
+        let current = render_inventory(&records);
+        if current != previous {
+            let lines = current.lines().filter(|line| !previous.lines().any(|known| known == *line));
+            writeln!(transcript, "{}:", exchange.step).unwrap();
+            lines.for_each(|line| writeln!(transcript, "  {line}").unwrap());
+            let gone = previous.lines().filter(|line| {
                 let name = line.split(' ').next();
-                !telling.lines().any(|now| now.split(' ').next() == name)
+                !current.lines().any(|now| now.split(' ').next() == name)
             });
-            gone.for_each(|line| writeln!(story, "  gone: {line}").unwrap());
-            told = telling;
+            gone.for_each(|line| writeln!(transcript, "  gone: {line}").unwrap());
+            previous = current;
         }
     }
     expect![[r#"
@@ -199,7 +199,7 @@ fn the_inventory_follows_recorded_events() {
         events at once:
           gone: h3 10.0.0.99 [xenbr0=10.0.0.13/1500 xenbr1=10.1.0.180/1500] dead platform 0.0.0
     "#]]
-    .assert_eq(&story);
+    .assert_eq(&transcript);
 }
 
 /// The records from the `get_all_records` calls of a 26.1.4 recording, up to the step `upto`. The pool and

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use crate::servers::Servers;
 
 /// Longer than a start or an election takes on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A cluster of three servers, indexed from 0.
 pub trait Contender {
@@ -36,7 +36,7 @@ pub trait Client: Clone + Send + Sync + 'static {
 
 /// Waits until all servers are up to date, and returns the leader.
 pub async fn leader(cluster: &impl Contender) -> anyhow::Result<usize> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let seen = match cluster.settled().await {
             Ok(Some(leader)) => return Ok(leader),

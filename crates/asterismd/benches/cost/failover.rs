@@ -19,7 +19,7 @@ use crate::{
 
 const ASK_EVERY: Duration = Duration::from_millis(5);
 /// Longer than any election.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Serialize)]
 pub struct Failovers {
@@ -38,7 +38,7 @@ pub async fn run<C: Contender>(cluster: &mut C, kills: u16) -> anyhow::Result<Fa
         }
         let killed = Instant::now();
         cluster.servers().kill(leader)?;
-        let accepted = timeout(PATIENCE, accepted(&client, leader)).await;
+        let accepted = timeout(TIMEOUT, accepted(&client, leader)).await;
         accepted.context("no write is accepted after a leader was killed")?;
         times.push(killed.elapsed());
         cluster.servers().restart(leader)?;

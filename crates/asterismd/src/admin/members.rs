@@ -15,7 +15,7 @@ use v1::change_members_request::Change;
 use super::propose::Proposer;
 use crate::{
     consensus::{Consensus, DEADLINE},
-    members::{Electorate, MAX_VOTERS},
+    members::{MAX_VOTERS, VoterSet},
     status::Statuses,
 };
 
@@ -300,8 +300,8 @@ impl Members {
 
     /// Whether the others keep a quorum without it.
     async fn check_departure(&self, node: NodeId, force: bool) -> Result<Vec<String>, ApiError> {
-        let electorate = Electorate::ask(&self.consensus.replica, self.consensus.failover).await;
-        match electorate.after(None, &BTreeSet::from([node])) {
+        let voter_set = VoterSet::ask(&self.consensus.replica, self.consensus.failover).await;
+        match voter_set.after(None, &BTreeSet::from([node])) {
             Ok(after) => Ok(even(after.voters.len()).into_iter().collect()),
             Err(problem) if force => Ok(vec![problem]),
             Err(problem) => Err(refused(Reason::QuorumAtRisk, problem)),

@@ -67,8 +67,9 @@ fn status(state: &NetworkState, pool: PoolId, health: &PoolHealth, clock: &Clock
         PoolSession::Down { since, why } => (v1::Session::Lost, *since, why.clone()),
     };
     let connected = connected(health);
-    let heard = health.watch.as_ref().and_then(|watch| watch.current()?.1);
-    let lag = heard.filter(|_| connected.is_some()).map(|heard| clock.since(heard).as_millis());
+    let last_answer = health.watch.as_ref().and_then(|watch| watch.current()?.1);
+    let lag =
+        last_answer.filter(|_| connected.is_some()).map(|last_answer| clock.since(last_answer).as_millis());
     let troubles = health.troubles.iter().map(|(host, why)| match host {
         Some(host) => format!("{}: {why}", host_label(state, *host)),
         None => why.clone(),

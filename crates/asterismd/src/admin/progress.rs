@@ -133,8 +133,8 @@ impl ProgressTracker {
         let furthest = furthest.unwrap_or(v1::Stage::Verified.into());
         let at_rest = is_current && (leading.is_at_rest || wanted == v1::Stage::Committed);
         let silent = unanswered(&state, request.revision, |host| answers(leading, host));
-        let hindrance = silent.iter().find_map(|network| hindrance(&state, leading, network));
-        let furthest = match (&hindrance, silent.is_empty()) {
+        let blocker = silent.iter().find_map(|network| blocker(&state, leading, network));
+        let furthest = match (&blocker, silent.is_empty()) {
             (Some(_), _) => v1::Stage::Committed.into(),
             (None, false) => furthest.min(v1::Stage::Programmed.into()),
             (None, true) => furthest,
@@ -151,7 +151,7 @@ impl ProgressTracker {
             hosts_reached: live::count(total).saturating_sub(waiting),
             planner: if state.settings().mode == Mode::ReadOnly && waiting > 0 {
                 live::READ_ONLY.into()
-            } else if let Some(why) = hindrance.filter(|_| wanted != v1::Stage::Committed) {
+            } else if let Some(why) = blocker.filter(|_| wanted != v1::Stage::Committed) {
                 why
             } else if wanted == v1::Stage::Verified && !silent.is_empty() {
                 format!("no host of {} answers, so it can't be verified", silent.join(", "))
@@ -219,7 +219,7 @@ impl ProgressTracker {
 }
 
 /// Why a network is on no host yet, if all of its hosts are silent and their pools know the reason.
-fn hindrance(state: &NetworkState, leading: &LeadingView, name: &str) -> Option<String> {
+fn blocker(state: &NetworkState, leading: &LeadingView, name: &str) -> Option<String> {
     let network = state.networks().values().find(|network| network.name.as_str() == name)?;
     let mut pools = network.pools.keys().filter_map(|pool| leading.pools.get(pool));
     let health = pools.find(|health| !health.problems.is_empty())?;

@@ -105,11 +105,11 @@ fn describe(state: &NetworkState, owner: SecretOwner) -> String {
 
 /// The members that may lack the key, with one sentence each.
 fn lacking(members: &[MemberReport], key_id: &str) -> Vec<String> {
-    let told = members.iter().filter_map(|(peer, answer)| match answer {
+    let messages = members.iter().filter_map(|(peer, answer)| match answer {
         Ok(status) if status.secrets_keys.iter().any(|key| key == key_id) => None,
         Ok(status) if status.secrets_keys.is_empty() => Some(format!("{peer} has no key")),
         Ok(status) => Some(format!("{peer} has {}", status.secrets_keys.join(", "))),
         Err(why) => Some(format!("{peer} does not answer: {why}")),
     });
-    told.collect()
+    messages.collect()
 }

@@ -87,8 +87,8 @@ impl Lanes {
             Ok(session) => {
                 let session = Arc::new(session);
                 let meter = HostMeter { label, clock: self.clock.clone(), counters: self.counters.clone() };
-                let report = report(host, session.state(), self.inbox.clone(), meter.clone());
-                tasks.spawn(report.instrument(span.clone()));
+                let forward_state = forward_state(host, session.state(), self.inbox.clone(), meter.clone());
+                tasks.spawn(forward_state.instrument(span.clone()));
                 tasks
                     .spawn(run_orders(session.clone(), received, self.inbox.clone(), meter).instrument(span));
                 Some(session)
@@ -188,7 +188,7 @@ impl Lanes {
 }
 
 /// Forwards the session's states, always the latest.
-async fn report(
+async fn forward_state(
     host: HostId,
     mut states: watch::Receiver<SessionState>,
     inbox: mpsc::Sender<Event>,

@@ -27,7 +27,7 @@ const KEPT: usize = 32;
 const SUFFIX: &str = ".leadership";
 
 enum Entry {
-    Told(Tick, Box<Event>),
+    Received(Tick, Box<Event>),
     Wanted(Vec<String>),
 }
 
@@ -57,7 +57,7 @@ impl Record {
     }
 
     pub fn record_event(&mut self, at: Tick, event: &Event) {
-        self.put(|| Entry::Told(at, Box::new(event.clone())));
+        self.put(|| Entry::Received(at, Box::new(event.clone())));
     }
 
     /// Whether actions need to be recorded.
@@ -90,7 +90,7 @@ fn write(file: &Path, head: &Header, received: &Receiver<Entry>) -> io::Result<(
     while let Ok(first) = received.recv() {
         for entry in [first].into_iter().chain(received.try_iter()) {
             match entry {
-                Entry::Told(at, event) => recorder.record_event(at, &event)?,
+                Entry::Received(at, event) => recorder.record_event(at, &event)?,
                 Entry::Wanted(actions) => recorder.record_actions(actions)?,
             }
         }

@@ -25,7 +25,7 @@ use crate::busy::aside;
 /// Connections at a time; more wait to be accepted. A scraper has one.
 const CONNECTIONS: usize = 16;
 /// The deadline of a whole connection.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// After a failed accept: out of file descriptors, most likely.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -62,7 +62,7 @@ async fn accept(listener: TcpListener, metrics: Metrics) {
             Ok((stream, peer)) => {
                 let metrics = metrics.clone();
                 tokio::spawn(async move {
-                    if timeout(PATIENCE, answer(stream, metrics)).await.is_err() {
+                    if timeout(TIMEOUT, answer(stream, metrics)).await.is_err() {
                         debug!(%peer, "scrape timed out");
                     }
                     drop(place);

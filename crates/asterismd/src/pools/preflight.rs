@@ -26,7 +26,7 @@ const BESIDE: &str = "turn off the option `override-certs` of Xen Orchestra's pl
 const OPEN_VSWITCH: &str = "openvswitch";
 
 /// What was seen of a pool.
-pub struct Sight<'a> {
+pub struct CheckInput<'a> {
     pub survey: &'a PoolSurvey,
     /// The OVSDB port of each host that has an address.
     pub ports: &'a BTreeMap<Name, Port>,
@@ -50,18 +50,18 @@ pub enum History {
 }
 
 /// The results of all checks, worst first.
-pub fn judge(sight: &Sight<'_>) -> Vec<CheckItem> {
+pub fn judge(input: &CheckInput<'_>) -> Vec<CheckItem> {
     let mut items = Vec::new();
-    items.extend(certificates(sight));
-    items.extend(versions(sight.survey));
-    items.extend(hosts(sight.survey));
-    items.push(backends(sight.survey));
-    items.extend(transports(sight.survey));
-    items.push(authority(sight));
-    items.push(controller(sight.survey));
-    items.extend(protection(sight.survey));
-    items.extend(ports(sight));
-    items.extend(orchestra(sight.survey));
+    items.extend(certificates(input));
+    items.extend(versions(input.survey));
+    items.extend(hosts(input.survey));
+    items.push(backends(input.survey));
+    items.extend(transports(input.survey));
+    items.push(authority(input));
+    items.push(controller(input.survey));
+    items.extend(protection(input.survey));
+    items.extend(ports(input));
+    items.extend(orchestra(input.survey));
     items.sort_by_key(|item| std::cmp::Reverse(item.severity));
     items
 }
@@ -79,31 +79,31 @@ fn hosts_that(survey: &PoolSurvey, holds: impl Fn(&SurveyedHost) -> bool) -> Vec
     survey.hosts.iter().filter(|(_, host)| holds(host)).map(|(name, _)| name).collect()
 }
 
-fn certificates(sight: &Sight<'_>) -> Vec<CheckItem> {
+fn certificates(input: &CheckInput<'_>) -> Vec<CheckItem> {
     let about = "certificate";
     let mut items = Vec::new();
-    match sight.survey.certificate {
+    match input.survey.certificate {
         None => items.push(item(
             Severity::Warning,
             about,
-            format!("{} is not encrypted: the password is sent in clear", sight.survey.address),
+            format!("{} is not encrypted: the password is sent in clear", input.survey.address),
             "give its https address",
         )),
         Some(fingerprint) => items.push(item(
             Severity::Ok,
             about,
-            format!("{} presents a certificate with fingerprint {fingerprint}", sight.survey.address),
+            format!("{} presents a certificate with fingerprint {fingerprint}", input.survey.address),
             "",
         )),
     }
-    let untold = hosts_that(sight.survey, |host| host.fingerprint.is_none());
-    if !untold.is_empty() {
+    let unreported = hosts_that(input.survey, |host| host.fingerprint.is_none());
+    if !unreported.is_empty() {
         items.push(item(
             Severity::Warning,
             about,
             format!(
                 "the pool does not report the certificates of {}; old versions lack this feature",
-                names(untold)
+                names(unreported)
             ),
             "give the CA that signed them with --xapi-ca; otherwise the hosts' OVSDBs are not trusted",
         ));
@@ -181,9 +181,9 @@ fn hosts(survey: &PoolSurvey) -> Vec<CheckItem> {
         let text = format!("{} are in maintenance: they are not elected as centers", names(disabled));
         items.push(item(Severity::Note, about, text, ""));
     }
-    let homeless = hosts_that(survey, |host| host.address.is_none());
-    if !homeless.is_empty() {
-        let text = format!("{} have no usable management address", names(homeless));
+    let without_address = hosts_that(survey, |host| host.address.is_none());
+    if !without_address.is_empty() {
+        let text = format!("{} have no usable management address", names(without_address));
         items.push(item(Severity::Blocking, about, text, "give their management PIFs an address"));
     }
     items
@@ -276,9 +276,9 @@ fn mtu(network: &SurveyedNetwork) -> CheckItem {
     item(Severity::Note, "mtu", text, "a transport with jumbo frames gives VMs the usual 1500")
 }
 
-fn authority(sight: &Sight<'_>) -> CheckItem {
+fn authority(input: &CheckInput<'_>) -> CheckItem {
     let about = "authority";
-    let Some(ours) = sight.authority else {
+    let Some(ours) = input.authority else {
         return item(
             Severity::Blocking,
             about,
@@ -286,13 +286,13 @@ fn authority(sight: &Sight<'_>) -> CheckItem {
             "set `[ovsdb.tls]` in the configuration of every replica",
         );
     };
-    let installed = sight.survey.authorities.iter().find(|known| known.name == AUTHORITY_FILE);
+    let installed = input.survey.authorities.iter().find(|known| known.name == AUTHORITY_FILE);
     match installed.map(|known| known.fingerprint) {
         None => item(Severity::Ok, about, "no other SDN controller's CA is installed", ""),
         Some(Some(theirs)) if theirs == ours => {
             item(Severity::Ok, about, format!("the cluster's CA is installed as {AUTHORITY_FILE}"), "")
         }
-        Some(Some(theirs)) if sight.former == Some(theirs) => item(
+        Some(Some(theirs)) if input.former == Some(theirs) => item(
             Severity::Warning,
             about,
             format!(
@@ -301,7 +301,7 @@ fn authority(sight: &Sight<'_>) -> CheckItem {
             "start all hosts of the pool, since XAPI needs them to replace a CA; `asterctl pool show` lists \
              other obstacles",
         ),
-        Some(Some(theirs)) => other_authority(sight.history, theirs),
+        Some(Some(theirs)) => other_authority(input.history, theirs),
         Some(None) => item(
             Severity::Warning,
             about,
@@ -370,19 +370,19 @@ fn protection(survey: &PoolSurvey) -> Option<CheckItem> {
 }
 
 /// Until a pool has a controller, its hosts do not listen, and dom0's firewall rejects connections.
-fn ports(sight: &Sight<'_>) -> Vec<CheckItem> {
+fn ports(input: &CheckInput<'_>) -> Vec<CheckItem> {
     let about = "ovsdb_port";
-    let listens = sight.survey.controllers.iter().any(|controller| controller.protocol == "pssl");
+    let listens = input.survey.controllers.iter().any(|controller| controller.protocol == "pssl");
     let closed: Vec<&Name> =
-        sight.ports.iter().filter(|(_, port)| **port != Port::Open).map(|(name, _)| name).collect();
+        input.ports.iter().filter(|(_, port)| **port != Port::Open).map(|(name, _)| name).collect();
     match (listens, closed.is_empty()) {
-        (_, true) if sight.ports.is_empty() => Vec::new(),
+        (_, true) if input.ports.is_empty() => Vec::new(),
         (true, true) => vec![item(Severity::Ok, about, "every host answers on TCP 6640", "")],
         (true, false) => {
             let severity =
-                if closed.len() == sight.ports.len() { Severity::Blocking } else { Severity::Warning };
+                if closed.len() == input.ports.len() { Severity::Blocking } else { Severity::Warning };
             let why: Vec<String> =
-                closed.iter().map(|name| format!("{name} ({})", why(sight, name))).collect();
+                closed.iter().map(|name| format!("{name} ({})", why(input, name))).collect();
             vec![item(
                 severity,
                 about,
@@ -407,8 +407,8 @@ fn ports(sight: &Sight<'_>) -> Vec<CheckItem> {
     }
 }
 
-fn why(sight: &Sight<'_>, name: &Name) -> String {
-    match sight.ports.get(name) {
+fn why(input: &CheckInput<'_>, name: &Name) -> String {
+    match input.ports.get(name) {
         Some(Port::Refused) => "connection refused".into(),
         Some(Port::Silent(why)) => why.clone(),
         Some(Port::Open) | None => String::new(),

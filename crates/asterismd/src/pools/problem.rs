@@ -23,8 +23,8 @@ pub fn api_error(error: &XapiError) -> ApiError {
     if let XapiError::Trust(_) = error {
         return FieldError::new("access.trust", chain(error)).into();
     }
-    let told = most_useful(error);
-    let (reason, field, hint) = classify(told);
+    let reported = most_useful(error);
+    let (reason, field, hint) = classify(reported);
     let problem = chain(error);
     ApiError::Pool {
         reason,
@@ -37,10 +37,10 @@ pub fn api_error(error: &XapiError) -> ApiError {
 /// useful.
 fn most_useful(error: &XapiError) -> &XapiError {
     let XapiError::NoMaster { attempts } = error else { return error };
-    let tells = |attempt: &&XapiError| {
+    let is_informative = |attempt: &&XapiError| {
         !matches!(attempt, XapiError::Unreachable { .. } | XapiError::LoginDelayed { .. })
     };
-    attempts.iter().find(tells).or(attempts.first()).map_or(error, most_useful)
+    attempts.iter().find(is_informative).or(attempts.first()).map_or(error, most_useful)
 }
 
 fn classify(error: &XapiError) -> (Reason, &'static str, String) {
@@ -88,9 +88,9 @@ mod tests {
         "https://10.0.0.2".parse().unwrap()
     }
 
-    fn told(error: &XapiError) -> (Reason, &'static str, String) {
+    fn reported(error: &XapiError) -> (Reason, &'static str, String) {
         let ApiError::Pool { reason, field, problem } = api_error(error) else {
-            panic!("{error} is told otherwise");
+            panic!("{error} has another kind of error");
         };
         (reason, field, problem)
     }
@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn a_slave_names_the_master_and_how_to_give_it() {
         let master = "https://10.0.0.1".parse().unwrap();
-        let (reason, field, text) = told(&XapiError::Slave { address: address(), master });
+        let (reason, field, text) = reported(&XapiError::Slave { address: address(), master });
         assert_eq!((reason, field), (Reason::XapiSlave, "access.addresses"));
         assert!(text.contains("--xapi https://10.0.0.1"), "{text}");
     }
@@ -107,7 +107,7 @@ mod tests {
     fn a_wrong_fingerprint_reports_the_one_seen_and_how_to_accept_it() {
         let found = CertificateFingerprint([0xab; 32]);
         let expected = [CertificateFingerprint([1; 32])].into();
-        let (reason, _, text) = told(&XapiError::Fingerprint { address: address(), found, expected });
+        let (reason, _, text) = reported(&XapiError::Fingerprint { address: address(), found, expected });
         assert_eq!(reason, Reason::XapiFingerprint);
         assert!(text.contains(&format!("--fingerprint {found}")), "{text}");
     }
@@ -116,9 +116,9 @@ mod tests {
     fn the_most_informative_failure_of_all_attempts_is_reported() {
         let password = XapiError::Authentication { address: address(), user: "root".into() };
         let alone = XapiError::LoginDelayed { address: address(), user: "root".into() };
-        let (reason, field, text) = told(&XapiError::NoMaster { attempts: vec![alone, password] });
+        let (reason, field, text) = reported(&XapiError::NoMaster { attempts: vec![alone, password] });
         assert_eq!((reason, field), (Reason::XapiAuthentication, "access.password"));
         assert!(text.contains("wrong name or password"), "{text}");
-        assert_eq!(told(&XapiError::NoMaster { attempts: Vec::new() }).0, Reason::XapiUnreachable);
+        assert_eq!(reported(&XapiError::NoMaster { attempts: Vec::new() }).0, Reason::XapiUnreachable);
     }
 }

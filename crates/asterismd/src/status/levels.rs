@@ -13,14 +13,14 @@ pub fn highest(members: &[MemberReport]) -> u32 {
 
 /// The members that may not support a level, with one sentence each.
 pub fn behind(members: &[MemberReport], level: u32) -> Vec<String> {
-    let told = members.iter().filter_map(|(peer, answer)| match answer {
+    let messages = members.iter().filter_map(|(peer, answer)| match answer {
         Ok(status) if level_of(status) >= level => None,
         Ok(status) => {
             Some(format!("{peer} runs {}, which supports level {}", status.version, level_of(status)))
         }
         Err(why) => Some(format!("{peer} does not answer: {why}")),
     });
-    told.collect()
+    messages.collect()
 }
 
 fn level_of(status: &v1::ReplicaStatus) -> u32 {

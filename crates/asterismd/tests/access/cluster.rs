@@ -19,7 +19,7 @@ use tonic::{
 use tonic_prost::ProstCodec;
 
 /// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
@@ -134,11 +134,11 @@ pub async fn ask(
         let codec: ProstCodec<(), ()> = ProstCodec::default();
         grpc.unary(request, PathAndQuery::from_static(path), codec).await.map(drop)
     };
-    timeout(PATIENCE, call).await.expect("an answer or a refusal")
+    timeout(TIMEOUT, call).await.expect("an answer or a refusal")
 }
 
 /// Whether the answer came from a replica rather than from the transport.
-pub fn was_heard(answer: &Result<(), Status>) -> bool {
+pub fn was_answered(answer: &Result<(), Status>) -> bool {
     let is_transports =
         |code| [Code::Unavailable, Code::Unknown, Code::Cancelled, Code::Internal].contains(&code);
     answer.as_ref().err().is_none_or(|status| !is_transports(status.code()))
@@ -150,7 +150,7 @@ pub fn is_denied(answer: &Result<(), Status>) -> bool {
 
 /// Tries until it succeeds.
 pub async fn until<T>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T, Failure>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match attempt().await {
             Ok(answer) => return answer,

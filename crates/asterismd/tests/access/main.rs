@@ -21,7 +21,7 @@ use asterism_testkit::certificates;
 use asterismd::access::caller;
 use cluster::{
     Cluster, HEALTH, LIST, RAFT, STATUS, WRITE, add_pool, ask, client, is_denied, now, require, until,
-    was_heard,
+    was_answered,
 };
 use v1::audit_entry::Result as Outcome;
 
@@ -29,7 +29,7 @@ use v1::audit_entry::Result as Outcome;
 async fn trail(cluster: &Cluster) -> Vec<String> {
     let mut admin = cluster.client("admin", &cluster.addresses);
     let entries = admin.call(v1::ListAuditRequest::default()).await.unwrap().entries;
-    let told = entries.into_iter().map(|entry| {
+    let reported = entries.into_iter().map(|entry| {
         let result = match entry.result.unwrap() {
             Outcome::Applied(_) => "applied",
             Outcome::Refused(_) => "refused",
@@ -38,7 +38,7 @@ async fn trail(cluster: &Cluster) -> Vec<String> {
         let v1::AuditEntry { name, role, from, operation, subject, .. } = entry;
         format!("{name} {role} {from} {operation} {subject}: {result}")
     });
-    told.collect()
+    reported.collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,8 +71,8 @@ async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
         "olga operator 127.0.0.1 add_pool p1: applied",
         "admin admin 127.0.0.1 add_pool p1: refused",
     ];
-    let told = trail(&cluster).await;
-    let changes: Vec<&String> = told.iter().filter(|entry| !entry.contains("not permitted")).collect();
+    let reported = trail(&cluster).await;
+    let changes: Vec<&String> = reported.iter().filter(|entry| !entry.contains("not permitted")).collect();
     assert_eq!(changes, expected);
     // Denials are recorded asynchronously, also from followers.
     for denied in [
@@ -85,7 +85,7 @@ async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_speaks_with_replicas_and_for_others_and_never_for_itself() {
+async fn a_node_may_call_replicas_and_forward_but_not_act_as_a_user() {
     let cluster = Cluster::start(1, "").await;
     let (at, ca, node) = (cluster.addresses[0], cluster.ca(), cluster.pair("node1"));
     assert!(ask(at, &ca, Some(&node), STATUS, |_| {}).await.is_ok());
@@ -93,21 +93,23 @@ async fn a_node_speaks_with_replicas_and_for_others_and_never_for_itself() {
         assert!(is_denied(&ask(at, &ca, Some(&node), path, |_| {}).await), "{path}");
     }
     let named = |name: &str, role| Caller { name: name.into(), role, from: "10.0.0.9".into() };
-    let tell = |caller: Caller| {
+    let forward_as = |caller: Caller| {
         move |request: &mut tonic::Request<()>| caller::attach(request.metadata_mut(), &caller)
     };
-    let viewer = ask(at, &ca, Some(&node), WRITE, tell(named("victor", AccessRole::Viewer))).await;
+    let viewer = ask(at, &ca, Some(&node), WRITE, forward_as(named("victor", AccessRole::Viewer))).await;
     assert!(is_denied(&viewer), "the role that a node tells counts: {viewer:?}");
-    let listed = ask(at, &ca, Some(&node), LIST, tell(named("victor", AccessRole::Viewer))).await;
+    let listed = ask(at, &ca, Some(&node), LIST, forward_as(named("victor", AccessRole::Viewer))).await;
     assert!(listed.is_ok(), "{listed:?}");
 
     // Only member nodes may name another caller.
-    let stranger = Subject::Node { node: NodeId(9), addresses: vec!["127.0.0.1".into()] };
-    let stranger = cluster.authority().issue(&stranger, now(), 1).unwrap();
-    assert!(is_denied(&ask(at, &ca, Some(&stranger), LIST, tell(named("root", AccessRole::Admin))).await));
+    let non_member = Subject::Node { node: NodeId(9), addresses: vec!["127.0.0.1".into()] };
+    let non_member = cluster.authority().issue(&non_member, now(), 1).unwrap();
+    assert!(is_denied(
+        &ask(at, &ca, Some(&non_member), LIST, forward_as(named("root", AccessRole::Admin))).await
+    ));
     cluster.issue("victor", AccessRole::Viewer);
     let pair = cluster.pair("victor");
-    assert!(is_denied(&ask(at, &ca, Some(&pair), WRITE, tell(named("root", AccessRole::Admin))).await));
+    assert!(is_denied(&ask(at, &ca, Some(&pair), WRITE, forward_as(named("root", AccessRole::Admin))).await));
     for path in [RAFT, "/asterism.admin.v1.Admin/ReportDenied"] {
         let admin = ask(at, &ca, Some(&cluster.pair("admin")), path, |_| {}).await;
         assert!(is_denied(&admin), "{path}: {admin:?}");
@@ -125,7 +127,7 @@ async fn missing_foreign_expired_and_roleless_certificates_are_refused_everywher
     let to_come = authority.issue_between(&admin, now() + DAY, now() + 9 * DAY).unwrap();
     let of_node = Subject::Node { node: NodeId(1), addresses: vec!["127.0.0.1".into()] };
     let ended_node = authority.issue_between(&of_node, now() - 9 * DAY, now() - DAY).unwrap();
-    let nobodies: [(&str, Option<&Issued>); 5] = [
+    let unauthorised: [(&str, Option<&Issued>); 5] = [
         ("none", None),
         ("foreign", Some(&foreign)),
         ("ended", Some(&ended)),
@@ -133,9 +135,9 @@ async fn missing_foreign_expired_and_roleless_certificates_are_refused_everywher
         ("a node's that has ended", Some(&ended_node)),
     ];
     for path in [STATUS, WRITE, RAFT, HEALTH, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] {
-        for (what, pair) in nobodies {
+        for (what, pair) in unauthorised {
             let answer = ask(at, &ca, pair, path, |_| {}).await;
-            assert!(answer.is_err() && !was_heard(&answer), "{what} at {path}: {answer:?}");
+            assert!(answer.is_err() && !was_answered(&answer), "{what} at {path}: {answer:?}");
         }
         let other = Subject::Other { name: "x".into(), names: vec!["x.example".into()], keys: Keys::Ecdsa };
         for (what, subject) in [("hosts'", Subject::Ovsdb), ("without a role", other)] {
@@ -146,7 +148,7 @@ async fn missing_foreign_expired_and_roleless_certificates_are_refused_everywher
     }
     // The same request works with a permitted certificate.
     assert!(ask(at, &ca, Some(&cluster.pair("admin")), STATUS, |_| {}).await.is_ok());
-    assert!(was_heard(&ask(at, &ca, Some(&cluster.pair("admin")), HEALTH, |_| {}).await));
+    assert!(was_answered(&ask(at, &ca, Some(&cluster.pair("admin")), HEALTH, |_| {}).await));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -193,8 +195,8 @@ async fn another_authority_takes_over_without_a_restart() {
     let mut admin = client(&both, &new_admin, &cluster.addresses[..1]);
     until("what does not fit is told", async || {
         let status = admin.call(v1::GetClusterStatusRequest { local: true }).await?;
-        let told = format!("{:?}", status.replicas);
-        require(told.contains("tls.key") && told.contains("not in use"), told)
+        let reported = format!("{:?}", status.replicas);
+        require(reported.contains("tls.key") && reported.contains("not in use"), reported)
     })
     .await;
     for name in ["node1.pem", "node2.key", "node2.pem", "node3.key", "node3.pem"] {

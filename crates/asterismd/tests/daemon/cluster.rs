@@ -22,7 +22,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 /// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
@@ -110,7 +110,7 @@ impl Cluster {
             name: "test".into(),
             members: members.collect(),
         };
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while let Err(failure) = self.client.call(request.clone()).await {
             assert!(Instant::now() < deadline, "the cluster is not made: {failure}; {}", self.log(1));
             sleep(LOOK_AGAIN).await;
@@ -145,7 +145,7 @@ impl Cluster {
 
     /// How the process ended.
     pub async fn ended(&mut self, node: u64) -> ExitStatus {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let process = self.nodes.get_mut(&node).unwrap().process.as_mut().unwrap();
             if let Some(status) = process.try_wait().unwrap() {
@@ -188,7 +188,7 @@ impl Drop for Cluster {
 
 /// Waits for a state. `probe` gives it, or says what it sees meanwhile.
 pub async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Result<T, String>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match probe().await {
             Ok(found) => return found,

@@ -109,8 +109,8 @@ fn a_port_that_is_taken_is_named_and_nothing_is_left() {
         .env("TMPDIR", temporary.path())
         .output()
         .unwrap();
-    let told = String::from_utf8_lossy(&started.stderr).into_owned();
-    assert_eq!(started.status.code(), Some(1), "{told}");
-    assert!(told.contains(&format!("listen: binding {listen}")), "{told}");
+    let reported = String::from_utf8_lossy(&started.stderr).into_owned();
+    assert_eq!(started.status.code(), Some(1), "{reported}");
+    assert!(reported.contains(&format!("listen: binding {listen}")), "{reported}");
     assert_eq!(entries(temporary.path()), 0);
 }

@@ -17,20 +17,20 @@ use std::{
 };
 
 use asterism_api::v1::{self, replica::Status, write_request};
-use cluster::{Cluster, PATIENCE, eventually};
+use cluster::{Cluster, TIMEOUT, eventually};
 use nix::{fcntl::OFlag, sys::stat::Mode, unistd::mkfifo};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_supervisor_hears_of_start_life_and_end() {
+async fn a_supervisor_gets_ready_watchdog_and_stopping_notifications() {
     let dir = tempfile::tempdir().unwrap();
     let socket = UnixDatagram::bind(dir.path().join("notify")).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let name = dir.path().join("notify").display().to_string();
     let mut cluster = Cluster::new(1);
     cluster.start(1, &[("NOTIFY_SOCKET", &name), ("WATCHDOG_USEC", "600000")]);
-    let first = heard(&socket);
+    let first = next_notification(&socket);
     assert!(first.starts_with("READY=1\nSTATUS=replica 1 of test serves 127."), "{first}");
-    assert_eq!(heard(&socket), "WATCHDOG=1", "though it belongs to no cluster yet");
+    assert_eq!(next_notification(&socket), "WATCHDOG=1", "though it belongs to no cluster yet");
 
     let metrics = cluster.metrics(1);
     assert!(get(&metrics, "/readyz").starts_with("HTTP/1.1 503"));
@@ -55,14 +55,14 @@ async fn a_supervisor_hears_of_start_life_and_end() {
     .await;
     let probed = cluster.client.call(v1::ProbeRequest {}).await.unwrap();
     assert!(probed.node == 1 && probed.index > 0);
-    let told = cluster.client.call(v1::GetMetricsRequest { node: 1 }).await.unwrap();
-    assert!(told.openmetrics.contains("process_resident_memory_bytes"));
+    let reported = cluster.client.call(v1::GetMetricsRequest { node: 1 }).await.unwrap();
+    assert!(reported.openmetrics.contains("process_resident_memory_bytes"));
     assert!(cluster.client.call(v1::GetMetricsRequest { node: 9 }).await.is_err());
 
     cluster.terminate(1);
-    let mut last = heard(&socket);
+    let mut last = next_notification(&socket);
     while last == "WATCHDOG=1" {
-        last = heard(&socket);
+        last = next_notification(&socket);
     }
     assert_eq!(last, "STOPPING=1");
     assert!(cluster.ended(1).await.success());
@@ -132,20 +132,23 @@ async fn a_replica_whose_state_differs_ends_and_does_not_come_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_configuration_is_checked_beside_the_replica_that_runs_with_it() {
     let mut cluster = Cluster::new(1);
-    let (is_valid, told) = cluster.check(1);
-    assert!(is_valid && !told.contains("runs"), "{told}");
+    let (is_valid, reported) = cluster.check(1);
+    assert!(is_valid && !reported.contains("runs"), "{reported}");
     cluster.start(1, &[]);
     cluster.initialise().await;
-    let (is_valid, told) = cluster.check(1);
-    assert!(is_valid && told.contains("node c1 runs with this data directory now, as process"), "{told}");
+    let (is_valid, reported) = cluster.check(1);
+    assert!(
+        is_valid && reported.contains("node c1 runs with this data directory now, as process"),
+        "{reported}"
+    );
     cluster.client.call(v1::ProbeRequest {}).await.unwrap();
 
     // A port of another process is still an error, since the next start would fail.
     let other = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let changed = format!("listen = \"{}\"", other.local_addr().unwrap());
     cluster.reconfigure(1, &format!("listen = \"{}\"", cluster.metrics(1)), &changed);
-    let (is_valid, told) = cluster.check(1);
-    assert!(!is_valid && told.contains("metrics.listen: binding"), "{told}");
+    let (is_valid, reported) = cluster.check(1);
+    assert!(!is_valid && reported.contains("metrics.listen: binding"), "{reported}");
     cluster.terminate(1);
     assert!(cluster.ended(1).await.success());
 }
@@ -167,7 +170,7 @@ fn corrupt_snapshots(dir: &Path) {
     assert!(corrupted > 0, "there is a snapshot with the pool in {}", dir.display());
 }
 
-fn heard(socket: &UnixDatagram) -> String {
+fn next_notification(socket: &UnixDatagram) -> String {
     let mut buffer = [0; 512];
     let length = socket.recv(&mut buffer).expect("the replica tells its supervisor in time");
     String::from_utf8_lossy(&buffer[..length]).into_owned()

@@ -19,7 +19,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 /// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Is added to a node's id to name the files of a copy.
 const COPY: u64 = 100;
 /// The polling interval.
@@ -132,16 +132,16 @@ impl Nodes {
         self.spawn(node);
     }
 
-    /// Some replicas stop, and start at other addresses. `told` know from their configuration where all
+    /// Some replicas stop, and start at other addresses. `with_peers` know from their configuration where all
     /// others are.
-    pub fn relocate(&mut self, moving: &[u64], told: &[u64]) {
+    pub fn relocate(&mut self, moving: &[u64], with_peers: &[u64]) {
         for node in moving {
             self.kill(*node);
         }
         self.addresses.extend(moving.iter().copied().zip(ports::free(moving.len())));
         for node in moving {
             let mut config = configuration(*node, self.addresses[node]);
-            if told.contains(node) {
+            if with_peers.contains(node) {
                 let peers: Vec<String> =
                     self.addresses.iter().map(|(id, at)| format!("\"{id}={at}\"")).collect();
                 config.insert_str(0, &format!("peers = [{}]\n", peers.join(", ")));
@@ -189,7 +189,7 @@ impl Nodes {
             members: members.iter().map(|node| (*node, self.address(*node))).collect(),
         };
         let mut founder = client(self.files.path(), [&self.addresses[&members[0]]]);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while let Err(failure) = founder.call(request.clone()).await {
             assert!(Instant::now() < deadline, "the cluster is not made: {failure}; {}", self.logs());
             sleep(LOOK_AGAIN).await;
@@ -211,7 +211,7 @@ impl Nodes {
         what: &str,
         fits: impl Fn(&v1::ClusterStatus) -> bool,
     ) -> v1::ClusterStatus {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             match self.call(v1::GetClusterStatusRequest { local: false }).await {
                 Ok(status) if fits(&status) => return status,
@@ -244,7 +244,7 @@ impl Nodes {
     /// Files that a replica keeps by itself, once there are some.
     pub async fn snapshots(&self, node: u64) -> Vec<PathBuf> {
         let dir = self.files.path().join(format!("data{node}/backups"));
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let files = fs::read_dir(&dir).into_iter().flatten().map(|file| file.unwrap().path());
             let whole: Vec<PathBuf> =
@@ -258,7 +258,7 @@ impl Nodes {
     }
 
     pub async fn log_has(&self, node: u64, text: &str) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !fs::read_to_string(self.file(node, "log")).unwrap().contains(text) {
             assert!(Instant::now() < deadline, "node {node} doesn't say `{text}`: {}", self.logs());
             sleep(LOOK_AGAIN).await;

@@ -10,7 +10,7 @@ election_timeout_max = \"400s\"
 ";
 
 #[tokio::test]
-async fn nobody_waits_for_a_leader_whose_address_refuses_connections() {
+async fn a_leader_whose_address_refuses_connections_is_replaced_at_once() {
     let mut nodes = Nodes::start_with(&[1, 2, 3], PATIENT);
     nodes.initialise(&[1, 2, 3]).await;
     let ended = nodes.leader().await;

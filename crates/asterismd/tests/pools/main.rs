@@ -89,7 +89,7 @@ fn web_server() -> String {
     address
 }
 
-fn told(failure: &Failure) -> (&str, &str) {
+fn reported(failure: &Failure) -> (&str, &str) {
     assert_eq!(failure.class, Class::Refused, "{failure}");
     assert!(failure.message.contains("nothing was stored"), "{failure}");
     (&failure.reason, &failure.field)
@@ -103,28 +103,28 @@ async fn a_pools_problem_is_reported_and_nothing_is_stored() {
     let mut replica = Replica::start().await;
 
     let wrong = replica.call(add(access(&master, "wrong", pinned(&shown)))).await.unwrap_err();
-    assert_eq!(told(&wrong), ("xapi_authentication", "access.password"));
+    assert_eq!(reported(&wrong), ("xapi_authentication", "access.password"));
 
     let other = "cd".repeat(32);
     let strange = replica.call(add(access(&master, PASSWORD, pinned(&other)))).await.unwrap_err();
-    assert_eq!(told(&strange), ("xapi_fingerprint", "access.trust"));
+    assert_eq!(reported(&strange), ("xapi_fingerprint", "access.trust"));
     let seen: asterism_model::CertificateFingerprint = shown.parse().unwrap();
     assert!(strange.message.contains(&format!("--fingerprint {seen}")), "{strange}");
 
     let of_slave = replica.call(add(access(&slave, PASSWORD, first_use()))).await.unwrap_err();
-    assert_eq!(told(&of_slave), ("xapi_slave", "access.addresses"));
+    assert_eq!(reported(&of_slave), ("xapi_slave", "access.addresses"));
     assert!(of_slave.message.contains(&format!("--xapi {master}")), "{of_slave}");
 
     let no_xapi = replica.call(add(access(&web_server(), PASSWORD, first_use()))).await.unwrap_err();
-    assert_eq!(told(&no_xapi), ("not_xapi", "access.addresses"));
+    assert_eq!(reported(&no_xapi), ("not_xapi", "access.addresses"));
 
     let nobody = replica.call(add(access("http://127.0.0.1:1", PASSWORD, first_use()))).await.unwrap_err();
-    assert_eq!(told(&nobody), ("xapi_unreachable", "access.addresses"));
+    assert_eq!(reported(&nobody), ("xapi_unreachable", "access.addresses"));
 
     let denied = Denial::new("RBAC_PERMISSION_DENIED", ["pool.certificate_list", "no"]);
     pool.inject(Fault::new(Effect::Fail(denied)).of_method("pool.certificate_list"));
     let powerless = replica.call(add(access(&master, PASSWORD, pinned(&shown)))).await.unwrap_err();
-    assert_eq!(told(&powerless), ("xapi_rights", "access.user"));
+    assert_eq!(reported(&powerless), ("xapi_rights", "access.user"));
     assert!(powerless.message.contains("pool.certificate_list"), "{powerless}");
 
     assert_eq!(replica.pools().await, Vec::new());
@@ -185,7 +185,7 @@ async fn an_access_is_tried_before_it_is_stored() {
         }),
     };
     let refused = replica.call(password(PASSWORD)).await.unwrap_err();
-    assert_eq!(told(&refused), ("xapi_authentication", "access.password"));
+    assert_eq!(reported(&refused), ("xapi_authentication", "access.password"));
     replica.call(password(rotated)).await.unwrap();
     let check = v1::CheckPoolRequest { subject: Some(Subject::Pool("xcp".into())) };
     replica.call(check).await.unwrap();
@@ -341,20 +341,20 @@ async fn a_host_that_is_down_is_named_with_what_it_keeps_from_the_pool() {
     pool.shut_down_host("h2");
     let mut replica = with_pool(&pool).await;
     create_network(&mut replica, "blue").await;
-    let says_so = |xapi: &v1::XapiPool| {
+    let is_reported = |xapi: &v1::XapiPool| {
         let problems = xapi.status.iter().flat_map(|status| &status.problems);
         problems.into_iter().any(|text| text.contains("host xcp/h2 is down (HOST_OFFLINE)"))
     };
-    replica.pool_where("xcp", "h2 is named", says_so).await;
+    replica.pool_where("xcp", "h2 is named", is_reported).await;
     until("h1 has its part", || tunnels(&pool, "blue") == [("h1".to_owned(), true)]).await;
     assert!(!installed(&pool));
     // A client that waits for the network gets the same reason instead of success.
     let request = v1::AwaitRequest { revision: 0, stage: v1::Stage::Programmed.into(), ..Default::default() };
     let mut progress = replica.client.follow(request).await.unwrap();
-    while let told = progress.next().await.unwrap().unwrap()
-        && !told.planner.contains("host xcp/h2 is down")
+    while let reported = progress.next().await.unwrap().unwrap()
+        && !reported.planner.contains("host xcp/h2 is down")
     {
-        assert!(!told.is_reached, "{told:?}");
+        assert!(!reported.is_reached, "{reported:?}");
     }
     drop(progress);
     pool.boot_host("h2");
@@ -461,11 +461,11 @@ async fn deletions_blocked_by_ha_complete_when_ha_is_disabled() {
     let delete = v1::DeleteNetwork { network: "blue".into() };
     let operation = Some(v1::write_request::Operation::DeleteNetwork(delete));
     replica.call(v1::WriteRequest { request_id: None, operation }).await.unwrap();
-    let is_told = |xapi: &v1::XapiPool| {
+    let is_reported = |xapi: &v1::XapiPool| {
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
         waits.into_iter().any(|text| text.contains("HA_IS_ENABLED") && text.contains("xe pool-ha-disable"))
     };
-    replica.pool_where("xcp", "HA is told", is_told).await;
+    replica.pool_where("xcp", "HA is told", is_reported).await;
     // The calls may have been made before the pool reported HA, but not afterwards.
     let refused = pool.calls().iter().filter(|call| call.method == "tunnel.destroy").count();
     assert!(refused <= 2, "{refused} calls for 2 tunnels");

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 /// Longer than anything here takes on a busy machine: it ends a test that would wait for ever.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// The polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
@@ -53,7 +53,7 @@ impl Replica {
             name: "test".into(),
             members: [(1, address.to_string())].into(),
         };
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while let Err(failure) = self.client.call(request.clone()).await {
             assert!(Instant::now() < deadline, "the cluster is not made: {failure}; {}", self.log());
             sleep(LOOK_AGAIN).await;
@@ -75,7 +75,7 @@ impl Replica {
         what: &str,
         fits: impl Fn(&v1::XapiPool) -> bool,
     ) -> v1::Pool {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let pools = self.pools().await;
             let pool = pools.into_iter().find(|pool| pool.name == name);
@@ -89,7 +89,7 @@ impl Replica {
 
     /// Waits for a new event that contains this text.
     pub async fn event(&mut self, text: &str) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let request = v1::WatchEventsRequest { after: self.last_event, ..Default::default() };
             let mut events = self.client.follow(request).await.unwrap();
@@ -106,9 +106,9 @@ impl Replica {
 
     /// Waits for what a pool should show.
     pub async fn until(&self, what: &str, holds: impl Fn() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !holds() {
-            assert!(Instant::now() < deadline, "{what}: not within {PATIENCE:?}; {}", self.log());
+            assert!(Instant::now() < deadline, "{what}: not within {TIMEOUT:?}; {}", self.log());
             sleep(LOOK_AGAIN).await;
         }
     }
@@ -119,7 +119,7 @@ impl Replica {
         R: Unary + Clone,
         R::Answer: std::fmt::Debug,
     {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let answer = self.call(request.clone()).await.unwrap();
             if fits(&answer) {
@@ -142,7 +142,7 @@ impl Replica {
 
     /// Which keys the replica has, once there are so many.
     pub async fn keys(&mut self, count: usize) -> Vec<String> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let status = self.call(v1::GetClusterStatusRequest { local: true }).await.unwrap();
             let keys = status.replicas.into_iter().find_map(|replica| match replica.status {
@@ -174,9 +174,9 @@ impl Replica {
 
 /// Waits for something that a pool shows.
 pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while !holds() {
-        assert!(Instant::now() < deadline, "{what}: not within {PATIENCE:?}");
+        assert!(Instant::now() < deadline, "{what}: not within {TIMEOUT:?}");
         sleep(LOOK_AGAIN).await;
     }
 }

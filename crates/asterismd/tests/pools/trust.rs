@@ -53,11 +53,11 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
     until("ours is there", || trusted(&pool) == Some(ours)).await;
     replica.event("its hosts trust the cluster's CA").await;
     override_certificates(&pool, &theirs);
-    let is_told = |xapi: &v1::XapiPool| {
+    let is_reported = |xapi: &v1::XapiPool| {
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
         waits.into_iter().any(|text| text.contains("keeps replacing") && text.contains("override-certs"))
     };
-    replica.pool_where("xcp", "the way out is told", is_told).await;
+    replica.pool_where("xcp", "the way out is told", is_reported).await;
     assert_ne!(trusted(&pool), Some(ours));
     let check = v1::CheckPoolRequest { subject: Some(Subject::Pool("xcp".into())) };
     let items = replica.call(check).await.unwrap().items;
@@ -68,7 +68,7 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
     // The operator does what it says.
     pool.call("pool.certificate_uninstall", vec![Value::text(FILE)]).unwrap();
     until("ours is there", || trusted(&pool) == Some(ours)).await;
-    replica.pool_where("xcp", "nothing is left to tell", |xapi| !is_told(xapi)).await;
+    replica.pool_where("xcp", "nothing is left to tell", |xapi| !is_reported(xapi)).await;
 }
 
 /// More attempts might lock the account for all its users.
@@ -80,8 +80,8 @@ async fn a_refused_account_is_reported_with_a_fix_and_retried_rarely() {
     pool.clear_calls();
     pool.expire_sessions();
     let refuses = |xapi: &v1::XapiPool| {
-        let told = |it: &v1::PoolStatus| it.refuses_account && it.last_error.contains("refuse");
-        xapi.status.as_ref().is_some_and(told)
+        let reported = |it: &v1::PoolStatus| it.refuses_account && it.last_error.contains("refuse");
+        xapi.status.as_ref().is_some_and(reported)
     };
     replica.pool_where("xcp", "the refusal is told", refuses).await;
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;

@@ -173,11 +173,11 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     let is_there = |network: &str| pool.database().find_by_name("network", network).is_some();
     replica.until("the network without VMs is gone", || !is_there("red")).await;
     assert_eq!(interfaces(&pool, "halted"), had);
-    let is_told = |xapi: &v1::XapiPool| {
+    let is_reported = |xapi: &v1::XapiPool| {
         let problem = "network blue is deleted, and VM halted has an interface on it";
         leftover(xapi, "blue").is_some_and(|left| left.problem == problem)
     };
-    replica.pool_where("xcp", "the pool says why it stays", is_told).await;
+    replica.pool_where("xcp", "the pool says why it stays", is_reported).await;
 
     pool.call("VM.destroy", vec![asterism_xapi_sim::Value::text(pool.vm("halted"))]).unwrap();
     replica.until("the network goes with its last VM", || !is_there("blue")).await;
@@ -185,6 +185,6 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     // A backup brings its network along.
     let options = ImportOptions { pause: PAUSE, is_restore: true };
     pool.import_vm(&backup, options).unwrap();
-    replica.pool_where("xcp", "the restored VM is told", is_told).await;
+    replica.pool_where("xcp", "the restored VM is told", is_reported).await;
     assert_eq!(interfaces(&pool, "halted").len(), 1);
 }

@@ -27,7 +27,7 @@ fn a_pool_that_says_that_a_silent_host_is_down_is_believed_at_once() {
 }
 
 #[test]
-fn a_pools_word_alone_moves_nothing() {
+fn a_pools_report_alone_moves_nothing() {
     let text = "
         h1 lost 4000 halted: h2 up 100
         h2 up 0 halted: h1 up 100
@@ -44,7 +44,7 @@ fn a_pools_word_alone_moves_nothing() {
 }
 
 #[test]
-fn a_host_that_was_given_up_stays_so_until_it_shows_something_or_a_way_to_it_is_up() {
+fn a_dead_host_stays_dead_until_it_reports_or_a_path_to_it_is_up() {
     let mut evidence = evidence(
         "
         h1 up 0

@@ -125,7 +125,7 @@ fn a_rebooted_host_is_plugged_once_it_is_enabled() {
 }
 
 #[test]
-fn a_host_that_is_not_live_is_called_for_nothing() {
+fn a_host_that_is_not_live_gets_no_calls() {
     let mut fixture = Fixture::of(CARRYING);
     fixture.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().is_live = false;
     fixture.check(expect![[r#"

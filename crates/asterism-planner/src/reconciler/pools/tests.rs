@@ -184,7 +184,7 @@ fn a_new_leader_calls_nothing_where_all_is_there() {
 }
 
 #[test]
-fn hosts_that_stay_deaf_are_given_our_ca_once() {
+fn hosts_that_stay_silent_are_given_our_ca_once() {
     let mut fixture = Fixture::of(CARRYING);
     fixture.settle_and_save();
     fixture.pool.done.clear();
@@ -375,7 +375,7 @@ fn a_pool_that_leaves_is_emptied_and_its_session_ends() {
 
 /// An addition made by mistake can be undone.
 #[test]
-fn a_pool_that_never_had_a_network_is_removed_though_its_hosts_listen_to_nobody() {
+fn a_pool_that_never_had_a_network_is_removed_though_its_hosts_do_not_listen() {
     let mut fixture = Fixture::of(
         "
         level 2

@@ -72,7 +72,7 @@ proptest! {
 }
 
 #[test]
-fn a_name_that_may_be_in_our_way_is_a_reason_to_look_at_everything() {
+fn a_possible_name_conflict_causes_a_full_comparison() {
     let before = ObservedHost { root: RowUuid(1), ..empty() };
     let mut after = before.clone();
     after.foreign_names.insert("at1-2".into());
@@ -94,7 +94,7 @@ fn way(state: BfdState, before: Option<Option<Path>>) -> Path {
 }
 
 #[test]
-fn a_way_remembers_since_when_it_is_what_it_is() {
+fn a_path_keeps_the_time_of_its_last_state_change() {
     let since = Tick(3);
     let known = |path| Some(Some(path));
     assert_eq!(way(BfdState::Up, known(Path::Up { since })), Path::Up { since });
@@ -112,7 +112,7 @@ fn a_way_remembers_since_when_it_is_what_it_is() {
 }
 
 #[test]
-fn a_way_that_is_down_at_a_new_leaders_first_look_was_up_before() {
+fn a_path_that_is_down_in_a_new_leaders_first_picture_was_up_before() {
     assert_eq!(way(BfdState::Down, None), Path::Down { since: Tick(9) });
     assert_eq!(way(BfdState::Unknown, None), Path::Pending { since: Tick(9) });
 }

@@ -52,10 +52,10 @@ fn hosts() -> Vec<HostView> {
             waiting_for: "until p1/c answers".into(),
         }],
     };
-    let mut ill = well.clone();
-    ill.id = 2;
-    ill.name = "p1/b".into();
-    ill.status = Some(v1::HostStatus {
+    let mut faulty = well.clone();
+    faulty.id = 2;
+    faulty.name = "p1/b".into();
+    faulty.status = Some(v1::HostStatus {
         session: v1::Session::Lost.into(),
         since_ms: 1_772_000_060_000,
         phase: v1::LanePhase::Disconnected.into(),
@@ -73,7 +73,7 @@ fn hosts() -> Vec<HostView> {
     stale.uplinks = v1::Uplinks::One.into();
     stale.bfd = None;
     stale.offices.clear();
-    [well, ill, stale].into_iter().map(HostView::from).collect()
+    [well, faulty, stale].into_iter().map(HostView::from).collect()
 }
 
 #[test]

@@ -10,7 +10,7 @@ fn problem(severity: v1::problem::Severity, kind: v1::problem::Kind, text: &str)
     v1::Problem { severity: severity.into(), kind: kind.into(), text: text.into(), ..Default::default() }
 }
 
-fn ill() -> v1::Verification {
+fn faulty() -> v1::Verification {
     use v1::problem::{Kind, Severity};
     let link = v1::Problem {
         network: Some("blue".into()),
@@ -37,7 +37,7 @@ fn ill() -> v1::Verification {
 fn problems_are_listed_worst_first_with_totals() {
     check_item(
         Format::Table,
-        &VerificationView::from(ill()),
+        &VerificationView::from(faulty()),
         expect![[r#"
             SEVERITY  NETWORK  WHERE        WHAT
             broken    -        p2/b         p2/b does not answer: connection refused
@@ -48,7 +48,7 @@ fn problems_are_listed_worst_first_with_totals() {
     );
     check_item(
         Format::Yaml,
-        &VerificationView::from(ill()),
+        &VerificationView::from(faulty()),
         expect![[r#"
             api: asterism/v1
             kind: Verification

@@ -19,7 +19,7 @@ use crate::{
     leader::LeaderWatch,
     pools::{
         self, PoolAccess,
-        preflight::{self, History, Sight},
+        preflight::{self, CheckInput, History},
         survey, survey_to_proto, trust_at_first, trust_to_keep,
     },
     secrets::{Keyring, Secret, SecretError},
@@ -66,12 +66,12 @@ impl XapiPools {
         let trust = trust_at_first(&asked.trust);
         let config = self.pools.with(asked.addresses.clone(), &asked.user, &password, trust, None);
         let seen = survey(&config).await?;
-        let told = seen.hosts.values().filter_map(|host| host.fingerprint);
+        let reported = seen.hosts.values().filter_map(|host| host.fingerprint);
         let access = XapiAccess {
             addresses: asked.addresses,
             user: asked.user,
             password: key.seal(SecretOwner::XapiPassword(seen.uuid), &password).map_err(sealing)?,
-            trust: trust_to_keep(asked.trust, seen.certificate.into_iter().chain(told)),
+            trust: trust_to_keep(asked.trust, seen.certificate.into_iter().chain(reported)),
         };
         let operation = Operation::AddXapiPool { name, uuid: seen.uuid, access: Box::new(access) };
         self.write_pool(caller, operation, request.request_id, &seen).await
@@ -102,12 +102,12 @@ impl XapiPools {
         let at_first = trust_at_first(&trust);
         let config = self.pools.with(addresses.clone(), &user, &password, at_first, Some(xapi.uuid));
         let seen = survey(&config).await?;
-        let told = seen.hosts.values().filter_map(|host| host.fingerprint);
+        let reported = seen.hosts.values().filter_map(|host| host.fingerprint);
         let access = XapiAccess {
             addresses,
             user,
             password: key.seal(owner, &password).map_err(sealing)?,
-            trust: trust_to_keep(trust, seen.certificate.into_iter().chain(told)),
+            trust: trust_to_keep(trust, seen.certificate.into_iter().chain(reported)),
         };
         let operation = Operation::ChangeXapiAccess { pool: name, access: Box::new(access) };
         self.write_pool(caller, operation, request.request_id, &seen).await
@@ -146,8 +146,8 @@ impl XapiPools {
             Some(known) if known.is_contested(view.state.clock()) => History::Contested,
             Some(_) => History::Ours,
         };
-        let sight = Sight { survey: &seen, ports: &ports, authority, former, history };
-        let items = preflight::judge(&sight);
+        let input = CheckInput { survey: &seen, ports: &ports, authority, former, history };
+        let items = preflight::judge(&input);
         Ok(v1::PoolCheck { survey: Some(survey_to_proto(&seen)), items })
     }
 

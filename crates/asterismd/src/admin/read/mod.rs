@@ -95,10 +95,10 @@ impl Reader {
             if let Some(health) = leading.and_then(|leading| leading.pools.get(&host.pool)) {
                 pool_status::label(health, &mut message.transports);
             }
-            for office in &mut message.offices {
-                let network = office.network.parse().ok().and_then(|name| state.network_named(&name));
+            for role in &mut message.offices {
+                let network = role.network.parse().ok().and_then(|name| state.network_named(&name));
                 if let (Some(leading), Some(network)) = (leading, network) {
-                    office.waiting_for = live::role_waits(state, leading, network.id, host).join("; ");
+                    role.waiting_for = live::role_waits(state, leading, network.id, host).join("; ");
                 }
             }
             message

@@ -51,8 +51,8 @@ fn pool() -> PoolSurvey {
     }
 }
 
-fn sight<'a>(survey: &'a PoolSurvey, ports: &'a BTreeMap<Name, Port>) -> Sight<'a> {
-    Sight { survey, ports, authority: Some(OURS), former: None, history: History::None }
+fn input<'a>(survey: &'a PoolSurvey, ports: &'a BTreeMap<Name, Port>) -> CheckInput<'a> {
+    CheckInput { survey, ports, authority: Some(OURS), former: None, history: History::None }
 }
 
 fn open() -> BTreeMap<Name, Port> {
@@ -63,7 +63,7 @@ fn open() -> BTreeMap<Name, Port> {
 fn worst(change: impl FnOnce(&mut PoolSurvey)) -> (Severity, String, String) {
     let mut survey = pool();
     change(&mut survey);
-    first(&judge(&sight(&survey, &open())))
+    first(&judge(&input(&survey, &open())))
 }
 
 fn first(items: &[CheckItem]) -> (Severity, String, String) {
@@ -72,7 +72,7 @@ fn first(items: &[CheckItem]) -> (Severity, String, String) {
 
 #[test]
 fn a_healthy_pool_has_no_findings() {
-    let items = judge(&sight(&pool(), &open()));
+    let items = judge(&input(&pool(), &open()));
     let bad: Vec<_> = items.iter().filter(|item| item.severity() != Severity::Ok).collect();
     assert!(bad.is_empty(), "{bad:?}");
     let about: BTreeSet<&str> = items.iter().map(|item| item.about.as_str()).collect();
@@ -169,7 +169,7 @@ fn ports_count_once_the_hosts_should_listen() {
     let silent = |host| (name(host), Port::Silent("no answer within 3s".into()));
     let one: BTreeMap<Name, Port> = [(name("a"), Port::Open), silent("b")].into();
     let none: BTreeMap<Name, Port> = [(name("a"), Port::Refused), silent("b")].into();
-    let judged = |survey: &PoolSurvey, ports: &BTreeMap<Name, Port>| first(&judge(&sight(survey, ports)));
+    let judged = |survey: &PoolSurvey, ports: &BTreeMap<Name, Port>| first(&judge(&input(survey, ports)));
     assert_eq!(judged(&survey, &one).0, Severity::Warning);
     let (severity, about, text) = judged(&survey, &none);
     assert_eq!((severity, about.as_str()), (Severity::Blocking, "ovsdb_port"));
@@ -180,7 +180,7 @@ fn ports_count_once_the_hosts_should_listen() {
 
 #[test]
 fn a_leader_without_a_certificate_for_hosts_says_so() {
-    let items = judge(&Sight { authority: None, ..sight(&pool(), &open()) });
+    let items = judge(&CheckInput { authority: None, ..input(&pool(), &open()) });
     let (severity, _, text) = first(&items);
     assert_eq!(severity, Severity::Blocking);
     assert!(text.contains("no client certificate"), "{text}");
@@ -205,7 +205,7 @@ fn the_state_of_our_ca_is_reported_with_a_fix() {
     survey.authorities[0].fingerprint = Some(theirs);
     let ports = open();
     let judged = |history, former| {
-        let items = judge(&Sight { former, history, ..sight(&survey, &ports) });
+        let items = judge(&CheckInput { former, history, ..input(&survey, &ports) });
         (items[0].severity(), items[0].text.clone(), items[0].remedy.clone())
     };
     for (history, severity, text, remedy) in [

@@ -43,7 +43,7 @@ fn a_ca_that_is_replaced_again_and_again_is_left_alone() {
 
 /// As when all networks of Xen Orchestra were released again.
 #[test]
-fn a_pool_without_a_network_may_trust_somebody_else() {
+fn a_pool_without_a_network_may_trust_another_ca() {
     let gone = "\nreport x1 trusts=ab\nreport x1 trusts-other=cd\ndelete n";
     let mut fixture = Fixture::distrusting(gone);
     fixture.pool.shows.networks.clear();

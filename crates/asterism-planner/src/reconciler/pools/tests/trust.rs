@@ -24,7 +24,7 @@ impl Fixture {
 
 /// As Xen Orchestra's plugin does at each start, with `override-certs`.
 #[test]
-fn our_ca_is_put_back_where_somebody_replaces_it_but_not_for_ever() {
+fn a_replaced_ca_is_restored_a_limited_number_of_times() {
     let mut fixture = Fixture::of(&format!("\nlevel 3{CARRYING}"));
     fixture.pool.shows.own_authority = Some(OURS);
     fixture.settle();

@@ -36,11 +36,11 @@ impl Reader {
         if let Some(obstacle) = host.encryption_obstacle() {
             findings.push(statement("encryption", format!("no encrypted networks: {obstacle}")));
         }
-        let offices = convert::host(state, host).offices;
+        let roles = convert::host(state, host).offices;
         let spans = state.networks().values().filter(|network| network.pools.contains_key(&host.pool));
         findings.extend(spans.map(|network| {
-            let office = offices.iter().find(|office| office.network == network.name.as_str());
-            place_in(&targets, leading, network, host, office)
+            let role = roles.iter().find(|role| role.network == network.name.as_str());
+            place_in(&targets, leading, network, host, role)
         }));
         findings
     }
@@ -62,7 +62,7 @@ fn place_in(
     leading: Option<&LeadingView>,
     network: &PrivateNetwork,
     host: &Host,
-    office: Option<&v1::Office>,
+    role: Option<&v1::Office>,
 ) -> v1::Finding {
     let state = targets.members().state();
     let fabric = Fabric::of(targets.members(), network);
@@ -75,7 +75,7 @@ fn place_in(
         (None, None) => "not connected: its pool has no star-center".to_owned(),
     }];
     words.extend(way_up(state, leading, network.id, host.id, &uplinks));
-    let because = office.map(|office| role_findings(state, leading, network, host, office));
+    let because = role.map(|role| role_findings(state, leading, network, host, role));
     finding("place", format!("network {}: {}", network.name, words.join("; ")), because.unwrap_or_default())
 }
 
@@ -85,10 +85,10 @@ fn role_findings(
     leading: Option<&LeadingView>,
     network: &PrivateNetwork,
     host: &Host,
-    office: &v1::Office,
+    role: &v1::Office,
 ) -> Vec<v1::Finding> {
-    let coming = office.is_coming.then(|| statement("move", "becomes star-center"));
-    let successor = office.successor.as_ref();
+    let coming = role.is_coming.then(|| statement("move", "becomes star-center"));
+    let successor = role.successor.as_ref();
     let going = successor.map(|successor| statement("move", format!("hands its star over to {successor}")));
     let waits = leading.map(|leading| live::role_waits(state, leading, network.id, host));
     let waits = waits.into_iter().flatten().map(|text| statement("planner", text));

@@ -32,7 +32,7 @@ pub(super) fn mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Opt
 /// For a plain network whose MTU leaves no room for IPsec. Its tunnels are encrypted too between hosts that
 /// share an encrypted network with the same encapsulation. The kernel drops larger packets there, or notifies
 /// their sender.
-pub(super) fn squeezed_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
+pub(super) fn ipsec_mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
     let room = room_beside_encrypted(state, network)?;
     let text = format!(
         "{}: encrypted {} networks on the same hosts leave it {room} bytes, but its MTU is {}: run \
@@ -128,7 +128,7 @@ mod tests {
                "pools":{"p":{"transport":"vm","preferred_host":null}},"preferred_pool":null}}"#,
         ]);
         let finding_of =
-            |id| squeezed_finding(&state, &state.networks()[&NetworkId(id)]).map(|finding| finding.text);
+            |id| ipsec_mtu_finding(&state, &state.networks()[&NetworkId(id)]).map(|finding| finding.text);
         assert_eq!(finding_of(1), None);
         let plain = finding_of(2).expect("1450 bytes do not fit");
         assert!(plain.contains("`asterctl network update plain --mtu 1413`"), "{plain}");

@@ -12,7 +12,7 @@ use asterism_planner::{
 
 use super::{
     Reader, finding,
-    mtu::{mtu_finding, squeezed_finding},
+    mtu::{ipsec_mtu_finding, mtu_finding},
     statement, way_up,
 };
 use crate::{admin::read::bfd, leader::LeadingView};
@@ -28,11 +28,11 @@ impl Reader {
         let mut findings = vec![self.root_finding(state, &explained)];
         let place = Place { state, leading, network };
         findings.extend(explained.pools.iter().map(|pool| self.pool_finding(&place, pool)));
-        findings.extend(homeless_findings(state, network));
+        findings.extend(left_out_findings(state, network));
         findings.extend(encryption_finding(state, network));
         findings.push(bfd_finding(state, &explained));
         findings.extend(mtu_finding(state, network));
-        findings.extend(squeezed_finding(state, network));
+        findings.extend(ipsec_mtu_finding(state, network));
         findings.extend(explained.findings.iter().map(|text| statement("planner", text.clone())));
         if explained.will_change {
             findings.push(statement("will_change", "the planner is about to change this"));
@@ -48,7 +48,7 @@ impl Reader {
             None => format!("{vni}; no pool-center: no pool has a star-center"),
             Some(choice) => {
                 let pool = state.pool_label(choice.holder);
-                format!("{vni}; pool-center {pool}, {}", self.office(choice.cause, choice.since))
+                format!("{vni}; pool-center {pool}, {}", self.election_text(choice.cause, choice.since))
             }
         };
         let next = topology.and_then(|topology| topology.next_pool).map(|next| {
@@ -73,8 +73,8 @@ impl Reader {
                     .extend(evidence.map(|seen| statement("evidence", format!("previous center: {seen}"))));
                 because.extend(standby_finding(state, network, star));
                 because.extend(move_findings(state, star));
-                let office = self.office(center.cause, center.since);
-                format!("pool {name}: star-center {}, {office}", state.host_label(center.holder))
+                let election_text = self.election_text(center.cause, center.since);
+                format!("pool {name}: star-center {}, {election_text}", state.host_label(center.holder))
             }
         };
         let candidates = pool.candidates.iter().enumerate();
@@ -82,14 +82,14 @@ impl Reader {
         finding("star_center", text, because)
     }
 
-    fn office(&self, cause: Cause, since: Timestamp) -> String {
+    fn election_text(&self, cause: Cause, since: Timestamp) -> String {
         let seconds = self.clock.wall().0.saturating_sub(since.0) / 1000;
         format!("{}, for {seconds} s", why(cause))
     }
 }
 
 /// Hosts of its pools that no tunnel reaches.
-fn homeless_findings(state: &NetworkState, network: &PrivateNetwork) -> Vec<v1::Finding> {
+fn left_out_findings(state: &NetworkState, network: &PrivateNetwork) -> Vec<v1::Finding> {
     left_out(state, network, |why| matches!(why, LeftOut::NoAddress(_)))
 }
 
@@ -100,8 +100,9 @@ fn left_out(
 ) -> Vec<v1::Finding> {
     let hosts = state.hosts().values().filter_map(|host| Some((host.id, network.left_out(host)?)));
     let hosts = hosts.filter(|(_, why)| is_meant(why));
-    let told = |(host, why)| statement("left_out", format!("{} is left out: {why}", state.host_label(host)));
-    hosts.map(told).collect()
+    let message =
+        |(host, why)| statement("left_out", format!("{} is left out: {why}", state.host_label(host)));
+    hosts.map(message).collect()
 }
 
 /// How a network is encrypted, and which hosts are left out.
@@ -112,8 +113,8 @@ fn encryption_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<
          are encrypted too",
         network.encapsulation
     );
-    let squeezed = state.networks().values().filter_map(|other| squeezed_finding(state, other));
-    network.is_encrypted.then(|| finding("encryption", text, left_out.into_iter().chain(squeezed).collect()))
+    let too_large = state.networks().values().filter_map(|other| ipsec_mtu_finding(state, other));
+    network.is_encrypted.then(|| finding("encryption", text, left_out.into_iter().chain(too_large).collect()))
 }
 
 /// The context in which candidates are described.
@@ -128,7 +129,7 @@ impl Place<'_> {
         let host = candidate.host;
         let mut words = vec![candidate.standing.clone()];
         words.extend(candidate.rank.map(|rank| rank.to_string()));
-        words.push(offices(candidate));
+        words.push(role_counts(candidate));
         if candidate.is_preferred {
             words.push("preferred".into());
         }
@@ -227,7 +228,7 @@ fn why_next(cause: Cause) -> &'static str {
 }
 
 /// A host's number of roles, which decides between available hosts.
-fn offices(candidate: &Candidate) -> String {
+fn role_counts(candidate: &Candidate) -> String {
     let stars = match candidate.stars {
         1 => "center of 1 star".to_owned(),
         stars => format!("center of {stars} stars"),

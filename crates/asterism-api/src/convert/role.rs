@@ -5,14 +5,14 @@ use asterism_model::{Host, NetworkState, PrivateNetwork, Rank, Topology};
 use crate::v1;
 
 /// A host's roles, ordered by network name, without `waiting_for`.
-pub fn offices(state: &NetworkState, host: &Host) -> Vec<v1::Office> {
+pub fn roles(state: &NetworkState, host: &Host) -> Vec<v1::Office> {
     let networks = state.networks().values().filter(|network| network.pools.contains_key(&host.pool));
-    let mut offices: Vec<v1::Office> = networks.filter_map(|network| office(state, network, host)).collect();
-    offices.sort_by(|a, b| a.network.cmp(&b.network));
-    offices
+    let mut roles: Vec<v1::Office> = networks.filter_map(|network| role(state, network, host)).collect();
+    roles.sort_by(|a, b| a.network.cmp(&b.network));
+    roles
 }
 
-fn office(state: &NetworkState, network: &PrivateNetwork, host: &Host) -> Option<v1::Office> {
+fn role(state: &NetworkState, network: &PrivateNetwork, host: &Host) -> Option<v1::Office> {
     let topology: &Topology = state.topologies().get(&network.id)?;
     let star = topology.stars.get(&host.pool)?;
     let center = star.center.holder;
@@ -112,8 +112,8 @@ mod tests {
         let of = |host: &str| {
             let label: HostRef = format!("p/{host}").parse().unwrap();
             let shown = shown(&state, state.host_named(&label).unwrap());
-            let office = |office: &v1::Office| (office.rank(), office.is_coming, office.successor.clone());
-            shown.offices.iter().map(office).collect::<Vec<_>>()
+            let role = |role: &v1::Office| (role.rank(), role.is_coming, role.successor.clone());
+            shown.offices.iter().map(role).collect::<Vec<_>>()
         };
         assert_eq!(of("h1"), [(v1::Rank::Root, false, Some("p/h3".to_owned()))]);
         assert_eq!(of("h2"), [(v1::Rank::RootStandby, false, None)]);

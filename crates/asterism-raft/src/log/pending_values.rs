@@ -6,12 +6,12 @@ use std::{collections::BTreeMap, mem, time::Duration};
 use crate::disk::{Batch, Slot};
 
 /// The longest delay of a value, so that little is lost when the process is killed.
-pub const PATIENCE: Duration = Duration::from_millis(20);
+pub const MAX_DELAY: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
-pub struct Notes(BTreeMap<Slot, Vec<u8>>);
+pub struct PendingValues(BTreeMap<Slot, Vec<u8>>);
 
-impl Notes {
+impl PendingValues {
     /// Returns whether this is the first pending value.
     pub fn add(&mut self, slot: Slot, value: Vec<u8>) -> bool {
         let is_first = self.0.is_empty();

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::output::{self, document::Document};
 
-/// Shown by `--help`, and in the README.
+/// Shown by `--help`.
 pub const HELP: &str = "\
 Exit codes:
   0  success
@@ -38,7 +38,7 @@ pub enum Problem {
     Usage(String),
     /// A file that can't be read.
     Certificate(String),
-    /// The change is made, and the hosts are not there yet.
+    /// The change is committed, but has not reached the hosts.
     NotReached(String),
     /// A verification or check found a problem.
     NotWell(String),
@@ -111,7 +111,7 @@ pub fn report(error: &anyhow::Error, as_json: bool) -> ExitCode {
 fn hint(error: &anyhow::Error) -> &'static str {
     match failure_in(error) {
         Some(failure) if failure.is(Reason::NoQuorum) => {
-            "\n`asterctl cluster status` shows who is missing; reads with --stale need no quorum"
+            "\n`asterctl cluster status` shows which replicas are missing; reads with --stale need no quorum"
         }
         Some(_) | None => "",
     }

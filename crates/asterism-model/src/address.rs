@@ -1,8 +1,7 @@
 //! Parses addresses of the form `HOST:PORT`.
 //!
-//! The one reader of machines' names and of their ports, for configurations, arguments, requests and
-//! certificates. What one place takes all others take. (OVSDB's addresses have a form of their own:
-//! [`crate::endpoint`].)
+//! Configurations, arguments, requests and certificates all use this parser, so they accept the same names.
+//! OVSDB endpoints have their own form: [`crate::endpoint`].
 
 use std::{
     fmt,
@@ -10,12 +9,11 @@ use std::{
     str::FromStr,
 };
 
-/// A machine as its clients know it.
+/// An IP address or DNS name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Machine {
     Ip(IpAddr),
-    /// A DNS name in small letters, without the dot of the root. Underscores are taken: resolvers and TLS
-    /// take them, too.
+    /// A DNS name in lower case, without a trailing dot. Underscores are accepted, as by resolvers and TLS.
     Name(String),
 }
 
@@ -34,7 +32,7 @@ pub struct HostPort {
     port: u16,
 }
 
-/// A text that is no `HOST:PORT` or `IP:PORT`.
+/// An invalid `HOST:PORT` or `IP:PORT`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` {problem}; expected {expected}")]
 pub struct AddressError {
@@ -108,7 +106,7 @@ impl HostPort {
         (&self.host, self.port) == (&other.host, other.port)
     }
 
-    /// The same of two texts. Those that are no addresses are what they are.
+    /// Compares two texts as addresses. Invalid addresses are compared as text.
     pub fn are_same(one: &str, other: &str) -> bool {
         match (one.parse::<Self>(), other.parse::<Self>()) {
             (Ok(one), Ok(other)) => one.is_same(&other),
@@ -119,13 +117,13 @@ impl HostPort {
     /// Reads an address at which a replica is reached from other machines.
     ///
     /// # Errors
-    /// It is none, or stands for every address of a machine.
+    /// The address is malformed, or is a wildcard or multicast address.
     pub fn reachable(text: &str) -> Result<Self, AddressError> {
         let read: Self = text.parse()?;
         match read.host {
             Machine::Ip(address) if address.is_unspecified() || address.is_multicast() => Err(AddressError {
                 text: read.text,
-                problem: "reaches nobody".to_owned(),
+                problem: "is a wildcard or multicast address".to_owned(),
                 expected: "HOST:PORT at which the other replicas reach this one".to_owned(),
             }),
             Machine::Ip(_) | Machine::Name(_) => Ok(read),
@@ -180,7 +178,7 @@ impl FromStr for HostPort {
 /// Parses a listen address: a local or a wildcard address.
 ///
 /// # Errors
-/// It is no `IP:PORT`.
+/// The text is not `IP:PORT`.
 pub fn listen_address(text: &str) -> Result<SocketAddr, AddressError> {
     let text = text.trim();
     text.parse().map_err(|_| {
@@ -248,7 +246,7 @@ mod tests {
 
     #[test]
     fn a_refusal_says_what_is_wrong_and_how_it_is_right() {
-        for (text, told) in [
+        for (text, expected) in [
             ("", "HOST:PORT"),
             ("10.0.0.1", "HOST:PORT"),
             (":7400", "HOST:PORT"),
@@ -265,7 +263,7 @@ mod tests {
             ("a:7400/path", "`7400/path`"),
         ] {
             let refused = text.parse::<HostPort>().unwrap_err().to_string();
-            assert!(refused.contains(told) && refused.contains("expected"), "{text}: {refused}");
+            assert!(refused.contains(expected) && refused.contains("expected"), "{text}: {refused}");
         }
     }
 
@@ -273,7 +271,12 @@ mod tests {
     fn wildcard_addresses_are_not_reachable() {
         for text in ["0.0.0.0:7400", "[::]:7400", "[ff02::1]:7400"] {
             assert!(text.parse::<HostPort>().is_ok());
-            assert!(HostPort::reachable(text).unwrap_err().to_string().contains("reaches nobody"));
+            assert!(
+                HostPort::reachable(text)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("is a wildcard or multicast address")
+            );
         }
         assert!(HostPort::reachable("node1:7400").is_ok());
     }
@@ -294,14 +297,14 @@ mod tests {
     #[test]
     fn one_listens_at_an_ip_address() {
         assert_eq!(listen_address(" [::]:7400 ").unwrap().to_string(), "[::]:7400");
-        for (text, told) in [
+        for (text, expected) in [
             ("7400", "0.0.0.0:7400"),
             ("*:7400", "0.0.0.0:7400"),
             ("localhost:7400", "127.0.0.1:7400"),
             ("::1:7400", "expected [::1]:7400"),
         ] {
             let refused = listen_address(text).unwrap_err().to_string();
-            assert!(refused.contains(told), "{text}: {refused}");
+            assert!(refused.contains(expected), "{text}: {refused}");
         }
     }
 }

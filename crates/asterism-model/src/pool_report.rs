@@ -36,7 +36,7 @@ impl fmt::Display for PoolReport {
             }
             Self::TrustsOther(other) => write!(
                 f,
-                "somebody replaced the cluster's CA by another SDN controller's, with fingerprint {other}"
+                "the cluster's CA was replaced by another SDN controller's, with fingerprint {other}"
             ),
             Self::RefusesAccount => f.write_str("it refuses the cluster's user name or password"),
             Self::AcceptsAccount => f.write_str("it accepts the cluster's user name and password again"),
@@ -47,7 +47,7 @@ impl fmt::Display for PoolReport {
 /// The CA of SDN controllers in a pool that has had the cluster's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolAuthority {
-    /// The cluster's, as the pool had it last.
+    /// The cluster's CA that the pool last had.
     pub ours: CertificateFingerprint,
     /// The CA that replaced it.
     #[serde(default, skip_serializing_if = "is_default")]

@@ -1,16 +1,16 @@
-//! Text as people's editors and scripts save it, read the same way wherever a file or a variable holds text.
+//! Decodes the text of files and environment variables.
 //!
 //! A byte-order mark is dropped, and a single CR ends a line. Encodings other than UTF-8 are refused, never
 //! guessed. Errors quote no content, since it may be a secret.
 
 use std::borrow::Cow;
 
-/// Why bytes are no text.
+/// Why bytes are not valid text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TextError {
     #[error("line 1 is in UTF-16; save it as UTF-8")]
     Utf16,
-    #[error("line {line} is in another encoding than UTF-8; save it as UTF-8")]
+    #[error("line {line} is not in UTF-8; save it as UTF-8")]
     Encoding { line: usize },
 }
 
@@ -20,7 +20,7 @@ pub enum TextError {
 /// # Errors
 /// It is not in UTF-8.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, TextError> {
-    // Text has no NUL in UTF-8, and every other byte is one in UTF-16 without a mark.
+    // UTF-8 text has no NUL, while UTF-16 without a byte-order mark has one in every other byte.
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) || bytes.contains(&0) {
         return Err(TextError::Utf16);
     }
@@ -71,8 +71,8 @@ mod tests {
         let latin1 = b"a = 1\r\n# caf\xe9\r\n";
         assert_eq!(decode(latin1), Err(TextError::Encoding { line: 2 }));
         assert_eq!(decode(b"a = 1\r\r# caf\xe9\r"), Err(TextError::Encoding { line: 3 }));
-        let told = decode(latin1).unwrap_err().to_string();
-        assert!(told.contains("line 2") && told.contains("save it as UTF-8"), "{told}");
+        let message = decode(latin1).unwrap_err().to_string();
+        assert!(message.contains("line 2") && message.contains("save it as UTF-8"), "{message}");
     }
 
     #[test]

@@ -78,9 +78,9 @@ pub fn stored_fence(root: &Row) -> StoredFence {
 /// Whether the host reports an active guard. Open vSwitch has protected ports since 2.7, and marks packets
 /// since 2.8. Without both, encrypted networks could leak, or their carriers could form a loop.
 fn ipsec_guard(root: &Row, schema: &Schema, ovs_version: Option<&str>) -> Guard {
-    let is_told = root.get("external_ids", GUARD_KEY).is_some();
+    let is_reported = root.get("external_ids", GUARD_KEY).is_some();
     let can_guard = schema.has(Table::Port, "protected") && is_at_least(ovs_version, OvsVersion(2, 8));
-    match (is_told && can_guard, certificate(root)) {
+    match (is_reported && can_guard, certificate(root)) {
         (false, _) => Guard::Absent,
         (true, None) if CERTIFYING.iter().any(|key| root.get("other_config", key).is_some()) => {
             Guard::PartialCertificate
@@ -100,13 +100,12 @@ fn certificate(root: &Row) -> Option<Name> {
 /// monitor refuses keys (ovs-monitor-ipsec).
 const CERTIFYING: [&str; 3] = ["certificate", "private_key", "ca_cert"];
 
-/// What the host says of its IPsec daemon.
+/// The IPsec daemon that the host reports.
 pub(crate) fn ipsec_daemon(root: &Row) -> Option<IpsecDaemon> {
     root.get("external_ids", DAEMON_KEY).map(IpsecDaemon::reported)
 }
 
-/// The ways that rows which are not ours have encrypted, by kind and other end, with the interface that does
-/// it.
+/// The paths that foreign interfaces encrypt, by tunnel type and peer, with the interface's name.
 fn encrypted_by_others(replica: &Replica) -> BTreeMap<(String, String), String> {
     let others = replica.rows(Table::Interface).filter(|(_, row)| !is_ours(row));
     let encrypted = others.filter(|(_, row)| ENCRYPTING.iter().any(|key| row.get("options", key).is_some()));
@@ -117,7 +116,7 @@ fn encrypted_by_others(replica: &Replica) -> BTreeMap<(String, String), String> 
     ways.collect()
 }
 
-/// Options that make a host's IPsec daemon encrypt a tunnel's way (ovs-monitor-ipsec).
+/// Options that make a host's IPsec daemon encrypt a tunnel (ovs-monitor-ipsec).
 const ENCRYPTING: [&str; 3] = [SECRET_OPTION, CERTIFIED_OPTION, "remote_cert"];
 
 /// Whether Open vSwitch has at least that version. A switch that has never run reports no version; an

@@ -32,7 +32,7 @@ pub(crate) struct Task<S> {
     writer: WriteHalf<S>,
     codec: Codec,
     liveness: Liveness,
-    heard: watch::Sender<Option<Instant>>,
+    activity: watch::Sender<Option<Instant>>,
     last_heard: Instant,
     /// When the unanswered probe was queued.
     probed: Option<Instant>,
@@ -51,7 +51,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         stream: S,
         liveness: Liveness,
         limits: Limits,
-        heard: watch::Sender<Option<Instant>>,
+        activity: watch::Sender<Option<Instant>>,
         requests: mpsc::Receiver<Request>,
         inbox: mpsc::Sender<Notification>,
     ) -> Self {
@@ -61,7 +61,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
             writer,
             codec: Codec::new(limits),
             liveness,
-            heard,
+            activity,
             last_heard: Instant::now(),
             probed: None,
             outgoing: Vec::new(),
@@ -97,7 +97,7 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
                 placed = place(&self.inbox, &mut self.held), if holding => {
                     placed?;
                     self.delivered += 1;
-                    // The silence while nothing was read was ours.
+                    // Time in which this task did not read does not count as the peer's silence.
                     self.last_heard = Instant::now();
                     self.take_messages()?;
                 },
@@ -136,14 +136,14 @@ impl<S: AsyncRead + AsyncWrite> Task<S> {
         let now = Instant::now();
         self.last_heard = now;
         self.probed = None;
-        self.heard.send_replace(Some(now));
+        self.activity.send_replace(Some(now));
     }
 
     /// Delivers all complete messages, until the queue is full.
     fn take_messages(&mut self) -> Result<(), RpcEnd> {
         while self.held.is_none() {
             let Some(json) = self.codec.next_message().map_err(RpcEnd::Garbled)? else { break };
-            // What it says is not logged: it may hold the secret of a tunnel (`options:psk`).
+            // The content is not logged: it may hold the secret of a tunnel (`options:psk`).
             tracing::trace!("message received");
             match Message::try_from(json).map_err(RpcEnd::Meaningless)? {
                 Message::Request { id, method, params } => self.answer(&id, &method, &params),

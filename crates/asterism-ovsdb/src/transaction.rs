@@ -23,7 +23,7 @@ enum Purpose {
     Other(String),
 }
 
-/// What the server says became of a transaction.
+/// The outcome of a transaction, as the server reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     /// All of it happened.
@@ -57,7 +57,7 @@ impl Transaction {
     }
 
     /// The `params` of the `transact` request. It is answered once the host has it on its disk (RFC 7047
-    /// §5.2.7): what a host confirmed, others rely upon.
+    /// §5.2.7): changes on other hosts rely on it.
     pub fn params(&self) -> Value {
         let mut params = vec![json!(DATABASE)];
         params.extend(self.operations.iter().cloned());
@@ -69,7 +69,7 @@ impl Transaction {
     /// failed.
     pub fn verdict(&self, result: &Value) -> Verdict {
         let Some(results) = result.as_array() else {
-            return Verdict::Unintelligible("the result is no array".to_owned());
+            return Verdict::Unintelligible("the result is not an array".to_owned());
         };
         let failed = results
             .iter()
@@ -96,7 +96,9 @@ impl Transaction {
             (Some(Purpose::Fence), false) => {
                 Verdict::Failed(format!("the fence condition failed: {}", words(error, details)))
             }
-            (Some(Purpose::Other(purpose)), true) => Verdict::Failed(format!("{purpose} does not hold")),
+            (Some(Purpose::Other(purpose)), true) => {
+                Verdict::Failed(format!("the condition {purpose} does not hold"))
+            }
             (Some(Purpose::Other(purpose)), false) => {
                 Verdict::Failed(format!("{purpose} failed: {}", words(error, details)))
             }
@@ -156,12 +158,12 @@ mod tests {
         assert_eq!(verdict(json!([timed_out, null, null, null])), Verdict::FenceMismatch);
         assert_eq!(
             verdict(json!([{}, timed_out, null, null])),
-            Verdict::Failed("that bridge b is there does not hold".to_owned())
+            Verdict::Failed("the condition that bridge b is there does not hold".to_owned())
         );
     }
 
     #[test]
-    fn an_error_at_commit_stands_behind_the_last_operation() {
+    fn an_error_at_commit_follows_the_last_operation() {
         let error = json!({"error": "constraint violation", "details": "twice"});
         assert_eq!(
             verdict(json!([{}, {}, {"count": 1}, {}, error])),

@@ -44,12 +44,12 @@ pub enum StartError {
 #[error("{sentence}")]
 pub struct FatalError {
     sentence: String,
-    pub cure: Cure,
+    pub remedy: Remedy,
 }
 
 /// The remedy for a replica that has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cure {
+pub enum Remedy {
     /// An operator must intervene: the disk failed or is full, or this version is too old for the cluster.
     Operator,
     /// A restart: the cause is a bug, and the data on disk is intact.
@@ -57,8 +57,8 @@ pub enum Cure {
 }
 
 impl FatalError {
-    pub(crate) fn new(sentence: impl Into<String>, cure: Cure) -> Self {
-        Self { sentence: sentence.into(), cure }
+    pub(crate) fn new(sentence: impl Into<String>, remedy: Remedy) -> Self {
+        Self { sentence: sentence.into(), remedy }
     }
 }
 
@@ -82,14 +82,14 @@ pub enum InitError {
     Stopped(#[from] FatalError),
 }
 
-/// What became of a proposal that wasn't answered.
+/// Why a proposal failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ProposeError {
     /// Not proposed; ask the leader, or again when there is one.
     #[error("this node doesn't lead; {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer> },
     /// Not proposed: this node leads but didn't hear from a majority for a while.
-    #[error("no quorum: the leader doesn't hear from a majority of the replicas")]
+    #[error("no quorum: the leader can't reach a majority of the replicas")]
     NoQuorum,
     /// Not proposed.
     #[error("the command is too large: {size} bytes; expected {max} at most")]
@@ -114,7 +114,7 @@ pub enum ReadError {
     /// No leader could be asked; `leader` is who it seems to be.
     #[error("this node doesn't lead and couldn't ask the leader ({reason}); {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer>, reason: String },
-    #[error("no quorum: the leader doesn't hear from a majority of the replicas")]
+    #[error("no quorum: the leader can't reach a majority of the replicas")]
     NoQuorum,
     #[error("the read wasn't answered within {} ms: {waited_for}", deadline.as_millis())]
     Deadline { deadline: Duration, waited_for: String },

@@ -1,4 +1,4 @@
-//! What a data directory has promised to others: as it says itself, and as they remember it.
+//! The votes and acknowledgements of a data directory, as it reports them and as its peers remember them.
 //!
 //! A virtual machine can be reverted to an older disk, restored from a backup, or copied. Its replica has
 //! then forgotten votes and entries that it acknowledged, and nothing in its directory says so. Therefore
@@ -36,7 +36,7 @@ impl From<Option<&LogId>> for Position {
     }
 }
 
-/// What a directory says of itself.
+/// The history that a directory reports.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct History {
     /// A random number for each start, the newest last.
@@ -79,9 +79,14 @@ impl From<&History> for proto::DirectoryHistory {
 }
 
 impl From<&proto::DirectoryHistory> for History {
-    fn from(told: &proto::DirectoryHistory) -> Self {
-        let last = Position { term: told.last_term, index: told.last_index };
-        Self { starts: told.starts.clone(), term: told.term, last, readmissions: told.readmissions }
+    fn from(reported: &proto::DirectoryHistory) -> Self {
+        let last = Position { term: reported.last_term, index: reported.last_index };
+        Self {
+            starts: reported.starts.clone(),
+            term: reported.term,
+            last,
+            readmissions: reported.readmissions,
+        }
     }
 }
 
@@ -91,7 +96,7 @@ pub struct Promise {
     pub directory: DirectoryId,
     /// The last start that was met.
     start: u64,
-    /// The greatest in which it voted, as far as this node knows: for this node, or for itself.
+    /// The greatest known term in which the peer voted, for this node or for itself.
     term: u64,
     /// The greatest entry that it acknowledged to this node.
     last: Position,
@@ -99,7 +104,7 @@ pub struct Promise {
     /// synced.
     #[serde(default)]
     sent: Position,
-    /// How many times the node had come back by then. What it promised before its last return is void.
+    /// The node's number of readmissions at that time. Promises from before its last readmission are void.
     #[serde(default)]
     readmissions: u64,
 }
@@ -107,7 +112,7 @@ pub struct Promise {
 /// Why a peer's directory is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Loss {
-    /// Another one took part under this node's id. `readmissions` shows how recent that knowledge is.
+    /// Another directory took part under this node's id. `readmissions` shows how recent that knowledge is.
     OtherDirectory {
         readmissions: u64,
     },
@@ -121,8 +126,8 @@ pub enum Loss {
         promised: u64,
         found: u64,
     },
-    /// Another peer refused it, and it says so itself.
-    Told(String),
+    /// The peer reports that another replica refused it.
+    SelfReported(String),
 }
 
 impl fmt::Display for Loss {
@@ -132,7 +137,7 @@ impl fmt::Display for Loss {
             Self::MissingStart => {
                 f.write_str("its data directory is an older copy: its last known start is missing")
             }
-            Self::Told(why) => f.write_str(why),
+            Self::SelfReported(why) => f.write_str(why),
             Self::MissingEntries { promised, found } => write!(
                 f,
                 "its data directory ends at entry {}, but it had acknowledged entry {}",
@@ -147,9 +152,16 @@ impl fmt::Display for Loss {
 
 impl Promise {
     /// The record of a directory at the first contact.
-    pub fn first(directory: DirectoryId, told: &History, readmissions: u64) -> Self {
-        let start = told.starts.last().copied().unwrap_or(0);
-        Self { directory, start, term: told.term, last: told.last, sent: Position::default(), readmissions }
+    pub fn first(directory: DirectoryId, reported: &History, readmissions: u64) -> Self {
+        let start = reported.starts.last().copied().unwrap_or(0);
+        Self {
+            directory,
+            start,
+            term: reported.term,
+            last: reported.last,
+            sent: Position::default(),
+            readmissions,
+        }
     }
 
     /// Whether the record describes that directory since the node's last readmission.
@@ -157,7 +169,7 @@ impl Promise {
         self.directory == directory && self.readmissions >= readmissions
     }
 
-    /// The greatest in which the directory's node is known to have voted.
+    /// The greatest term in which the directory's node is known to have voted.
     pub fn term(&self) -> u64 {
         self.term
     }
@@ -171,25 +183,25 @@ impl Promise {
     ///
     /// # Errors
     /// What it has lost.
-    pub fn check(&self, told: &History) -> Result<(), Loss> {
-        if told.starts.last() == Some(&self.start) {
+    pub fn check(&self, reported: &History) -> Result<(), Loss> {
+        if reported.starts.last() == Some(&self.start) {
             return Ok(());
         }
-        if !told.starts.contains(&self.start) && told.starts.len() < MAX_STARTS {
+        if !reported.starts.contains(&self.start) && reported.starts.len() < MAX_STARTS {
             return Err(Loss::MissingStart);
         }
-        if told.last < self.last {
-            return Err(Loss::MissingEntries { promised: self.last, found: told.last });
+        if reported.last < self.last {
+            return Err(Loss::MissingEntries { promised: self.last, found: reported.last });
         }
-        if told.term < self.term {
-            return Err(Loss::MissingVote { promised: self.term, found: told.term });
+        if reported.term < self.term {
+            return Err(Loss::MissingVote { promised: self.term, found: reported.term });
         }
         Ok(())
     }
 
-    /// The directory was checked, and took part; says whether this was news.
-    pub fn meet(&mut self, told: &History) -> bool {
-        let Some(start) = told.starts.last() else { return false };
+    /// Records a contact with a checked directory. Returns whether the record changed.
+    pub fn meet(&mut self, reported: &History) -> bool {
+        let Some(start) = reported.starts.last() else { return false };
         let is_new = *start != self.start;
         self.start = *start;
         is_new
@@ -213,7 +225,7 @@ impl Promise {
         *self != before
     }
 
-    /// While it runs it denies an entry that it acknowledged: from now on it is refused as a copy.
+    /// The running peer lacks an entry that it acknowledged, so it is refused as a copy from now on.
     pub fn deny(&mut self, term: u64, entry: Position) -> bool {
         let is_lost = self.last.term == term && entry <= self.last && self.start != DENIED;
         if is_lost {
@@ -223,7 +235,7 @@ impl Promise {
     }
 }
 
-/// The number of no start.
+/// A start number that no directory has.
 const DENIED: u64 = 0;
 
 #[cfg(test)]

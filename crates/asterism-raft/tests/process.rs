@@ -1,7 +1,7 @@
 //! A replica in a process of its own, on the real disk: killed while it writes, and on a disk that fills up.
 //!
-//! The test starts its own program again as the replica: `process child <verb> <dir>`. The child says on
-//! standard output what it was promised, a line each.
+//! The test starts its own program again as the replica: `process child <verb> <dir>`. The child prints one
+//! line per acknowledged write.
 
 #![allow(clippy::unwrap_used, clippy::print_stdout)] // in tests, and in what helps them
 
@@ -37,7 +37,7 @@ fn main() -> ExitCode {
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
 
-/// Lives one after another on the same directory, each killed after a few more promises than the one before.
+/// Runs several processes in turn on one directory, and kills each after a few more writes than the last.
 fn kill_while_writing() -> Result<(), Failed> {
     let dir = tempfile::tempdir()?;
     let mut promised = 0;
@@ -80,27 +80,27 @@ fn fill_the_disk() -> Result<(), Failed> {
     command.args(["sh", "-c", script]);
     command.arg(env::current_exe()?).arg(dir.path());
     let output = command.stderr(Stdio::inherit()).output()?;
-    let said = String::from_utf8(output.stdout)?;
+    let stdout = String::from_utf8(output.stdout)?;
     if !output.status.success() {
-        return Err(format!("the script ended early:\n{said}").into());
+        return Err(format!("the script ended early:\n{stdout}").into());
     }
     let number = |word: &str| -> Result<u64, Failed> {
-        let found = said.lines().rev().find_map(|line| line.strip_prefix(word)?.trim().parse().ok());
-        found.ok_or_else(|| format!("no `{word}` in:\n{said}").into())
+        let found = stdout.lines().rev().find_map(|line| line.strip_prefix(word)?.trim().parse().ok());
+        found.ok_or_else(|| format!("no `{word}` in:\n{stdout}").into())
     };
     let (held, counted) = (number("held")?, number("counted")?);
     for word in ["exited", "without space"] {
         let exit = number(word)?;
         if exit != u64::from(STOPPED) {
-            return Err(format!("{word} {exit}, and expected {STOPPED}:\n{said}").into());
+            return Err(format!("{word} {exit}, and expected {STOPPED}:\n{stdout}").into());
         }
     }
-    let sentence = said.lines().find_map(|line| line.strip_prefix("failed ")).ok_or("no sentence")?;
+    let sentence = stdout.lines().find_map(|line| line.strip_prefix("failed ")).ok_or("no sentence")?;
     if !sentence.contains("No space left on device") {
         return Err(format!("it said `{sentence}`").into());
     }
     if held == 0 || counted < held {
-        return Err(format!("{held} were promised, and {counted} are there:\n{said}").into());
+        return Err(format!("{held} were promised, and {counted} are there:\n{stdout}").into());
     }
     Ok(())
 }

@@ -53,7 +53,7 @@ pub struct World {
     /// Whether a network may have changed its shape without a conversion.
     pub allows_duplicates: bool,
     /// A readable log of the writes.
-    pub fixture: Vec<String>,
+    pub write_log: Vec<String>,
 }
 
 /// A message in flight.
@@ -91,7 +91,7 @@ impl World {
             active: BTreeMap::new(),
             was_up: BTreeSet::new(),
             allows_duplicates: false,
-            fixture: Vec::new(),
+            write_log: Vec::new(),
         };
         world.commit(Operation::InitCluster { cluster: CLUSTER, name: "lab".parse().unwrap() });
         for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -352,7 +352,7 @@ impl World {
             | Event::Wake
             | Event::Deposed => return,
         };
-        self.fixture.push(format!("{} {host} {what}{has}", self.now));
+        self.write_log.push(format!("{} {host} {what}{has}", self.now));
     }
 
     /// Shows a host's rows, or those of so many changes before.

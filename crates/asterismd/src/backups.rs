@@ -54,7 +54,7 @@ pub struct RawSnapshots {
 }
 
 const EVERY: Duration = Duration::from_secs(3600);
-/// Two days of hours.
+/// Two days of hourly backups.
 const KEEP: usize = 48;
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 
@@ -162,7 +162,7 @@ struct Kept {
 /// Writes a file atomically, and removes surplus and expired files.
 fn keep(plan: &SnapshotPlan, backup: &Backup, now: Timestamp) -> anyhow::Result<PathBuf> {
     let shown = plan.dir.display();
-    fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: making {shown}"))?;
+    fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: creating {shown}"))?;
     let file = plan.dir.join(name(backup.head.taken_at));
     write(&file, &backup.encode()).with_context(|| format!("writing {}", file.display()))?;
     prune(plan, now).with_context(|| format!("removing old snapshots of {shown}"))?;

@@ -11,9 +11,9 @@ use asterism_model::{Invitation, MemberChange, MemberRole, Membership, NodeId};
 use asterism_raft::{MemberStatus, Peer, Refused, Status};
 use tracing::{info, warn};
 
-use crate::members::{Electorate, LoggedProblems, MembershipTask, STEP, is_member, log_once};
+use crate::members::{LoggedProblems, MembershipTask, STEP, VoterSet, is_member, log_once};
 
-/// One of two processes under one id that was refused longer ago may have been stopped.
+/// A duplicate process that was last refused longer ago than this may have stopped.
 pub const RECENT: Duration = Duration::from_secs(10);
 /// A second process with the same id is detected within this time.
 const DUPLICATE_WAIT: Duration = Duration::from_secs(2);
@@ -74,23 +74,20 @@ impl MembershipTask {
         let peer = Peer { node, address: invitation.address.clone() };
         let found = self.replica.inspect(&peer, self.failover).await;
         let found = found.map_err(|why| {
-            format!(
-                "node {node} is to restart with an empty data directory, and does not answer: \
-                {why}"
-            )
+            format!("node {node} must restart with an empty data directory, but does not answer: {why}")
         })?;
         // A node that has lost nothing keeps its directory.
         if found.refused.is_some() || !found.is_empty && found.loss.is_some() {
             let renewed = self.replica.renew_member(&peer, found.loss.as_deref(), STEP).await;
             return renewed
-                .map_err(|why| format!("node {node} is to restart with an empty data directory: {why}"));
+                .map_err(|why| format!("node {node} must restart with an empty data directory: {why}"));
         }
         info!(%node, directory = %found.directory, is_empty = found.is_empty, "member readmitted");
         self.propose(MemberChange::Readmit { node, directory: found.directory }).await
     }
 
     async fn check_without(&self, node: NodeId) -> Result<(), String> {
-        Electorate::ask(&self.replica, self.failover).await.after(None, &[node].into()).map(drop)
+        VoterSet::ask(&self.replica, self.failover).await.after(None, &[node].into()).map(drop)
     }
 }
 

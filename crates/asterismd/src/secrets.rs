@@ -23,7 +23,7 @@ const KEY: usize = 32;
 /// The nonce length that GCM uses without hashing. Random nonces repeat after about 2^48 encryptions; a
 /// cluster does one for each change of a password.
 const NONCE: usize = 12;
-/// GCM's longest, which all of its promises are made for.
+/// The longest GCM tag, which its security guarantees assume.
 const TAG: usize = 16;
 
 /// A text that must not be seen. Wiped from memory when it is dropped.
@@ -72,13 +72,15 @@ pub struct Keyring {
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
     #[error(
-        "it needs the cluster key {needed}, and this replica has {ours}: the file of `[secrets] key` must have the \
-        same keys on every replica; or enter the secret again, a pool's password with `asterctl pool update`"
+        "it needs the cluster key {needed}, but this replica has {ours}: put the same keys into the file of \
+         `[secrets] key` on every replica, or enter the secret again (for a pool's password: `asterctl pool \
+         update`)"
     )]
     OtherKey { needed: String, ours: String },
     /// It was changed, cut, or sealed for another owner.
     #[error(
-        "it is damaged, or from another cluster; enter it again, a pool's password with `asterctl pool update`"
+        "it is damaged, or from another cluster; enter it again (for a pool's password: `asterctl pool \
+         update`)"
     )]
     Damaged,
     #[error("OpenSSL can't encrypt it")]
@@ -115,7 +117,7 @@ impl Keyring {
         self.keys.iter().map(ClusterKey::id)
     }
 
-    /// The one that secrets are to be sealed with once every replica has it.
+    /// The key that will encrypt secrets once every replica has it.
     pub fn newest(&self) -> &ClusterKey {
         self.keys.last().expect("a keyring is never empty")
     }
@@ -350,7 +352,7 @@ mod tests {
         ] {
             let error = read(content, mode).unwrap_err();
             assert!(error.contains(what) && error.contains("cluster.key"), "{error}");
-            assert!(!error.contains("0a0a"), "the content is not told: {error}");
+            assert!(!error.contains("0a0a"), "the content is not shown: {error}");
         }
         fs::remove_file(&path).unwrap();
         assert!(format!("{:#}", Keyring::read(&path).unwrap_err()).contains("cluster.key"));

@@ -24,7 +24,7 @@ pub(super) struct Attempted {
 enum Reach {
     /// No connection: nothing was sent.
     NotSent,
-    /// The replica refuses this client's certificate, as any other would: nothing was taken in.
+    /// The replica refuses this client's certificate, as all others would. The request was not processed.
     TurnedAway,
     /// The request was sent, and the replica did not answer.
     NotAnswered,
@@ -53,8 +53,8 @@ impl Attempted {
         Self { failure: Failure::local(Class::NotPermitted, text), reach }
     }
 
-    /// A replica that refuses a client's certificate says so after the client's first request (RFC 8446 §2):
-    /// TLS that fails on a connection that was never answered means that nothing was taken in.
+    /// A replica reports a refused client certificate only after the first request (RFC 8446 §2). A TLS error
+    /// on a connection without any answer therefore means that nothing was processed.
     fn from_status(status: &Status, was_answered: bool) -> Self {
         if let Some(problem) = certificate_problem(status).filter(|_| !was_answered) {
             return Self::of_certificates(problem);
@@ -89,7 +89,7 @@ impl Attempted {
             }
             (Class::Unavailable, Some(leader)) => Verdict::Ask(leader.clone()),
             (Class::Unavailable, None) => Verdict::TryNext,
-            // The session expired: another replica knows no more of it.
+            // The session has expired on all replicas.
             (Class::OutcomeUnknown, _) if self.failure.is(Reason::UnknownSession) => {
                 Verdict::Final(self.failure.clone())
             }
@@ -100,7 +100,7 @@ impl Attempted {
             (Class::Refused, _) if is_from_replica && self.failure.is(Reason::NotInitialised) => {
                 Verdict::TryNext
             }
-            // One replica's certificate may be bad and the next one's good; but what a replica says is final.
+            // Another replica may have a valid certificate, but a replica's own answer is final.
             (Class::NotPermitted, _) if !is_from_replica => Verdict::TryNext,
             (Class::NotPermitted | Class::Refused | Class::NotFound | Class::Internal, _) => {
                 Verdict::Final(self.failure.clone())
@@ -196,14 +196,14 @@ impl History {
     pub fn add(&mut self, address: String, attempted: Attempted) {
         self.may_have_happened |= attempted.may_have_happened();
         let Attempted { failure, reach } = attempted;
-        let tells_less = |known: &Known| match (known.reach, known.failure.class) {
+        let is_less_informative = |known: &Known| match (known.reach, known.failure.class) {
             (Reach::NotSent | Reach::TurnedAway | Reach::NotAnswered, Class::NotPermitted) => {
                 reach != Reach::Answered && failure.class == Class::Unavailable
             }
             (Reach::Answered, _) => reach == Reach::NotAnswered,
             (Reach::NotSent | Reach::TurnedAway | Reach::NotAnswered, _) => false,
         };
-        if !self.last.get(&address).is_some_and(tells_less) {
+        if !self.last.get(&address).is_some_and(is_less_informative) {
             self.last.insert(address, Known { failure, reach });
         }
     }
@@ -212,24 +212,24 @@ impl History {
         self.last.is_empty()
     }
 
-    /// Whether waiting won't help: this client's certificate is refused, or all replicas were met with
-    /// certificates that don't fit.
-    pub fn is_hopeless(&self) -> bool {
+    /// Whether waiting won't help: this client's certificate is refused, or all replicas presented invalid
+    /// certificates.
+    pub fn is_permanent(&self) -> bool {
         let is_known_as = |reach| self.last.values().any(|known| known.reach == reach);
         (is_known_as(Reach::TurnedAway) && !is_known_as(Reach::Answered))
             || self.last.values().all(|known| known.failure.class == Class::NotPermitted)
     }
 
-    /// What became of the last attempt at each address.
+    /// The result of the last attempt at each address.
     pub fn describe(&self) -> String {
-        let told = self.last.iter().map(|(address, known)| format!("{address}: {}", known.failure));
-        told.collect::<Vec<_>>().join("; ")
+        let failures = self.last.iter().map(|(address, known)| format!("{address}: {}", known.failure));
+        failures.collect::<Vec<_>>().join("; ")
     }
 
     /// The failure if all replicas that were asked report that there is no cluster.
     pub fn no_cluster(&self) -> Option<Failure> {
-        let is_said = |known: &Known| known.failure.is(Reason::NotInitialised);
-        let is_certain = !self.may_have_happened && self.last.values().all(is_said);
+        let is_uninitialised = |known: &Known| known.failure.is(Reason::NotInitialised);
+        let is_certain = !self.may_have_happened && self.last.values().all(is_uninitialised);
         self.last.values().next().filter(|_| is_certain).map(|known| known.failure.clone())
     }
 
@@ -237,7 +237,7 @@ impl History {
     pub fn conclude(self, retry: Retry, timeout: Duration) -> Failure {
         let class = if self.may_have_happened && retry != Retry::ReadOnly {
             Class::OutcomeUnknown
-        } else if !self.last.is_empty() && self.is_hopeless() {
+        } else if !self.last.is_empty() && self.is_permanent() {
             Class::NotPermitted
         } else {
             Class::Unavailable
@@ -254,7 +254,7 @@ impl History {
                 "the certificates of this client and of the replicas do not match".to_owned()
             }
             Class::Unavailable | Class::Refused | Class::NotFound | Class::Internal => {
-                format!("no replica could do it within {timeout:?}")
+                format!("no replica completed the request within {timeout:?}")
             }
         };
         Failure { reason, ..Failure::local(class, format_args!("{what} ({})", self.describe())) }
@@ -274,25 +274,25 @@ mod tests {
         let mut history = History::default();
         history.add("a".into(), failed(Class::NotPermitted, Reach::NotSent));
         history.add("a".into(), failed(Class::Unavailable, Reach::NotAnswered));
-        assert!(history.is_hopeless());
+        assert!(history.is_permanent());
         history.add("a".into(), failed(Class::Unavailable, Reach::Answered));
-        assert!(!history.is_hopeless(), "a replica that answers has taken the certificate");
+        assert!(!history.is_permanent(), "a replica that answers has taken the certificate");
     }
 
     #[test]
-    fn nobody_waits_for_another_replica_with_a_certificate_that_was_refused() {
+    fn a_refused_certificate_fails_without_waiting_for_other_replicas() {
         let mut history = History::default();
         history.add("a".into(), failed(Class::Unavailable, Reach::NotSent));
         history.add("b".into(), failed(Class::NotPermitted, Reach::NotSent));
-        assert!(!history.is_hopeless(), "the replica's own may be wrong, and the other's right");
+        assert!(!history.is_permanent(), "the replica's own may be wrong, and the other's right");
         history.add("b".into(), failed(Class::NotPermitted, Reach::TurnedAway));
-        assert!(history.is_hopeless());
+        assert!(history.is_permanent());
         assert_eq!(history.conclude(Retry::Idempotent, Duration::ZERO).class, Class::NotPermitted);
     }
 
     #[test]
     fn a_silent_replica_keeps_its_last_report() {
-        let said = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
+        let conclusion = |history: History| history.conclude(Retry::ReadOnly, Duration::from_secs(1)).message;
         let attempt =
             |text: &str, reach| Attempted { failure: Failure::local(Class::Unavailable, text), reach };
         let history = |last| {
@@ -301,8 +301,11 @@ mod tests {
             history.add("a".into(), last);
             history
         };
-        assert!(said(history(attempt("no answer", Reach::NotAnswered))).contains("no quorum"));
-        assert!(said(history(attempt("refused", Reach::NotSent))).contains("refused"), "it has gone since");
-        assert!(said(history(attempt("starting", Reach::Answered))).contains("starting"));
+        assert!(conclusion(history(attempt("no answer", Reach::NotAnswered))).contains("no quorum"));
+        assert!(
+            conclusion(history(attempt("refused", Reach::NotSent))).contains("refused"),
+            "it has gone since"
+        );
+        assert!(conclusion(history(attempt("starting", Reach::Answered))).contains("starting"));
     }
 }

@@ -10,7 +10,7 @@ pub(super) struct CertificateProblem {
     pub is_own: bool,
 }
 
-/// What rustls calls it, what it means, and whether it is about this client's certificate. Alerts come from
+/// The rustls error text, its meaning, and whether it concerns this client's certificate. Alerts come from
 /// the replica; the others are this client's own verdict. HTTP/2 passes on the text of an error and drops its
 /// type.
 const KNOWN: [(&str, &str, bool); 13] = [
@@ -61,9 +61,9 @@ pub(super) fn certificate_problem(error: &(dyn Error + 'static)) -> Option<Certi
     None
 }
 
-fn classify(told: &str) -> CertificateProblem {
-    match KNOWN.iter().find(|(sign, ..)| told.contains(sign)) {
+fn classify(message: &str) -> CertificateProblem {
+    match KNOWN.iter().find(|(sign, ..)| message.contains(sign)) {
         Some((_, text, is_own)) => CertificateProblem { text: (*text).to_owned(), is_own: *is_own },
-        None => CertificateProblem { text: format!("TLS: {told}"), is_own: false },
+        None => CertificateProblem { text: format!("TLS: {message}"), is_own: false },
     }
 }

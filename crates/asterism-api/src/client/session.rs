@@ -27,7 +27,10 @@ impl Client {
         let operation = operation_to_proto(&Operation::OpenSession);
         let receipt = self.call(v1::WriteRequest { request_id: None, operation }).await?;
         let Effect::Session(session) = effect_of(&receipt) else {
-            return Err(Failure::local(Class::Internal, "a session was asked for and the answer holds none"));
+            return Err(Failure::local(
+                Class::Internal,
+                "the answer to opening a session contains no session",
+            ));
         };
         let next = RequestId { session, sequence: 1 };
         self.session = Some(OpenedSession { next });
@@ -45,7 +48,7 @@ impl Client {
         operation: &Operation,
     ) -> Result<v1::Receipt, Failure> {
         let Some(operation) = operation_to_proto(operation) else {
-            return Err(Failure::local(Class::Internal, "this operation is not one for operators"));
+            return Err(Failure::local(Class::Internal, "operators can't request this operation"));
         };
         self.write_message(request_id, operation).await
     }
@@ -94,8 +97,8 @@ impl Client {
             self.session.as_mut().filter(|session| session.next == request_id)
         {
             match &answer {
-                // Refused by the state, which counts a refusal too, or before: the session's place is not
-                // known.
+                // The state counts its own refusals but not earlier failures, so the next sequence number is
+                // unknown.
                 Err(_) => self.session = None,
                 Ok(answer) => next.sequence += u64::from(R::uses_request_id(answer)),
             }
@@ -106,7 +109,7 @@ impl Client {
     /// [`Client::write_as`] with [`Client::next_request_id`].
     ///
     /// # Errors
-    /// See there.
+    /// See [`Client::write_as`].
     pub async fn write(&mut self, operation: &Operation) -> Result<v1::Receipt, Failure> {
         let request_id = self.next_request_id().await?;
         self.write_as(request_id, operation).await

@@ -159,7 +159,7 @@ fn a_pools_trust_causes_an_event_only_when_it_changes() {
             2 @0 the cluster's feature level is 3
             3 @0 pool x1 added
             4 @0 pool x1: its hosts trust the cluster's CA, with fingerprint AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB:AB
-            5 @0 pool x1: somebody replaced the cluster's CA by another SDN controller's, with fingerprint CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD
+            5 @0 pool x1: the cluster's CA was replaced by another SDN controller's, with fingerprint CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD:CD
             6 @0 pool x1: it refuses the cluster's user name or password
             7 @0 pool x1: access to its XAPI changed
             8 @0 pool x1: it refuses the cluster's user name or password
@@ -168,8 +168,7 @@ fn a_pools_trust_causes_an_event_only_when_it_changes() {
     );
 }
 
-/// Whoever replaces our CA again and again is not fought, until an operator has looked at it, or a day has
-/// passed.
+/// A CA that is replaced repeatedly is not restored until an operator acts or a day has passed.
 #[test]
 fn a_ca_that_is_replaced_again_and_again_is_contested() {
     let mut world = World::of("init lab\nlevel 3\nxapi-pool x1\nreport x1 trusts=ab");

@@ -138,13 +138,18 @@ impl Builder<'_> {
         }
         let row = self.replica.row(Table::Port, change.port);
         if change.mode.is_some() && row.is_some_and(|row| has_done_with_primary(self.replica, row)) {
-            self.configure(change.port, PRIMARY_KEY, None, format!("taking the primary member from {what}"));
+            self.configure(change.port, PRIMARY_KEY, None, format!("clearing the primary member of {what}"));
         }
         if change.forgets && self.knows(Table::Port, "other_config") {
             // Either value will do; it is the change that counts.
             let is_set = row.is_some_and(|row| row.get("other_config", FORGETTING_KEY).is_some());
             let value = (!is_set).then_some("802.1q");
-            self.configure(change.port, FORGETTING_KEY, value, format!("forgetting addresses on {what}"));
+            self.configure(
+                change.port,
+                FORGETTING_KEY,
+                value,
+                format!("clearing learned addresses on {what}"),
+            );
         }
         Ok(())
     }
@@ -274,8 +279,8 @@ impl Builder<'_> {
         Ok(columns.into_iter().map(|(column, value)| (column.to_owned(), value)).collect())
     }
 
-    /// Whether the host's IPsec monitor gives its daemon what it finds under [`LIFETIME_OPTION`]: since Open
-    /// vSwitch 3.0. The switch itself does not know the key before 3.3.4, and says so in its log.
+    /// Whether the host's IPsec monitor passes [`LIFETIME_OPTION`] to its daemon: since Open vSwitch 3.0. The
+    /// switch itself does not know the key before 3.3.4, and says so in its log.
     fn hands_lifetimes_on(&self) -> bool {
         let version = self.replica.root().and_then(|(_, row)| row.text("ovs_version").parse().ok());
         version.is_some_and(|version: OvsVersion| version >= OvsVersion(3, 0))
@@ -287,7 +292,7 @@ impl Builder<'_> {
     }
 }
 
-/// The mode of a bond that sends and takes by one member (schema: `Port.bond_mode`).
+/// The mode of a bond that sends and receives on one member (schema: `Port.bond_mode`).
 pub(super) const BACKUP: &str = "active-backup";
 
 /// How long a member of a bond with LACP must be down before the bond leaves it, in milliseconds. A switch

@@ -1,4 +1,4 @@
-//! What changes between the look and the write: transactions made from rows that are older than the server's.
+//! Tests transactions that are built from outdated rows.
 //!
 //! A host session is never that far behind for long, so these go one layer down, with a copy of the rows that
 //! is kept back on purpose.
@@ -25,7 +25,7 @@ use crate::fixture::{
     add_bridge, addition, bridge, bridge_of, claimed, config, fence, no_diff, port, tunnel, unchanged,
 };
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The rows of a server at one moment, and a session to act on them later.
 struct Look {
@@ -39,16 +39,16 @@ impl Look {
     async fn at(server: &Server) -> Self {
         let path = String::from(server.unix_endpoint());
         let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
-        let liveness = Liveness { probe_interval: PATIENCE, probe_deadline: PATIENCE };
+        let liveness = Liveness { probe_interval: TIMEOUT, probe_deadline: TIMEOUT };
         let (session, _) =
             RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
-        let schema = session.call("get_schema", json!(["Open_vSwitch"]), PATIENCE).await.unwrap();
+        let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();
         let schema = Schema::from_json(&schema).unwrap();
         // A session of its own for the monitor, which would end with nobody to take its updates.
         let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
         let (monitored, _notifications) =
             RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
-        let monitor = Monitor::start(&monitored, schema.clone(), PATIENCE).await.unwrap();
+        let monitor = Monitor::start(&monitored, schema.clone(), TIMEOUT).await.unwrap();
         let replica = monitor.replica().clone();
         let (root, _) = replica.root().unwrap();
         Self { session, replica, schema, root }
@@ -68,7 +68,7 @@ impl Look {
     }
 
     async fn commit(&self, transaction: &Transaction) -> Verdict {
-        let result = self.session.call("transact", transaction.params(), PATIENCE).await.unwrap();
+        let result = self.session.call("transact", transaction.params(), TIMEOUT).await.unwrap();
         transaction.verdict(&result)
     }
 
@@ -110,7 +110,7 @@ async fn a_bridge_that_vanished_takes_no_half_of_a_transaction_with_it() {
     let made = look.make(&diff);
     server.vsctl(&["del-br", "ast7"]);
     let verdict = look.fails(&server, &made).await;
-    assert_eq!(verdict, failed("that bridge ast7 is there and carries network n7 does not hold"));
+    assert_eq!(verdict, failed("the condition that bridge ast7 exists and carries network n7 does not hold"));
 }
 
 #[tokio::test]
@@ -133,7 +133,7 @@ async fn a_port_plugged_in_at_the_last_moment_keeps_its_bridge() {
     let made = look.make(&HostDiff { remove_bridges: vec![removal], ..no_diff() });
     server.vsctl(&["add-port", "ast7", "vif1.0"]);
     let verdict = look.fails(&server, &made).await;
-    assert_eq!(verdict, failed("that bridge ast7 holds the ports that were seen and no other does not hold"));
+    assert_eq!(verdict, failed("the condition that the ports of bridge ast7 are unchanged does not hold"));
 }
 
 #[tokio::test]
@@ -146,14 +146,17 @@ async fn a_port_that_is_gone_already_is_named() {
     let removal = PortRemoval { bridge: uuid, bridge_name: "ast7".into(), port: *gone, name: "at7-2".into() };
     let made = look.make(&HostDiff { remove_ports: vec![removal], ..no_diff() });
     server.vsctl(&["del-port", "at7-2"]);
-    assert_eq!(look.fails(&server, &made).await, failed("that bridge ast7 holds port at7-2 does not hold"));
+    assert_eq!(
+        look.fails(&server, &made).await,
+        failed("the condition that bridge ast7 holds port at7-2 does not hold")
+    );
 }
 
 #[tokio::test]
 async fn a_port_that_changed_hands_or_members_is_left_alone() {
     for (edit, reason) in [
-        ("set port at7-2 external_ids:asterism-network=8", "that port at7-2 is there and carries network n7"),
-        ("del-port at7-2", "that port at7-2 is there and carries network n7"),
+        ("set port at7-2 external_ids:asterism-network=8", "that port at7-2 exists and carries network n7"),
+        ("del-port at7-2", "that port at7-2 exists and carries network n7"),
         ("remove port at7-2 interfaces at7-4", "that port at7-2 holds interface at7-4"),
     ] {
         let server = server().await;
@@ -183,7 +186,10 @@ async fn a_port_that_changed_hands_or_members_is_left_alone() {
         let made = look.make(&HostDiff { change_ports: vec![change], ..no_diff() });
         let edit = edit.replace("at7-4", &lost.to_string());
         server.vsctl(&edit.split(' ').collect::<Vec<_>>());
-        assert_eq!(look.fails(&server, &made).await, failed(&format!("{reason} does not hold")));
+        assert_eq!(
+            look.fails(&server, &made).await,
+            failed(&format!("the condition {reason} does not hold"))
+        );
     }
 }
 
@@ -198,7 +204,10 @@ async fn an_interface_that_is_gone_is_not_changed() {
     let change = asterism_model::InterfaceChange { interface: *interface, tunnel: tunnel(7, 2) };
     let made = look.make(&HostDiff { change_interfaces: vec![change], ..no_diff() });
     server.vsctl(&["del-port", "at7-2"]);
-    assert_eq!(look.fails(&server, &made).await, failed("that Interface at7-2 is there does not hold"));
+    assert_eq!(
+        look.fails(&server, &made).await,
+        failed("the condition that Interface at7-2 exists does not hold")
+    );
 }
 
 #[tokio::test]

@@ -40,10 +40,9 @@ impl RocksLog {
     pub fn open(dir: &Path, create: bool) -> io::Result<Self> {
         let mut options = Options::default();
         options.create_if_missing(create);
-        // A write-ahead log that ends within a record ended so in a crash, before that record was synced: the
-        // record is dropped. Any other damage is an error, which RocksDB's default would take for the end of
-        // the log, forgetting votes and entries that were promised to others (docs/adr/0001). Some damage it
-        // takes for a crash even so.
+        // A record that a crash truncated was never synced, and is dropped. Any other damage is an error.
+        // RocksDB's default would treat it as the end of the log and lose acknowledged votes and entries
+        // (docs/adr/0001). Even this mode mistakes some damage for a crash.
         wal::check(dir)?;
         options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
         options.set_paranoid_checks(true);
@@ -116,9 +115,7 @@ fn record_number(key: &[u8]) -> io::Result<u64> {
         [RECORD, number @ ..] => number.try_into().map(u64::from_be_bytes).ok(),
         _ => None,
     }
-    .ok_or_else(|| {
-        io::Error::new(io::ErrorKind::InvalidData, "a record stands under a key that is no number")
-    })
+    .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "a record has a key that is not a number"))
 }
 
 fn value_key(slot: Slot) -> [u8; 2] {
@@ -140,15 +137,15 @@ fn value_key(slot: Slot) -> [u8; 2] {
 /// RocksDB reports errors as text. This maps those that callers distinguish to an error kind.
 fn to_io(error: rocksdb::Error) -> io::Error {
     let text = error.as_ref();
-    let says = |part| text.contains(part);
+    let contains = |part| text.contains(part);
     let kind = if error.kind() == ErrorKind::Corruption {
         io::ErrorKind::InvalidData
-    } else if says("No space left on device") {
+    } else if contains("No space left on device") {
         io::ErrorKind::StorageFull
-    } else if says("lock file") || says("lock hold by current process") {
+    } else if contains("lock file") || contains("lock hold by current process") {
         // Another process: fcntl's EAGAIN; another handle in this one: RocksDB's own table.
         io::ErrorKind::WouldBlock
-    } else if says("does not exist (create_if_missing is false)") {
+    } else if contains("does not exist (create_if_missing is false)") {
         io::ErrorKind::NotFound
     } else {
         io::ErrorKind::Other

@@ -1,8 +1,8 @@
 //! The data directories that this replica has met, by node, and what each of them promised.
 //!
 //! A node whose directory was wiped, reverted or copied has forgotten its votes and the entries that it
-//! acknowledged. It could help to elect a leader that lacks what was committed, and openraft's leader does
-//! not bear a follower that denies an entry. So its messages are refused, until the cluster has readmitted it
+//! acknowledged. It could help to elect a leader that lacks what was committed, and openraft's leader can't
+//! handle a follower that loses an entry. So its messages are refused, until the cluster has readmitted it
 //! with an empty directory.
 
 use std::{
@@ -57,7 +57,7 @@ struct Refusal {
     /// The times of the first and the last refused message.
     first: Duration,
     last: Duration,
-    /// How many times the node had come back by then: a refusal from before its last return is over.
+    /// The node's number of readmissions at that time. A later readmission ends the refusal.
     readmissions: u64,
 }
 
@@ -86,14 +86,19 @@ impl KnownPeers {
     ///
     /// # Errors
     /// What is wrong with it.
-    pub fn check(&self, node: NodeId, directory: DirectoryId, told: Option<&History>) -> Result<(), Loss> {
+    pub fn check(
+        &self,
+        node: NodeId,
+        directory: DirectoryId,
+        reported: Option<&History>,
+    ) -> Result<(), Loss> {
         let readmitted = self.readmission(node);
         let mut known = self.lock();
-        let checked = known.check(node, directory, readmitted, told);
+        let checked = known.check(node, directory, readmitted, reported);
         checked.inspect_err(|loss| known.refuse(node, loss.clone(), count(readmitted), (self.clock)()))
     }
 
-    /// A node says itself that it may not take part.
+    /// Records a node's own report that it may not take part.
     pub fn refuse(&self, node: NodeId, loss: Loss) {
         let readmissions = count(self.readmission(node));
         self.lock().refuse(node, loss, readmissions, (self.clock)());
@@ -105,7 +110,7 @@ impl KnownPeers {
         &self,
         node: NodeId,
         directory: DirectoryId,
-        told: Option<&History>,
+        reported: Option<&History>,
         takes_part: bool,
     ) -> io::Result<()> {
         let is_member = takes_part || self.machine.has_member(node);
@@ -118,7 +123,7 @@ impl KnownPeers {
             if !is_member && !known.met.contains_key(&node) {
                 return Ok(());
             }
-            if !known.meet(node, directory, told, readmissions) {
+            if !known.meet(node, directory, reported, readmissions) {
                 return Ok(());
             }
             (known.met.clone(), known.promises.clone())
@@ -132,9 +137,8 @@ impl KnownPeers {
         self.lock().answered.insert(node, (self.clock)());
     }
 
-    /// Whether a node has judged this node's directory within that time. It remembers the directory then,
-    /// too: two followers have nothing else to say to one another, and one of them may have to judge the
-    /// other without the leader.
+    /// Whether a peer has checked and recorded this node's directory within that time. Followers exchange no
+    /// other messages, but may have to check each other without the leader.
     pub fn has_answered(&self, node: NodeId, lately: Duration) -> bool {
         let answered = self.lock().answered.get(&node).copied();
         answered.is_some_and(|at| (self.clock)() - at < lately)
@@ -200,7 +204,7 @@ impl KnownPeers {
         }
     }
 
-    /// A node denies an entry of `term`, this one's own, that it may have acknowledged.
+    /// Records that a peer lacks an entry of this leader's `term` that it may have acknowledged.
     fn denied(&self, node: NodeId, term: u64, entry: Position) -> io::Result<()> {
         let mut known = self.lock();
         let Some(promise) = known.promises.get_mut(&node) else { return Ok(()) };
@@ -250,17 +254,17 @@ impl Known {
         node: NodeId,
         directory: DirectoryId,
         readmitted: Option<Readmission>,
-        told: Option<&History>,
+        reported: Option<&History>,
     ) -> Result<(), Loss> {
         let accepted = readmitted.map(|it| it.directory).or_else(|| self.met.get(&node).copied());
         let readmissions = count(readmitted);
         // The node that knows of more readmissions has the newer information.
-        let is_newer = told.is_some_and(|told| told.readmissions > readmissions);
+        let is_newer = reported.is_some_and(|reported| reported.readmissions > readmissions);
         if accepted.is_some_and(|accepted| accepted != directory) && !is_newer {
             return Err(Loss::OtherDirectory { readmissions });
         }
         let promise = self.promises.get(&node).filter(|promise| promise.is_of(directory, readmissions));
-        promise.zip(told).map_or(Ok(()), |(promise, told)| promise.check(told))
+        promise.zip(reported).map_or(Ok(()), |(promise, reported)| promise.check(reported))
     }
 
     /// Returns whether the record changed.
@@ -268,7 +272,7 @@ impl Known {
         &mut self,
         node: NodeId,
         directory: DirectoryId,
-        told: Option<&History>,
+        reported: Option<&History>,
         readmissions: u64,
     ) -> bool {
         let is_other = self.met.insert(node, directory) != Some(directory);
@@ -276,11 +280,11 @@ impl Known {
             // The node was readmitted with this directory.
             self.refused.remove(&node);
         }
-        let Some(told) = told else { return is_other };
+        let Some(reported) = reported else { return is_other };
         match self.promises.get_mut(&node).filter(|promise| promise.is_of(directory, readmissions)) {
-            Some(promise) => promise.meet(told) || is_other,
+            Some(promise) => promise.meet(reported) || is_other,
             None => {
-                self.promises.insert(node, Promise::first(directory, told, readmissions));
+                self.promises.insert(node, Promise::first(directory, reported, readmissions));
                 true
             }
         }

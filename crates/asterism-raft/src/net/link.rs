@@ -17,7 +17,7 @@ use super::{
     Addresses, Description, Gate, KnownPeers, LocalNode, MAX_MESSAGE_BYTES, PeerConnector,
     SNAPSHOT_CHUNK_BYTES, SnapshotHead,
     local_node::{LossReport, Misdirected, Sender},
-    notes::{News, Notes},
+    peer_problems::{PeerProblems, ProblemChange},
     succession::Claim,
 };
 use crate::{
@@ -26,13 +26,13 @@ use crate::{
     proto::{Envelope, SnapshotPart, raft_client::RaftClient, snapshot_part::Part},
 };
 
-/// What a connection between replicas carries in a second, at the very least.
+/// The lowest assumed throughput between replicas, per second.
 const SLOWEST: u64 = 256 << 10;
 
 /// What shares a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
-    /// Heartbeats, votes, questions: small, and late is lost.
+    /// Heartbeats, votes and queries: small, and useless if late.
     Control,
     Log,
     Snapshot,
@@ -56,7 +56,7 @@ pub struct Links {
     pub(super) local_node: Arc<LocalNode>,
     pub(super) connector: Arc<dyn PeerConnector>,
     channels: Mutex<BTreeMap<(NodeId, Class), Known>>,
-    problems: Notes,
+    problems: PeerProblems,
 }
 
 /// A channel, and what it was made for.
@@ -89,7 +89,7 @@ pub enum CallErrorKind {
 
 impl Links {
     pub fn new(local_node: Arc<LocalNode>, connector: Arc<dyn PeerConnector>) -> Self {
-        Self { local_node, connector, channels: Mutex::default(), problems: Notes::default() }
+        Self { local_node, connector, channels: Mutex::default(), problems: PeerProblems::default() }
     }
 
     /// The node that calls.
@@ -115,8 +115,8 @@ impl Links {
         &self.local_node.known_peers
     }
 
-    /// Sends `body` and returns the answer's body. `deadline` is for the peer's work; the way there takes its
-    /// time by the size of the message, which would never arrive if it were given up and sent again.
+    /// Sends `body` and returns the answer's body. `deadline` is for the peer's work; transfer time is added
+    /// by message size, since a large message would otherwise time out on every attempt.
     pub async fn call<Q: Serialize, A: DeserializeOwned>(
         &self,
         peer: &Peer,
@@ -184,7 +184,7 @@ impl Links {
     ) -> Result<A, CallError> {
         let envelope = answer.inspect_err(|error| self.learn(peer, error))?.into_inner();
         let (body, sender) = self.local_node.open_answer(&envelope, peer.node).map_err(refused)?;
-        self.local_node.addresses.hear(peer.node, &envelope.address);
+        self.local_node.addresses.record_message(peer.node, &envelope.address);
         let met = self.local_node.known_peers.meet(
             peer.node,
             sender.directory,
@@ -206,12 +206,12 @@ impl Links {
         let envelope = self.local_node.write(peer.node, &()).map_err(refused)?;
         let client = self.client(peer, Class::Control)?;
         let answer = within(deadline, send(client, Method::Describe, envelope, deadline)).await?.into_inner();
-        let (description, sender) = self.local_node.open_anyhow(&answer, peer.node).map_err(refused)?;
+        let (description, sender) = self.local_node.open_from_refused(&answer, peer.node).map_err(refused)?;
         Ok((sender, description))
     }
 
     /// Instructs a node that lost data to set its data directory aside. `loss` is why this node refuses the
-    /// directory, if it does: those whom the node asked at its start may not have known.
+    /// directory, if it does: the peers that the node asked at its start may not have known.
     pub async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), CallError> {
         let envelope = self.local_node.write(peer.node, &loss).map_err(refused)?;
         let client = self.client(peer, Class::Control)?;
@@ -237,11 +237,13 @@ impl Links {
             None => None,
         };
         match self.problems.note(peer.node, problem) {
-            News::Problem => tracing::warn!(node = %peer.node, address = peer.address, problem, "peer lost"),
-            News::Recovered => {
+            ProblemChange::Problem => {
+                tracing::warn!(node = %peer.node, address = peer.address, problem, "peer lost")
+            }
+            ProblemChange::Recovered => {
                 tracing::info!(node = %peer.node, address = peer.address, "peer reached again")
             }
-            News::Nothing => (),
+            ProblemChange::Nothing => (),
         }
     }
 }
@@ -303,11 +305,11 @@ const LOST_DATA: &str = "data";
 const LOST_OWN: &str = "own";
 
 fn loss_report(status: &Status) -> Option<LossReport> {
-    let told = status.metadata().get(LOST)?.to_str().ok()?;
-    match told {
+    let value = status.metadata().get(LOST)?.to_str().ok()?;
+    match value {
         LOST_DATA => Some(LossReport::Data),
         LOST_OWN => Some(LossReport::Own),
-        told => told.parse().ok().map(|readmissions| LossReport::OtherDirectory { readmissions }),
+        value => value.parse().ok().map(|readmissions| LossReport::OtherDirectory { readmissions }),
     }
 }
 
@@ -363,13 +365,13 @@ fn refused(problem: impl fmt::Display) -> CallError {
 impl From<Misdirected> for Status {
     fn from(problem: Misdirected) -> Self {
         let mut status = Self::failed_precondition(problem.to_string());
-        let told = match problem.loss() {
+        let value = match problem.loss() {
             Some(LossReport::OtherDirectory { readmissions }) => readmissions.to_string(),
             Some(LossReport::Data) => LOST_DATA.to_owned(),
             Some(LossReport::Own) => LOST_OWN.to_owned(),
             None => return status,
         };
-        status.metadata_mut().insert(LOST, told.parse().expect("digits and letters are valid in metadata"));
+        status.metadata_mut().insert(LOST, value.parse().expect("digits and letters are valid in metadata"));
         status
     }
 }

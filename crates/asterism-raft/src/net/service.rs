@@ -20,8 +20,8 @@ use super::{
     Clearance, Description, LocalNode, MAX_SNAPSHOT_BYTES, PeerConnector, ReadIndex, ReadRounds,
     SNAPSHOT_IDLE, SnapshotHead, Succession,
     local_node::{Misdirected, Sender},
-    notes::{News, Notes},
     past,
+    peer_problems::{PeerProblems, ProblemChange},
     succession::Claim,
 };
 use crate::{
@@ -48,10 +48,10 @@ struct Inner {
     succession: Succession,
     local_node: Arc<LocalNode>,
     connector: Arc<dyn PeerConnector>,
-    /// Knows whose ids are used up.
+    /// Provides the retired ids.
     machine: StateMachine,
     log: LogStore,
-    refusals: Notes,
+    refusals: PeerProblems,
     /// Set when this node must replace its data directory by an empty one.
     renewal: watch::Sender<bool>,
     /// Held while a snapshot comes in: one at a time is kept in memory.
@@ -68,7 +68,7 @@ impl PeerService {
         machine: StateMachine,
         log: LogStore,
     ) -> Self {
-        let (refusals, receiving) = (Notes::default(), Mutex::default());
+        let (refusals, receiving) = (PeerProblems::default(), Mutex::default());
         let renewal = watch::Sender::new(false);
         let inner = Inner {
             raft,
@@ -113,8 +113,8 @@ impl PeerService {
         Ok((from, body?))
     }
 
-    /// The others have raised the cluster's level, or should have before they wrote this. There is nothing
-    /// that this replica could do but fall behind and vote, so it ends with the sentence.
+    /// The cluster uses a feature that this version lacks. This replica could vote but never catch up, so it
+    /// stops with this message.
     fn give_up_if_too_old(&self, problem: &Misdirected) {
         if matches!(problem, Misdirected::TooOld { .. }) {
             self.inner.machine.give_up(format!("{problem}"));
@@ -136,7 +136,7 @@ impl PeerService {
         while data.len() < length {
             match next(&mut parts).await? {
                 Part::Chunk(chunk) => data.extend_from_slice(&chunk),
-                Part::Head(_) => return Err(Status::invalid_argument("a second head in a snapshot")),
+                Part::Head(_) => return Err(Status::invalid_argument("a second header in a snapshot")),
             }
         }
         if data.len() > length {
@@ -157,14 +157,14 @@ impl Inner {
         let sender = self.prove(from, certificates, envelope);
         let news = self.refusals.note(from, sender.as_ref().err().map(Status::message));
         match (news, &sender) {
-            (News::Problem, Err(refusal)) => {
+            (ProblemChange::Problem, Err(refusal)) => {
                 tracing::warn!(node = %from, problem = refusal.message(), "peer refused");
             }
-            (News::Recovered, _) => tracing::info!(node = %from, "peer accepted again"),
-            (News::Problem | News::Nothing, _) => (),
+            (ProblemChange::Recovered, _) => tracing::info!(node = %from, "peer accepted again"),
+            (ProblemChange::Problem | ProblemChange::Nothing, _) => (),
         }
         if sender.is_ok() {
-            self.local_node.addresses.hear(from, &envelope.address);
+            self.local_node.addresses.record_message(from, &envelope.address);
         }
         sender
     }
@@ -278,7 +278,7 @@ impl raft_server::Raft for PeerService {
         self.answer(sender.node, &description)
     }
 
-    /// Only a node that knows that it lost data obeys.
+    /// A node restarts only if it knows that it lost data.
     async fn renew(&self, request: Request<Envelope>) -> Answer {
         let certificates = request.peer_certs();
         let sender = self.inner.identify(certificates.as_deref(), request.get_ref())?;
@@ -302,11 +302,11 @@ impl raft_server::Raft for PeerService {
         let certificates = request.peer_certs();
         let mut parts = request.into_inner();
         let Part::Head(envelope) = next(&mut parts).await? else {
-            return Err(Status::invalid_argument("a snapshot without a head"));
+            return Err(Status::invalid_argument("a snapshot without a header"));
         };
         let (from, head): (_, SnapshotHead) = self.admit(certificates.as_deref(), &envelope, true).await?;
         let Ok(_receiving) = self.inner.receiving.try_lock() else {
-            return Err(Status::resource_exhausted("another snapshot is coming in"));
+            return Err(Status::resource_exhausted("another snapshot is being received"));
         };
         let snapshot = self.receive(parts, head.length).await?;
         if let Err(problem) = check_snapshot(&head, &snapshot) {
@@ -338,7 +338,7 @@ pub(super) async fn read_index(raft: &Raft) -> Result<ReadIndex, Fatal<TokioType
     }
 }
 
-/// Whom this node knows as members.
+/// The members that this node knows.
 pub fn describe(raft: &Raft) -> Description {
     let metrics = metrics(raft);
     let members = metrics.membership_config.nodes().map(|(node, address)| (*node, address.0.clone()));
@@ -356,8 +356,8 @@ enum Unfit {
 /// would take it for a failure of this node's own disk.
 fn check_snapshot(head: &SnapshotHead, data: &[u8]) -> Result<(), Unfit> {
     let meta = decode_snapshot(data).map_err(|error| {
-        let told = chain(&error);
-        if error.is_newer() { Unfit::TooOld(told) } else { Unfit::Wrong(told) }
+        let message = chain(&error);
+        if error.is_newer() { Unfit::TooOld(message) } else { Unfit::Wrong(message) }
     })?;
     if meta != head.meta {
         return Err(Unfit::Wrong("the snapshot does not match its header".to_owned()));

@@ -63,7 +63,8 @@ impl Replica {
     /// the new membership must agree.
     ///
     /// # Errors
-    /// It is no member. After [`MembershipError::Unknown`] see [`Replica::status`], and ask again.
+    /// The node is not a member. After [`MembershipError::Unknown`] see [`Replica::status`], and ask
+    /// again.
     pub async fn promote(
         &self,
         node: NodeId,
@@ -86,8 +87,8 @@ impl Replica {
     /// Demotes a voter to a learner.
     ///
     /// # Errors
-    /// It is no member, or the only voter. After [`MembershipError::Unknown`] see [`Replica::status`], and
-    /// ask again.
+    /// The node is not a member, or is the only voter. After [`MembershipError::Unknown`] see
+    /// [`Replica::status`], and ask again.
     pub async fn demote(&self, node: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         self.check_running()?;
         let _alone = self.alone(node)?;
@@ -99,8 +100,8 @@ impl Replica {
     /// Removes a node permanently. A leader that removes itself transfers leadership afterwards.
     ///
     /// # Errors
-    /// It is no member, or the only voter. After [`MembershipError::Unknown`] see [`Replica::status`], and
-    /// ask again.
+    /// The node is not a member, or is the only voter. After [`MembershipError::Unknown`] see
+    /// [`Replica::status`], and ask again.
     pub async fn remove_member(&self, node: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         self.check_running()?;
         let _alone = self.alone(node)?;
@@ -172,15 +173,16 @@ impl Replica {
             refused(peer.node, format!("at {}: {error}", peer.address), "a node that answers")
         })?;
         // The node may have been informed although its confirmation was lost.
-        let is_told = || members.get(&peer.node.0) == Some(&peer.address) && self.is_of_ours(&members);
-        if members.is_empty() || is_told() {
+        let knows_membership =
+            || members.get(&peer.node.0) == Some(&peer.address) && self.is_of_ours(&members);
+        if members.is_empty() || knows_membership() {
             return Ok(());
         }
         let expected = "a new node id with an empty data directory";
         Err(refused(peer.node, "it has been a member of a cluster".to_owned(), expected))
     }
 
-    /// Every other member that it knows of is one here.
+    /// Whether all other members that the node knows are members of this cluster.
     fn is_of_ours(&self, members: &BTreeMap<u64, String>) -> bool {
         let own = &self.inner.config;
         members.get(&own.node.0).is_some_and(|address| HostPort::are_same(address, &own.advertise))
@@ -219,7 +221,7 @@ impl Replica {
         self.inner.changing_members.try_lock().map_err(|_| MembershipError::Refused {
             node,
             problem: "another change of the members is in progress".to_owned(),
-            expected: "it to be done first".to_owned(),
+            expected: "one change at a time".to_owned(),
         })
     }
 
@@ -239,7 +241,7 @@ impl Replica {
                 Err(MembershipError::NotLeader { leader })
             }
             Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
-                Err(refused(node, error.to_string(), "another change of the members to be done first"))
+                Err(refused(node, error.to_string(), "one change of the members at a time"))
             }
             Ok(Err(RaftError::APIError(error))) => {
                 Err(MembershipError::Unknown { reason: error.to_string() })

@@ -61,7 +61,7 @@ enum Party {
 }
 
 impl Gate {
-    /// `callers` is told who shows which certificate.
+    /// `callers` records the certificate of each caller.
     pub fn new(
         replica: Replica,
         clock: Clock,
@@ -78,14 +78,14 @@ impl Gate {
         match self.inner.authenticate(request)? {
             (Party::Caller(Caller { name, role, .. }), expires) => Ok(Identity { name, role, expires }),
             (Party::Node(node), _) => Err(ApiError::NotPermitted(format!(
-                "the certificate is that of node {node}; expected a person's"
+                "the certificate belongs to node {node}; expected a user certificate"
             ))),
         }
     }
 }
 
 impl Inner {
-    /// Lets a request in, and says on whose behalf it comes; `None` for a node's own.
+    /// Admits a request and returns its caller; `None` for a node's own request.
     fn admit(&self, request: &http::Request<Body>) -> Result<Option<Caller>, ApiError> {
         let path = request.uri().path();
         let (party, _) = self.authenticate(request)?;
@@ -148,15 +148,16 @@ impl Inner {
             },
             Holder::Ovsdb | Holder::Host { .. } | Holder::Authority | Holder::Other => {
                 Err(ApiError::NotPermitted(format!(
-                    "the client certificate is for {:?}; expected exactly one of viewer.asterism, operator.asterism and \
-                     admin.asterism among its alternative names, or a node's two",
+                    "the client certificate is for {:?}; expected exactly one of viewer.asterism, \
+                     operator.asterism and admin.asterism among its alternative names, or the two names of \
+                     a node",
                     seen.names
                 )))
             }
         }
     }
 
-    /// A node speaks for others as long as it is one of the replicas.
+    /// Only current members may forward requests.
     fn require_member(&self, node: NodeId) -> Result<(), ApiError> {
         let members = self.replica.status().members;
         if members.is_empty() || members.iter().any(|member| member.peer.node == node) {
@@ -171,7 +172,8 @@ impl Inner {
         match (party, need) {
             (Party::Node(_), Need::Node | Need::NodeOr(_)) => Ok(()),
             (Party::Node(node), Need::Role(role)) => Err(ApiError::NotPermitted(format!(
-                "the certificate is that of node {node}; expected a person's for {}, with the role {role}",
+                "the certificate belongs to node {node}; expected a user certificate for {}, with the role \
+                 {role}",
                 table::method(path)
             ))),
             (Party::Caller(caller), Need::Role(role) | Need::NodeOr(role)) if caller.role >= role => Ok(()),

@@ -15,7 +15,7 @@ use v1::change_members_request::Change;
 use super::propose::Proposer;
 use crate::{
     consensus::{Consensus, DEADLINE},
-    members::{Electorate, MAX_VOTERS},
+    members::{MAX_VOTERS, VoterSet},
     status::Statuses,
 };
 
@@ -44,11 +44,11 @@ impl Members {
         caller: &Caller,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, ApiError> {
-        let change = request.change.ok_or_else(|| FieldError::new("change", "there is none"))?;
+        let change = request.change.ok_or_else(|| FieldError::new("change", "missing"))?;
         let warnings = match change {
             Change::Add(add) => self.add_member(caller, &add, None).await?,
             Change::Replace(v1::ReplaceMember { node, by }) => {
-                let by = by.ok_or_else(|| FieldError::new("replace.by", "there is none"))?;
+                let by = by.ok_or_else(|| FieldError::new("replace.by", "missing"))?;
                 self.add_member(caller, &by, Some(NodeId(node))).await?
             }
             Change::Promote(node) => self.promote_member(caller, NodeId(node)).await?,
@@ -239,8 +239,8 @@ impl Members {
         let most = (voters.len() - 1) / 2;
         if drained > most {
             let problem = format!(
-                "{drained} of {} voters would be drained, and then a majority might have no replica that may lead; \
-                expected {most} at most",
+                "{drained} of {} voters would be drained, so a majority might consist of drained replicas \
+                 only; expected {most} at most",
                 voters.len()
             );
             return Err(refused(Reason::AllDrained, problem));
@@ -300,8 +300,8 @@ impl Members {
 
     /// Whether the others keep a quorum without it.
     async fn check_departure(&self, node: NodeId, force: bool) -> Result<Vec<String>, ApiError> {
-        let electorate = Electorate::ask(&self.consensus.replica, self.consensus.failover).await;
-        match electorate.after(None, &BTreeSet::from([node])) {
+        let voter_set = VoterSet::ask(&self.consensus.replica, self.consensus.failover).await;
+        match voter_set.after(None, &BTreeSet::from([node])) {
             Ok(after) => Ok(even(after.voters.len()).into_iter().collect()),
             Err(problem) if force => Ok(vec![problem]),
             Err(problem) => Err(refused(Reason::QuorumAtRisk, problem)),

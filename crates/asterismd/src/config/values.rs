@@ -1,4 +1,4 @@
-//! Values that several keys of the configuration have, and what is said of wrong ones.
+//! Value types that several configuration keys share, and their error messages.
 
 use std::{
     fmt,
@@ -94,7 +94,8 @@ pub(crate) fn directory(key: &str, path: &Path, base: &Path) -> anyhow::Result<P
     // An existing path with that name is already in use.
     if let Some(begins) = begins.filter(|begins| begins.starts_with(['~', '$']) && !path.exists()) {
         bail!(
-            "{key}: `{begins}` is expanded by shells only; expected the whole path, for example /var/lib/asterism"
+            "{key}: `{begins}` is expanded by shells only; expected an absolute path, for example \
+             /var/lib/asterism"
         );
     }
     Ok(path)

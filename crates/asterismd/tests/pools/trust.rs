@@ -1,4 +1,4 @@
-//! Whom the hosts of a pool are told to trust, while others change it, and while the cluster changes itself.
+//! Tests the CA that a pool's hosts trust, while other controllers or the cluster change it.
 
 use std::{fs, path::Path};
 
@@ -29,7 +29,7 @@ fn new_authority() -> Authority {
 
 /// What Xen Orchestra's plugin does when it starts with `override-certs`.
 fn override_certificates(pool: &Simulator, authority: &Authority) {
-    // It does not look at what comes of it either.
+    // The plugin ignores the result too.
     let _ = pool.call("pool.certificate_uninstall", vec![Value::text(FILE)]);
     let arguments = vec![Value::text(FILE), Value::text(authority.certificate_pem())];
     let _ = pool.call("pool.certificate_install", arguments);
@@ -48,16 +48,16 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
         // What was there is known before it is gone.
         replica.event("its hosts trust the cluster's CA").await;
         override_certificates(&pool, &theirs);
-        replica.event("somebody replaced the cluster's CA").await;
+        replica.event("the cluster's CA was replaced").await;
     }
     until("ours is there", || trusted(&pool) == Some(ours)).await;
     replica.event("its hosts trust the cluster's CA").await;
     override_certificates(&pool, &theirs);
-    let is_told = |xapi: &v1::XapiPool| {
+    let is_reported = |xapi: &v1::XapiPool| {
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
         waits.into_iter().any(|text| text.contains("keeps replacing") && text.contains("override-certs"))
     };
-    replica.pool_where("xcp", "the way out is told", is_told).await;
+    replica.pool_where("xcp", "the way out is told", is_reported).await;
     assert_ne!(trusted(&pool), Some(ours));
     let check = v1::CheckPoolRequest { subject: Some(Subject::Pool("xcp".into())) };
     let items = replica.call(check).await.unwrap().items;
@@ -68,10 +68,10 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
     // The operator does what it says.
     pool.call("pool.certificate_uninstall", vec![Value::text(FILE)]).unwrap();
     until("ours is there", || trusted(&pool) == Some(ours)).await;
-    replica.pool_where("xcp", "nothing is left to tell", |xapi| !is_told(xapi)).await;
+    replica.pool_where("xcp", "nothing is left to tell", |xapi| !is_reported(xapi)).await;
 }
 
-/// More attempts might lock the account, whoever else uses it.
+/// More attempts might lock the account for all its users.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_account_is_reported_with_a_fix_and_retried_rarely() {
     let pool = pool(53, 1);
@@ -80,8 +80,8 @@ async fn a_refused_account_is_reported_with_a_fix_and_retried_rarely() {
     pool.clear_calls();
     pool.expire_sessions();
     let refuses = |xapi: &v1::XapiPool| {
-        let told = |it: &v1::PoolStatus| it.refuses_account && it.last_error.contains("refuse");
-        xapi.status.as_ref().is_some_and(told)
+        let reported = |it: &v1::PoolStatus| it.refuses_account && it.last_error.contains("refuse");
+        xapi.status.as_ref().is_some_and(reported)
     };
     replica.pool_where("xcp", "the refusal is told", refuses).await;
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;

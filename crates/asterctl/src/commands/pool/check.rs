@@ -19,7 +19,7 @@ use crate::{
 /// network.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Checks: versions, the switch of every host, transports without addresses and their MTU, certificates of other SDN
+Checks: versions, the switch of every host, transports without addresses and their MTU, certificates of other SDN \
 controllers, other SDN controllers, Xen Orchestra's keys, and whether the hosts' OVSDBs (TCP 6640) can be reached.
 
 Examples:
@@ -56,7 +56,7 @@ impl Check {
         match (&self.pool, self.access.is_any_given()) {
             (Some(pool), false) => Ok(Subject::Pool(pool.to_string())),
             (Some(_), true) => Err(usage(
-                "these options are for a pool that is not added yet; omit them, or the pool's name",
+                "these options are for a pool that is not added yet; omit either them or the pool's name",
             )),
             (None, true) => Ok(Subject::Access(self.access.to_proto()?)),
             (None, false) => Err(usage(

@@ -10,7 +10,7 @@ fn problem(severity: v1::problem::Severity, kind: v1::problem::Kind, text: &str)
     v1::Problem { severity: severity.into(), kind: kind.into(), text: text.into(), ..Default::default() }
 }
 
-fn ill() -> v1::Verification {
+fn faulty() -> v1::Verification {
     use v1::problem::{Kind, Severity};
     let link = v1::Problem {
         network: Some("blue".into()),
@@ -37,18 +37,18 @@ fn ill() -> v1::Verification {
 fn problems_are_listed_worst_first_with_totals() {
     check_item(
         Format::Table,
-        &VerificationView::from(ill()),
+        &VerificationView::from(faulty()),
         expect![[r#"
             SEVERITY  NETWORK  WHERE        WHAT
             broken    -        p2/b         p2/b does not answer: connection refused
             degraded  blue     p1/c - p1/a  BFD is down at p1/c's end of the link to p1/a
               and 1 more
-            there are problems: 1 broken, 2 degraded, 0 coming up, 0 notes; looked at 2 networks, 9 hosts, 20 links
+            there are problems: 1 broken, 2 degraded, 0 coming up, 0 notes; checked 2 networks, 9 hosts, 20 links
         "#]],
     );
     check_item(
         Format::Yaml,
-        &VerificationView::from(ill()),
+        &VerificationView::from(faulty()),
         expect![[r#"
             api: asterism/v1
             kind: Verification
@@ -89,7 +89,7 @@ fn notes_are_not_faults() {
         expect![[r#"
             SEVERITY  NETWORK  WHERE  WHAT
             note      -        -      p1/c can't bond
-            all is well, with notes: 0 broken, 0 degraded, 0 coming up, 1 note; looked at 0 networks, 3 hosts, 0 links
+            all is well, with notes: 0 broken, 0 degraded, 0 coming up, 1 note; checked 0 networks, 3 hosts, 0 links
         "#]],
     );
     let well = v1::Verification { networks: 1, hosts: 3, links: 3, ..Default::default() };
@@ -97,7 +97,7 @@ fn notes_are_not_faults() {
         Format::Table,
         &VerificationView::from(well),
         expect![[r#"
-            all is well: looked at 1 network, 3 hosts, 3 links
+            all is well: checked 1 network, 3 hosts, 3 links
         "#]],
     );
 }

@@ -19,7 +19,7 @@ use crate::{
     leader::LeaderWatch,
     pools::{
         self, PoolAccess,
-        preflight::{self, History, Sight},
+        preflight::{self, CheckInput, History},
         survey, survey_to_proto, trust_at_first, trust_to_keep,
     },
     secrets::{Keyring, Secret, SecretError},
@@ -66,12 +66,12 @@ impl XapiPools {
         let trust = trust_at_first(&asked.trust);
         let config = self.pools.with(asked.addresses.clone(), &asked.user, &password, trust, None);
         let seen = survey(&config).await?;
-        let told = seen.hosts.values().filter_map(|host| host.fingerprint);
+        let reported = seen.hosts.values().filter_map(|host| host.fingerprint);
         let access = XapiAccess {
             addresses: asked.addresses,
             user: asked.user,
             password: key.seal(SecretOwner::XapiPassword(seen.uuid), &password).map_err(sealing)?,
-            trust: trust_to_keep(asked.trust, seen.certificate.into_iter().chain(told)),
+            trust: trust_to_keep(asked.trust, seen.certificate.into_iter().chain(reported)),
         };
         let operation = Operation::AddXapiPool { name, uuid: seen.uuid, access: Box::new(access) };
         self.write_pool(caller, operation, request.request_id, &seen).await
@@ -102,12 +102,12 @@ impl XapiPools {
         let at_first = trust_at_first(&trust);
         let config = self.pools.with(addresses.clone(), &user, &password, at_first, Some(xapi.uuid));
         let seen = survey(&config).await?;
-        let told = seen.hosts.values().filter_map(|host| host.fingerprint);
+        let reported = seen.hosts.values().filter_map(|host| host.fingerprint);
         let access = XapiAccess {
             addresses,
             user,
             password: key.seal(owner, &password).map_err(sealing)?,
-            trust: trust_to_keep(trust, seen.certificate.into_iter().chain(told)),
+            trust: trust_to_keep(trust, seen.certificate.into_iter().chain(reported)),
         };
         let operation = Operation::ChangeXapiAccess { pool: name, access: Box::new(access) };
         self.write_pool(caller, operation, request.request_id, &seen).await
@@ -124,7 +124,7 @@ impl XapiPools {
             }
             None => {
                 let expected = "expected `pool` or `access`";
-                return Err(FieldError::new("subject", format_args!("there is none: {expected}")).into());
+                return Err(FieldError::new("subject", format_args!("missing: {expected}")).into());
             }
         };
         let seen = survey(&config).await?;
@@ -146,17 +146,17 @@ impl XapiPools {
             Some(known) if known.is_contested(view.state.clock()) => History::Contested,
             Some(_) => History::Ours,
         };
-        let sight = Sight { survey: &seen, ports: &ports, authority, former, history };
-        let items = preflight::judge(&sight);
+        let input = CheckInput { survey: &seen, ports: &ports, authority, former, history };
+        let items = preflight::judge(&input);
         Ok(v1::PoolCheck { survey: Some(survey_to_proto(&seen)), items })
     }
 
-    /// The account works, so that the leader need not leave it alone any longer.
+    /// The account works, so the leader may use it again.
     async fn accept_account(&self, pool: PoolId, epoch: u64) {
         let report = PoolReport::AcceptsAccount;
         let operation = Operation::RecordPoolReport { pool, epoch, report };
         if let Err(error) = self.consensus.propose(operation).await {
-            debug!(%error, "the leader is not told that the account works");
+            debug!(%error, "successful pool login not reported to the leader");
         }
     }
 
@@ -209,7 +209,7 @@ pub(super) fn stored_password(keys: &Keyring, pool: &XapiPool) -> Result<Secret,
     keys.open(SecretOwner::XapiPassword(pool.uuid), &pool.access.password).map_err(|error| ApiError::Pool {
         reason: Reason::NoClusterKey,
         field: "access.password",
-        problem: format!("the password that is stored can't be used: {error}"),
+        problem: format!("the stored password can't be used: {error}"),
     })
 }
 
@@ -218,7 +218,7 @@ pub(super) fn sealing(error: SecretError) -> ApiError {
         error @ (SecretError::OtherKey { .. } | SecretError::Damaged) => ApiError::Pool {
             reason: Reason::NoClusterKey,
             field: "access.password",
-            problem: format!("the password can't be sealed: {error}"),
+            problem: format!("the password can't be encrypted: {error}"),
         },
         error @ SecretError::Sealing(_) => ApiError::Internal(asterism_model::chain(&error)),
     }

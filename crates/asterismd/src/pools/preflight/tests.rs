@@ -51,8 +51,8 @@ fn pool() -> PoolSurvey {
     }
 }
 
-fn sight<'a>(survey: &'a PoolSurvey, ports: &'a BTreeMap<Name, Port>) -> Sight<'a> {
-    Sight { survey, ports, authority: Some(OURS), former: None, history: History::None }
+fn input<'a>(survey: &'a PoolSurvey, ports: &'a BTreeMap<Name, Port>) -> CheckInput<'a> {
+    CheckInput { survey, ports, authority: Some(OURS), former: None, history: History::None }
 }
 
 fn open() -> BTreeMap<Name, Port> {
@@ -63,7 +63,7 @@ fn open() -> BTreeMap<Name, Port> {
 fn worst(change: impl FnOnce(&mut PoolSurvey)) -> (Severity, String, String) {
     let mut survey = pool();
     change(&mut survey);
-    first(&judge(&sight(&survey, &open())))
+    first(&judge(&input(&survey, &open())))
 }
 
 fn first(items: &[CheckItem]) -> (Severity, String, String) {
@@ -72,7 +72,7 @@ fn first(items: &[CheckItem]) -> (Severity, String, String) {
 
 #[test]
 fn a_healthy_pool_has_no_findings() {
-    let items = judge(&sight(&pool(), &open()));
+    let items = judge(&input(&pool(), &open()));
     let bad: Vec<_> = items.iter().filter(|item| item.severity() != Severity::Ok).collect();
     assert!(bad.is_empty(), "{bad:?}");
     let about: BTreeSet<&str> = items.iter().map(|item| item.about.as_str()).collect();
@@ -91,12 +91,12 @@ fn each_thing_that_stops_a_network_is_found() {
                 pool.hosts.get_mut(&name("b")).unwrap().is_live = false;
             },
             "hosts",
-            "b are down, and the pool installs our CA on all",
+            "b are down, so the pool can't install",
         ),
         (
             |pool| pool.hosts.get_mut(&name("b")).unwrap().backend = "bridge".into(),
             "backend",
-            "b do not switch",
+            "b do not use Open vSwitch",
         ),
         (|pool| pool.networks.clear(), "transport", "nothing can carry tunnels"),
         (
@@ -115,7 +115,7 @@ fn each_thing_that_stops_a_network_is_found() {
         (
             |pool| pool.hosts.get_mut(&name("b")).unwrap().address = None,
             "hosts",
-            "b have no management address",
+            "b have no usable management address",
         ),
     ];
     for (change, about, text) in cases {
@@ -169,21 +169,21 @@ fn ports_count_once_the_hosts_should_listen() {
     let silent = |host| (name(host), Port::Silent("no answer within 3s".into()));
     let one: BTreeMap<Name, Port> = [(name("a"), Port::Open), silent("b")].into();
     let none: BTreeMap<Name, Port> = [(name("a"), Port::Refused), silent("b")].into();
-    let judged = |survey: &PoolSurvey, ports: &BTreeMap<Name, Port>| first(&judge(&sight(survey, ports)));
+    let judged = |survey: &PoolSurvey, ports: &BTreeMap<Name, Port>| first(&judge(&input(survey, ports)));
     assert_eq!(judged(&survey, &one).0, Severity::Warning);
     let (severity, about, text) = judged(&survey, &none);
     assert_eq!((severity, about.as_str()), (Severity::Blocking, "ovsdb_port"));
-    assert!(text.contains("a (nobody listens), b (no answer"), "{text}");
+    assert!(text.contains("a (connection refused), b (no answer"), "{text}");
     survey.controllers.clear();
     assert_eq!(judged(&survey, &none).0, Severity::Note);
 }
 
 #[test]
 fn a_leader_without_a_certificate_for_hosts_says_so() {
-    let items = judge(&Sight { authority: None, ..sight(&pool(), &open()) });
+    let items = judge(&CheckInput { authority: None, ..input(&pool(), &open()) });
     let (severity, _, text) = first(&items);
     assert_eq!(severity, Severity::Blocking);
-    assert!(text.contains("no certificate to show"), "{text}");
+    assert!(text.contains("no client certificate"), "{text}");
 }
 
 #[test]
@@ -205,28 +205,28 @@ fn the_state_of_our_ca_is_reported_with_a_fix() {
     survey.authorities[0].fingerprint = Some(theirs);
     let ports = open();
     let judged = |history, former| {
-        let items = judge(&Sight { former, history, ..sight(&survey, &ports) });
+        let items = judge(&CheckInput { former, history, ..input(&survey, &ports) });
         (items[0].severity(), items[0].text.clone(), items[0].remedy.clone())
     };
     for (history, severity, text, remedy) in [
-        (History::None, Severity::Blocking, "won't believe us", "xe pool-uninstall-ca-certificate"),
-        (History::Ours, Severity::Warning, "which is put back", "override-certs"),
-        (History::Contested, Severity::Blocking, "not put back for a day", "pki issue --orchestra"),
+        (History::None, Severity::Blocking, "will not trust", "xe pool-uninstall-ca-certificate"),
+        (History::Ours, Severity::Warning, "reinstalled automatically", "override-certs"),
+        (History::Contested, Severity::Blocking, "paused for a day", "pki issue --orchestra"),
     ] {
         let found = judged(history, None);
         assert!(found.0 == severity && found.1.contains(text) && found.2.contains(remedy), "{found:?}");
     }
     let (severity, text, _) = judged(History::Ours, Some(theirs));
-    assert!(severity == Severity::Warning && text.contains("the pool gets the new one by itself"), "{text}");
+    assert!(severity == Severity::Warning && text.contains("replaced automatically"), "{text}");
 }
 
-/// Xen Orchestra's keys say that somebody uses it, and nothing against that.
+/// Xen Orchestra's keys show that it is in use, which is no problem.
 #[test]
 fn xen_orchestra_is_no_reason_to_warn() {
     for (rules, text) in [
         (None, "Xen Orchestra manages this pool"),
         (Some("channel"), "the direct channel"),
-        (Some("xapi-plugin"), "work beside us"),
+        (Some("xapi-plugin"), "work alongside Asterism"),
     ] {
         let (severity, about, found) = worst(|pool| {
             pool.orchestra_keys = ["xo:clientInfo:1".to_owned()].into();

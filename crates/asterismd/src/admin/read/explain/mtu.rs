@@ -1,7 +1,7 @@
 //! The sizes with which an operator probes a network's MTU. Pure.
 //!
-//! Nothing in OVSDB sends a packet of a given size, and BFD cannot be padded, so that the controllers compute
-//! MTUs and prove none; a ping that must not be fragmented does.
+//! The controllers compute MTUs but can't test them: OVSDB sends no packets, and BFD can't be padded. A ping
+//! without fragmentation can.
 
 use std::net::IpAddr;
 
@@ -21,8 +21,8 @@ pub(super) fn mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Opt
     let transport = transports.find_map(|host| network.transport_of(host))?;
     let (inside, outside) = echo_sizes(network, transport.address);
     let text = format!(
-        "{} bytes: probe it between VMs with `ping -M do -s {inside}` (IPv4), and what it needs of the transport between hosts \
-         with `ping -M do -s {outside}`; VMs that tag frames themselves have {} bytes there",
+        "{} bytes: test it between VMs with `ping -M do -s {inside}` (IPv4), and test the transport between \
+         hosts with `ping -M do -s {outside}`; VMs that add a VLAN tag have {} bytes",
         network.mtu,
         network.mtu - VLAN_TAG
     );
@@ -32,11 +32,11 @@ pub(super) fn mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Opt
 /// For a plain network whose MTU leaves no room for IPsec. Its tunnels are encrypted too between hosts that
 /// share an encrypted network with the same encapsulation. The kernel drops larger packets there, or notifies
 /// their sender.
-pub(super) fn squeezed_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
+pub(super) fn ipsec_mtu_finding(state: &NetworkState, network: &PrivateNetwork) -> Option<v1::Finding> {
     let room = room_beside_encrypted(state, network)?;
     let text = format!(
-        "{}: beside encrypted {} networks of the same hosts {room} bytes fit, and its MTU is {}: `asterctl network update {} --mtu {room}`, \
-         or give those another encapsulation",
+        "{}: encrypted {} networks on the same hosts leave it {room} bytes, but its MTU is {}: run \
+         `asterctl network update {} --mtu {room}`, or use another encapsulation for the encrypted networks",
         network.name, network.encapsulation, network.mtu, network.name
     );
     (network.mtu > room).then(|| statement("mtu_beside_encrypted", text))
@@ -128,7 +128,7 @@ mod tests {
                "pools":{"p":{"transport":"vm","preferred_host":null}},"preferred_pool":null}}"#,
         ]);
         let finding_of =
-            |id| squeezed_finding(&state, &state.networks()[&NetworkId(id)]).map(|finding| finding.text);
+            |id| ipsec_mtu_finding(&state, &state.networks()[&NetworkId(id)]).map(|finding| finding.text);
         assert_eq!(finding_of(1), None);
         let plain = finding_of(2).expect("1450 bytes do not fit");
         assert!(plain.contains("`asterctl network update plain --mtu 1413`"), "{plain}");

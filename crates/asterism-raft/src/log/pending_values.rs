@@ -5,13 +5,13 @@ use std::{collections::BTreeMap, mem, time::Duration};
 
 use crate::disk::{Batch, Slot};
 
-/// How long they wait at most, so that little is forgotten when the process is killed.
-pub const PATIENCE: Duration = Duration::from_millis(20);
+/// The longest delay of a value, so that little is lost when the process is killed.
+pub const MAX_DELAY: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
-pub struct Notes(BTreeMap<Slot, Vec<u8>>);
+pub struct PendingValues(BTreeMap<Slot, Vec<u8>>);
 
-impl Notes {
+impl PendingValues {
     /// Returns whether this is the first pending value.
     pub fn add(&mut self, slot: Slot, value: Vec<u8>) -> bool {
         let is_first = self.0.is_empty();
@@ -23,7 +23,7 @@ impl Notes {
         self.0.get(&slot)
     }
 
-    /// Has them written with this batch. What it says of a slot itself is newer.
+    /// Adds the pending values to the batch, unless it has newer values for their slots.
     pub fn join(&mut self, batch: &mut Batch) {
         for (slot, value) in mem::take(&mut self.0) {
             if batch.values.iter().all(|(known, _)| *known != slot) {

@@ -59,20 +59,22 @@ impl Context {
         self.reach(args, &receipt, goal, done).await
     }
 
-    /// Waits until a committed change reaches `goal` and the requested stage, and prints the receipt.
+    /// Waits until a committed change reaches the goals and the requested stage, and prints the receipt.
     pub async fn reach(
         &mut self,
         args: &WriteArgs,
         receipt: &v1::Receipt,
-        goal: Option<Goal>,
-        done: String,
+        goals: impl IntoIterator<Item = Goal>,
+        mut done: String,
     ) -> Result<()> {
-        let outcome = self.wait(args, receipt, goal).await?.pop().unwrap_or(Outcome::Complete);
-        let (stage, done) = match outcome {
-            Outcome::Complete => (args.wait, done),
-            Outcome::Partial(what) => (args.wait, format!("{done}; {what}")),
-            Outcome::NothingToDo(why) => (Stage::Committed, format!("{done}; {why}")),
-        };
+        let mut stage = args.wait;
+        for outcome in self.wait(args, receipt, goals).await? {
+            match outcome {
+                Outcome::Complete => {}
+                Outcome::Partial(what) => done = format!("{done}; {what}"),
+                Outcome::NothingToDo(why) => (stage, done) = (Stage::Committed, format!("{done}; {why}")),
+            }
+        }
         let view = ReceiptView::new(receipt, stage.as_str(), done);
         output::data(&output::item(args.output.output, Some(receipt.index), &view)?)
     }

@@ -281,7 +281,12 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         | Refusal::NetworkNotAdopted { .. }
         | Refusal::NetworkInMotion { .. }
         | Refusal::NetworkIsOneStar { .. }
+        | Refusal::NetworkIsMesh { .. }
         | Refusal::NetworkReleasing { .. } => (Code::FailedPrecondition, "network"),
+        Refusal::AdoptedShape { .. } | Refusal::NoProtectedPorts { .. } | Refusal::MeshTooLarge { .. } => {
+            (Code::FailedPrecondition, "shape")
+        }
+        Refusal::OneStarRequested => (Code::InvalidArgument, "shape"),
         Refusal::NetworkIsDual { .. } => (Code::FailedPrecondition, "resilience"),
         Refusal::PoolsNotAdopted { .. } => (Code::FailedPrecondition, "pools"),
         Refusal::PoolNetworkAdopted { .. } => (Code::AlreadyExists, "networks"),

@@ -1,22 +1,21 @@
 //! Converts the leader's view of the hosts for the API and the metrics.
 
+mod links;
+
 use std::collections::BTreeSet;
 
-use asterism_api::v1;
+use asterism_api::{convert, v1};
 use asterism_model::{
     BfdState, Host, HostId, Mode, NetworkId, NetworkState, ObservedHost, ObservedInterface, ObservedPort,
-    PrivateNetwork, StateVersion, StoredFence,
-    target::{is_carrier_network, tunnel_name},
+    PrivateNetwork, StateVersion, StoredFence, target::is_carrier_network,
 };
-use asterism_planner::{
-    Finding, LaneStatus, Phase, SessionEvidence, Targets, Verdict, finding::Motion, links::Fabric,
-    participants::Participants,
-};
+use asterism_planner::{Finding, LaneStatus, Phase, SessionEvidence, Targets, Verdict, finding::Motion};
 
 use crate::{
     clock::Clock,
     leader::{LeaderView, LeadingView},
 };
+pub use links::{Link, LinkKind, ends, links};
 
 /// The reason that waiting clients get in read-only mode.
 pub const READ_ONLY: &str = "read-only mode: the leader changes nothing";
@@ -34,7 +33,10 @@ pub fn role_waits(
         Finding::Waiting { motion: Motion::Center { pool, .. } | Motion::Standby { pool, .. }, .. } => {
             *pool == host.pool
         }
-        Finding::Waiting { motion: Motion::PoolCenter { .. }, .. }
+        Finding::Waiting {
+            motion: Motion::PoolCenter { .. } | Motion::Shape { .. } | Motion::Vni { .. },
+            ..
+        }
         | Finding::NoStandby { .. }
         | Finding::PreferredPassedOver { .. }
         | Finding::PreferredPoolPassedOver { .. }
@@ -167,17 +169,6 @@ pub struct End<'a> {
     interface: &'a ObservedInterface,
 }
 
-/// The end of a network's tunnel to `peer`; `None` if the host does not answer or has no such tunnel.
-pub fn end(view: &LeadingView, network: NetworkId, host: HostId, peer: HostId) -> Option<End<'_>> {
-    let lane = view.lane(host).filter(|lane| lane.evidence.answers())?;
-    let name = tunnel_name(network, peer);
-    let bridges = lane.picture.as_deref()?.bridges.values().filter(|bridge| bridge.network == Some(network));
-    bridges.flat_map(|bridge| bridge.ports.values()).find_map(|port| {
-        let interface = port.interfaces.values().find(|interface| interface.name == name)?;
-        Some(End { port, interface })
-    })
-}
-
 impl End<'_> {
     pub fn state(self) -> BfdState {
         self.interface.bfd_state
@@ -213,7 +204,7 @@ pub fn link_state(state: BfdState) -> v1::LinkState {
 
 /// The state of both ends as one value: down if one end is down, drained if one end must not be used, up if
 /// both are up.
-pub fn both_ends(one: BfdState, other: BfdState) -> BfdState {
+fn both_ends(one: BfdState, other: BfdState) -> BfdState {
     match (one, other) {
         (BfdState::Down, _) | (_, BfdState::Down) => BfdState::Down,
         (BfdState::Unknown | BfdState::Unreported, _) | (_, BfdState::Unknown | BfdState::Unreported) => {
@@ -239,15 +230,36 @@ pub fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-/// The lower end of each link, and whether the link is on standby.
-pub fn ends(state: &NetworkState, network: &PrivateNetwork) -> impl Iterator<Item = (HostId, HostId, bool)> {
-    let members = Participants::of(state);
-    let links = Fabric::of(&members, network).map(|fabric| fabric.links()).unwrap_or_default();
-    links.into_iter().flat_map(|(from, uplinks)| {
-        uplinks.into_iter().enumerate().map(move |(place, to)| (from, to, place > 0))
-    })
+/// A network's conversion, with what it waits for.
+pub fn conversion(
+    state: &NetworkState,
+    leading: &LeadingView,
+    network: &PrivateNetwork,
+) -> Option<v1::Conversion> {
+    let mut conversion = convert::conversion(state, network)?;
+    // Findings about an older state may belong to an earlier step.
+    let changed_at = state.topologies().get(&network.id)?.revision.max(network.revision);
+    let is_about = |found: &&Finding| {
+        found.network() == network.id
+            && matches!(
+                found,
+                Finding::Waiting { motion: Motion::Shape { .. } | Motion::Vni { .. }, .. }
+                    | Finding::NoVni { .. }
+            )
+    };
+    if state.settings().mode == Mode::ReadOnly {
+        conversion.waiting_for = READ_ONLY.into();
+    } else if let Some(found) =
+        leading.findings.iter().find(is_about).filter(|_| leading.revision >= changed_at)
+    {
+        conversion.waiting_for = found.describe(state).to_string();
+        conversion.is_deferred =
+            conversion.stage() == v1::ConversionStage::Switched && !found.delays_conversion();
+    }
+    Some(conversion)
 }
 
+/// Probes are not counted: no traffic depends on them.
 pub fn network_status(
     state: &NetworkState,
     leading: &LeadingView,
@@ -258,19 +270,13 @@ pub fn network_status(
         .iter()
         .filter(|host| leading.lane(**host).is_some_and(|lane| lane.settled_at.is_some()))
         .count();
-    let links: Vec<BfdState> = ends(state, network)
-        .map(|(from, to, _)| {
-            let end = |host, peer| {
-                end(leading, network.id, host, peer).map_or(BfdState::Unknown, |end| end.state())
-            };
-            both_ends(end(from, to), end(to, from))
-        })
-        .collect();
+    let mut links = links(state, Some(leading), network);
+    links.retain(|link| link.kind != LinkKind::Probe);
     v1::NetworkStatus {
         hosts: count(hosts.len()),
         hosts_programmed: count(programmed),
         links: count(links.len()),
-        links_up: count(links.iter().filter(|link| is_up(**link)).count()),
+        links_up: count(links.iter().filter(|link| is_up(link.state())).count()),
     }
 }
 

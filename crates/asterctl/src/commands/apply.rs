@@ -149,6 +149,10 @@ fn goal(change: &v1::ResourceChange) -> Option<Goal> {
     let drains = change.fields.iter().any(|it| it.field == "standing" && it.after() == "disabled");
     match (change.resource.parse().ok()?, change.action()) {
         (Resource::Host(host), Action::Update) if drains => Some(Goal::Drained { host }),
+        (Resource::Network(network), Action::Update) => {
+            let shape = change.fields.iter().find(|it| it.field == "shape")?;
+            Some(Goal::converted(network, shape.after.as_deref()))
+        }
         (Resource::Pool(pool), Action::Remove) => Some(Goal::Removed { pool }),
         _ => None,
     }

@@ -14,6 +14,8 @@ use crate::{
 };
 
 /// Show centers with the reasons for their election, and the state of all links.
+///
+/// A mesh is listed by pool, with the pairs that have no direct path. JSON and YAML have all links.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

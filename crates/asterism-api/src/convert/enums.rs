@@ -2,7 +2,7 @@
 
 use asterism_model::{
     Authentication, Cause, Datapath, Detection, DrainExtent, Encapsulation, Mode, Rank, Resilience, Uplinks,
-    pool::Standing,
+    config::ShapeConfig as Shape, pool::Standing,
 };
 
 use super::FieldError;
@@ -82,5 +82,6 @@ mirror!(Rank {
     Leaf = "leaf"
 });
 mirror!(Resilience { Single = "single", Dual = "dual" });
+mirror!(Shape { Stars = "stars", Mesh = "mesh" });
 mirror!(Standing { Enabled = "enabled", Disabled = "disabled", Leaving = "leaving" });
 mirror!(Uplinks { Several = "several", One = "one" });

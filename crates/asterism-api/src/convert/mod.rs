@@ -14,6 +14,7 @@ mod operation;
 mod receipt;
 mod role;
 mod settings;
+mod shape;
 #[cfg(test)]
 mod tests;
 mod topology;
@@ -32,6 +33,7 @@ pub use network::{change_to_proto, find_network, list_networks, network, spec_to
 pub use operation::{operation_from_request, operation_to_proto, request_id_from_proto, request_id_to_proto};
 pub use receipt::{effect_of, receipt};
 pub use settings::{secrets, settings};
+pub use shape::conversion;
 pub use topology::topology;
 pub use xapi::{AccessRequest, TrustRequest, WholeAccess, access_from_proto};
 

@@ -7,7 +7,7 @@ use asterism_model::{
     Shape, Vni,
 };
 
-use super::{FieldError, bytes_of_packet, enums::known, parse, parse_map, parse_name, parse_optional};
+use super::{FieldError, bytes_of_packet, enums::known, parse, parse_map, parse_name, parse_optional, shape};
 use crate::{ApiError, v1};
 
 pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec, FieldError> {
@@ -19,6 +19,7 @@ pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec
         vni: message.vni.map(vni_from_proto).transpose()?,
         resilience: known::<v1::Resilience>("resilience", message.resilience)?.unwrap_or_default(),
         detection: known::<v1::Detection>("detection", message.detection)?.unwrap_or_default(),
+        shape: shape::from_proto(message.shape)?.unwrap_or_default(),
         pools: parse_map("pools", &message.pools, attachment_from_proto)?,
         preferred_pool: parse_optional("preferred_pool", message.preferred_pool.as_ref())?,
         is_encrypted: message.is_encrypted,
@@ -37,6 +38,7 @@ pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
         pools: attachments_to_proto(&spec.pools),
         preferred_pool: spec.preferred_pool.as_ref().map(Name::to_string),
         detection: v1::Detection::from(spec.detection).into(),
+        shape: shape::to_proto(spec.shape),
         is_encrypted: spec.is_encrypted,
         authentication: v1::Authentication::from(spec.authentication).into(),
         xapi_networks: BTreeMap::new(),
@@ -51,6 +53,7 @@ pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<NetworkCh
         detection: known::<v1::Detection>("detection", message.detection)?,
         is_encrypted: message.is_encrypted,
         authentication: known::<v1::Authentication>("authentication", message.authentication)?,
+        shape: shape::from_proto(message.shape)?,
         set_pools: parse_map("set_pools", &message.set_pools, attachment_from_proto)?,
         remove_pools: remove_pools
             .map(|(index, name)| parse(&format!("remove_pools[{index}]"), name))
@@ -78,6 +81,7 @@ pub fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetw
             .collect(),
         prefer_pool: change.prefer_pool.as_ref().map(|pool| preference_to_proto(pool.as_ref())),
         detection: change.detection.map_or(v1::Detection::Unspecified, v1::Detection::from).into(),
+        shape: change.shape.map(shape::to_proto).unwrap_or_default(),
         is_encrypted: change.is_encrypted,
         authentication: change
             .authentication
@@ -152,6 +156,8 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         revision: network.revision,
         status: None,
         detection: v1::Detection::from(network.detection).into(),
+        shape: shape::to_proto(network.shape),
+        conversion: shape::conversion(state, network),
         adoption: network.adoption.map(|adoption| v1::NetworkAdoption {
             uuid: adoption.plugin.to_string(),
             is_releasing: adoption.is_releasing,

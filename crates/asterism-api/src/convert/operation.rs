@@ -114,6 +114,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::RecordDenied { .. }
         | Operation::ForgetHost { .. }
         | Operation::RecordUplinks { .. }
+        | Operation::RecordProtectedPorts { .. }
         | Operation::RecordGuard { .. }
         | Operation::TurnTunnelKeys { .. }
         | Operation::AdoptNetworks { .. }

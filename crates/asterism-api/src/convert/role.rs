@@ -75,6 +75,7 @@ mod tests {
             detection: asterism_model::Detection::Normal,
             pools: BTreeMap::from([(name("p"), attachment)]),
             preferred_pool: None,
+            shape: asterism_model::Shape::Stars,
             is_encrypted: false,
             authentication: Default::default(),
         }));
@@ -88,10 +89,9 @@ mod tests {
         };
         let pool = *state.pools().keys().next().unwrap();
         let plan = TopologyPlan {
-            vni: Vni::MIN,
             stars: BTreeMap::from([(pool, star)]),
             pool_center: Some((pool, Cause::First)),
-            next_pool: None,
+            ..TopologyPlan::empty(Vni::MIN)
         };
         let network = *state.networks().keys().next().unwrap();
         let changes = BTreeMap::from([(network, plan)]);

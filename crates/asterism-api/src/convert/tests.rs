@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use asterism_model::{
     Authentication, Command, Datapath, Detection, Drain, DrainExtent, Encapsulation, HostChange, HostId,
     HostRef, HostSpec, Mode, Name, NetworkChange, NetworkSpec, NetworkState, Operation, OvsdbEndpoint,
-    PoolAttachmentSpec, RequestId, Resilience, SessionId, SettingsChange, Timestamp, Transport,
+    PoolAttachmentSpec, RequestId, Resilience, SessionId, SettingsChange, Shape, Timestamp, Transport,
     TransportChange, TransportName, Vni,
 };
 use expect_test::{Expect, expect};
@@ -56,6 +56,10 @@ fn detection() -> impl Strategy<Value = Detection> {
     prop_oneof![Just(Detection::Normal), Just(Detection::Fast)]
 }
 
+fn shape() -> impl Strategy<Value = Shape> {
+    prop_oneof![Just(Shape::Stars), Just(Shape::Mesh)]
+}
+
 fn settings_change() -> impl Strategy<Value = SettingsChange> {
     let mode = prop_oneof![Just(Mode::Active), Just(Mode::ReadOnly)];
     (option::of(any::<u32>()), option::of(mode), option::of(any::<bool>()))
@@ -70,10 +74,18 @@ fn network_spec() -> impl Strategy<Value = NetworkSpec> {
     let vni = (Vni::MIN.get()..=Vni::MAX.get()).prop_map(|number| Vni::new(number).unwrap());
     let encapsulation = proptest::sample::select(Encapsulation::ALL.to_vec());
     let numbers = (option::of(any::<u16>()), option::of(vni));
-    let failing = (resilience(), detection());
+    let failing = (resilience(), detection(), shape());
     let encryption = (any::<bool>(), authentication());
     (name(), encapsulation, numbers, failing, attachments(), option::of(name()), encryption).prop_map(
-        |(name, encapsulation, (mtu, vni), (resilience, detection), pools, preferred_pool, encryption)| {
+        |(
+            name,
+            encapsulation,
+            (mtu, vni),
+            (resilience, detection, shape),
+            pools,
+            preferred_pool,
+            encryption,
+        )| {
             NetworkSpec {
                 name,
                 encapsulation,
@@ -81,6 +93,7 @@ fn network_spec() -> impl Strategy<Value = NetworkSpec> {
                 vni,
                 resilience,
                 detection,
+                shape,
                 pools,
                 preferred_pool,
                 is_encrypted: encryption.0,
@@ -92,13 +105,13 @@ fn network_spec() -> impl Strategy<Value = NetworkSpec> {
 
 fn network_change() -> impl Strategy<Value = NetworkChange> {
     let preferences = (btree_map(name(), option::of(name()), 0..3), option::of(option::of(name())));
-    let failing = (option::of(resilience()), option::of(detection()));
+    let failing = (option::of(resilience()), option::of(detection()), option::of(shape()));
     let pools = (attachments(), vec(name(), 0..3));
     let encryption = (option::of(any::<bool>()), option::of(authentication()));
     (option::of(any::<u16>()), failing, encryption, pools, preferences).prop_map(
         |(
             mtu,
-            (resilience, detection),
+            (resilience, detection, shape),
             (is_encrypted, authentication),
             (set_pools, remove_pools),
             (prefer_hosts, prefer_pool),
@@ -107,6 +120,7 @@ fn network_change() -> impl Strategy<Value = NetworkChange> {
                 mtu,
                 resilience,
                 detection,
+                shape,
                 is_encrypted,
                 authentication,
                 set_pools,
@@ -228,6 +242,7 @@ proptest! {
             pools: [(texts[2].clone(), attachment)].into(),
             preferred_pool: Some(texts[5].clone()),
             detection: choice,
+            shape: choice,
             is_encrypted: choice < 0,
             authentication: choice, xapi_networks: [].into(),
         };

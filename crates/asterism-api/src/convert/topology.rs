@@ -5,7 +5,7 @@ use asterism_model::{
     Topology, Vni,
 };
 
-use super::host::standing;
+use super::{host::standing, shape};
 use crate::v1;
 
 /// A network's topology from the state. The server adds the links, which the planner derives, and the health
@@ -28,6 +28,8 @@ pub fn topology(state: &NetworkState, network: &PrivateNetwork) -> v1::Topology 
         links: Vec::new(),
         revision: choices.map_or(0, |choices| choices.revision),
         detection: v1::Detection::from(network.detection).into(),
+        shape: shape::to_proto(network.shape),
+        conversion: shape::conversion(state, network),
         waiting: Vec::new(),
         next_pool: choices.and_then(|choices| choices.next_pool).map(|next| next_pool(state, next)),
     }

@@ -208,7 +208,12 @@ async fn goal(client: &mut Client, resource: &Resource, edit: &Edit) -> Result<O
                     .map(|it| Goal::LetGo { network: it.id, pools: it.pools.into_keys().collect() }),
             }
         }
-        (Resource::Network(network), _) => Some(Goal::Populated { network }),
+        (Resource::Network(network), Edit::Merge(patch)) if patch.get("shape").is_none() => {
+            Some(Goal::Populated { network })
+        }
+        (Resource::Network(network), Edit::Replace(body) | Edit::Merge(body)) => {
+            Some(Goal::converted(network, body["shape"].as_str()))
+        }
         (Resource::Pool(pool), Edit::Remove { .. }) => Some(Goal::Removed { pool }),
         (Resource::Pool(pool), _) => Some(Goal::Read { pool }),
         (Resource::Host(host), Edit::Replace(body) | Edit::Merge(body)) => {

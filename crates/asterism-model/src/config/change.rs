@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::{Configuration, Impact, Resource, impact::impacts};
+use crate::Shape;
 
 /// The change of one resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,10 +37,18 @@ impl Change {
         let (action, fields) = match (before.get(resource), after.get(resource)) {
             (_, None) => (Action::Remove, Vec::new()),
             (None, Some(new)) => (Action::Create, changed_fields(&Value::Null, &new)),
-            (Some(old), Some(new)) => (Action::Update, changed_fields(&old, &new)),
+            (Some(old), Some(new)) => (Action::Update, changed_fields(&with_shape(old), &with_shape(new))),
         };
         Self { resource: resource.clone(), action, fields, impacts: impacts(before, after, resource) }
     }
+}
+
+/// Files omit the default shape, but a conversion shows both shapes.
+fn with_shape(mut resource: Value) -> Value {
+    if let Some(fields) = resource.as_object_mut() {
+        fields.entry("shape").or_insert_with(|| Shape::Stars.to_string().into());
+    }
+    resource
 }
 
 pub(super) fn changed_fields(before: &Value, after: &Value) -> Vec<FieldChange> {

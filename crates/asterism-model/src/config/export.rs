@@ -112,6 +112,7 @@ impl NetworkConfig {
             encapsulation: network.encapsulation,
             mtu: Some(network.mtu),
             requested_vni: network.requested_vni,
+            shape: network.shape.into(),
             resilience: network.resilience,
             detection: network.detection,
             is_encrypted: network.is_encrypted,

@@ -67,6 +67,10 @@ impl Identity {
         if self.timeline > MAX_TIMELINE {
             return Err(format!("timeline {} is too high; expected at most {MAX_TIMELINE}", self.timeline));
         }
+        let is_mesh = |it: &NetworkIdentity| it.adoption.as_ref().is_some_and(|it| it.shape == Shape::Mesh);
+        if let Some((name, _)) = self.networks.iter().find(|(_, network)| is_mesh(network)) {
+            return Err(format!("adopted network `{name}` can't be a mesh; expected stars or one_star"));
+        }
         check_ids("host", self.hosts.values().map(|id| id.0), self.last_host_id)?;
         check_ids("network", self.networks.values().map(|network| network.id.0), self.last_network_id)
     }

@@ -61,6 +61,9 @@ fn of_network(old: &NetworkConfig, new: Option<&NetworkConfig>) -> Vec<Impact> {
     if let Some(mtu) = new.mtu.filter(|_| new.mtu < old.mtu) {
         impacts.push(impact(None, &format!("VMs need an MTU of at most {mtu}"), false));
     }
+    if old.shape != new.shape {
+        impacts.push(impact(None, "traffic pauses briefly twice during the conversion", false));
+    }
     if old.is_encrypted && !new.is_encrypted {
         impacts.push(impact(None, "traffic is no longer encrypted", false));
     } else if new.is_encrypted && (!old.is_encrypted || old.authentication != new.authentication) {

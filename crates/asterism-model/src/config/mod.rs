@@ -21,6 +21,6 @@ pub use impact::{Impact, Scope};
 pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};
 pub use resource::Resource;
 pub use types::{
-    AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, SettingsConfig, TransportConfig,
-    TrustConfig, XapiConfig,
+    AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, SettingsConfig, ShapeConfig,
+    TransportConfig, TrustConfig, XapiConfig,
 };

@@ -14,7 +14,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use super::Identity;
 use crate::{
     Authentication, CertificateFingerprint, Datapath, Detection, ETHERNET_MTU, Encapsulation, HostRef, Mode,
-    Name, OvsdbEndpoint, Resilience, TransportName, Vni, XapiAccess, XapiAddress, XapiTrust, pool::Standing,
+    Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni, XapiAccess, XapiAddress, XapiTrust,
+    network::is_default, pool::Standing,
 };
 
 /// The configuration of a cluster, or a part of it.
@@ -140,6 +141,9 @@ pub struct NetworkConfig {
     /// Can't be changed. If omitted, the cluster allocates a VNI.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub requested_vni: Option<Vni>,
+    /// Defaults to `stars`. A mesh stores resilience, detection and preferred centers, but does not use them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shape: ShapeConfig,
     #[serde(default)]
     pub resilience: Resilience,
     #[serde(default)]
@@ -151,6 +155,35 @@ pub struct NetworkConfig {
     pub pools: BTreeMap<Name, AttachmentConfig>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preferred_pool: Option<Name>,
+}
+
+/// The shapes that an operator can choose.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ShapeConfig {
+    /// Traffic passes through elected centers. Includes adopted networks with one star.
+    #[default]
+    Stars,
+    /// A tunnel between any two hosts.
+    Mesh,
+}
+
+impl From<Shape> for ShapeConfig {
+    fn from(shape: Shape) -> Self {
+        match shape {
+            Shape::Stars | Shape::OneStar => Self::Stars,
+            Shape::Mesh => Self::Mesh,
+        }
+    }
+}
+
+impl From<ShapeConfig> for Shape {
+    fn from(shape: ShapeConfig) -> Self {
+        match shape {
+            ShapeConfig::Stars => Self::Stars,
+            ShapeConfig::Mesh => Self::Mesh,
+        }
+    }
 }
 
 /// How a pool takes part in a network.

@@ -1,8 +1,11 @@
 //! Collects the data for the health checks from the cluster.
 
-use asterism_api::{Client, Failure, v1};
+use asterism_api::{Class, Client, Failure, v1};
 
 use crate::view::cluster::ClusterView;
+
+/// The most links of meshes that are read in one request.
+const MAX_DIRECT_LINKS: usize = 50_000;
 
 /// The input of all health checks.
 #[derive(Debug)]
@@ -68,6 +71,17 @@ impl Facts {
         Ok(facts)
     }
 
+    /// `None` reads all at once. If meshes may have too many links for that, only networks with centers are read.
+    fn topologies_to_read(&self) -> Vec<Option<String>> {
+        let meshes =
+            self.networks.iter().filter(|it| it.shape() == v1::Shape::Mesh || it.conversion.is_some());
+        let hosts = meshes.map(|mesh| mesh.status.map_or(self.hosts.len(), |status| status.hosts as usize));
+        if hosts.map(|hosts| hosts * hosts / 2).sum::<usize>() <= MAX_DIRECT_LINKS {
+            return vec![None];
+        }
+        self.networks.iter().filter(|it| it.root.is_some()).map(|it| Some(it.name.clone())).collect()
+    }
+
     async fn ask(&mut self, client: &mut Client, consistency: v1::Consistency) -> Result<(), Failure> {
         let consistency = consistency.into();
         self.pools = client.call(v1::ListPoolsRequest { consistency, pool: None }).await?.pools;
@@ -75,8 +89,14 @@ impl Facts {
         self.hosts = client.call(hosts).await?.hosts;
         let networks = v1::ListNetworksRequest { consistency, network: None };
         self.networks = client.call(networks).await?.networks;
-        let topologies = v1::GetTopologyRequest { consistency, network: None };
-        self.topologies = client.call(topologies).await?.topologies;
+        self.topologies.clear();
+        for network in self.topologies_to_read() {
+            match client.call(v1::GetTopologyRequest { consistency, network }).await {
+                // The network has just been deleted.
+                Err(failure) if failure.class == Class::NotFound => {}
+                answer => self.topologies.extend(answer?.topologies),
+            }
+        }
         Ok(())
     }
 }

@@ -4,13 +4,15 @@ use std::fmt::Write as _;
 
 use asterism_api::v1;
 
-use super::{svg::palette, tree::properties};
+use super::{mesh, svg::palette, tree::properties};
 use crate::view::topology::{is_inactive, root_of};
 
 /// One network as a graph of one cluster per pool.
 pub fn render(topology: &v1::Topology) -> String {
     let mut text = String::new();
-    let title = format!("{}: {}", topology.network, properties(topology).join(", "));
+    let mut properties = properties(topology);
+    properties.extend(mesh::omission(topology));
+    let title = format!("{}: {}", topology.network, properties.join(", "));
     let _ = writeln!(text, "graph {} {{", quote(&topology.network));
     let _ = writeln!(text, "  label={}; labelloc=t; fontname=\"sans-serif\"; layout=fdp;", quote(&title));
     text.push_str("  node [shape=circle, style=filled, fontname=\"sans-serif\", fontsize=10];\n");
@@ -18,7 +20,7 @@ pub fn render(topology: &v1::Topology) -> String {
     for (index, star) in topology.stars.iter().enumerate() {
         write_star(&mut text, star, root, palette(index));
     }
-    for link in &topology.links {
+    for link in mesh::drawn_links(topology) {
         let _ = writeln!(text, "  {} -- {} [{}];", quote(&link.from), quote(&link.to), link_style(link));
     }
     text.push_str("}\n");

@@ -139,6 +139,39 @@ pub fn grid(pools: usize, hosts: usize) -> v1::Topology {
     topology
 }
 
+/// A mesh of the same hosts, in which these links are down.
+pub fn mesh_of(mut topology: v1::Topology, down: &[[&str; 2]]) -> v1::Topology {
+    for star in &mut topology.stars {
+        (star.center, star.standby) = (None, None);
+        star.members.iter_mut().for_each(|member| member.set_rank(v1::Rank::Unspecified));
+    }
+    let hosts = || topology.stars.iter().flat_map(|star| &star.members).map(|member| member.host.as_str());
+    let pairs = hosts().flat_map(|from| hosts().filter(move |to| from < *to).map(move |to| [from, to]));
+    let links = pairs.map(|[from, to]| {
+        let state = if down.contains(&[from, to]) { v1::LinkState::Down } else { v1::LinkState::Up };
+        v1::Link { is_direct: true, is_active: Some(true), ..link(from, to, state) }
+    });
+    let links = links.collect();
+    v1::Topology { shape: v1::Shape::Mesh.into(), pool_center: None, links, ..topology }
+}
+
+/// [`three_pools`] are to become a mesh, but `p1/b` and `p3/a` have no direct path.
+pub fn probing_pools() -> v1::Topology {
+    let mut topology = three_pools();
+    for direct in mesh_of(three_pools(), &[["p1/b", "p3/a"]]).links {
+        let ends = [&direct.from, &direct.to];
+        if !topology.links.iter().any(|link| ends.contains(&&link.from) && ends.contains(&&link.to)) {
+            topology.links.push(v1::Link { is_active: Some(false), ..direct });
+        }
+    }
+    let conversion = v1::Conversion {
+        stage: v1::ConversionStage::Probing.into(),
+        shape_in_use: v1::Shape::Stars.into(),
+        ..Default::default()
+    };
+    v1::Topology { shape: v1::Shape::Mesh.into(), conversion: Some(conversion), ..topology }
+}
+
 fn star(pool: &str, center: &str, cause: v1::Cause, hosts: &[&str]) -> v1::Star {
     let pool_number = pool.trim_start_matches(|char: char| !char.is_ascii_digit());
     let members = hosts.iter().enumerate().map(|(index, host)| v1::Member {

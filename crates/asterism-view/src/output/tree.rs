@@ -1,11 +1,17 @@
 //! A topology as a text tree: the root, its own pool's hosts, and each other star under its star-center.
+//! A mesh is listed by pool.
 
 use std::fmt::Write as _;
 
 use asterism_api::v1;
 
-use super::table::first_names;
-use crate::view::{time, time_short, topology::root_of, word};
+use super::{mesh, table::first_names};
+use crate::view::{
+    shape::{is_mesh, shape_word},
+    time, time_short,
+    topology::{root_of, uplinks},
+    word,
+};
 
 /// The most VMs that are named for one host.
 const NAMED_VMS: usize = 3;
@@ -15,22 +21,25 @@ pub fn render(topology: &v1::Topology) -> String {
     let mut text = heading(topology);
     match root_of(topology) {
         Some(root) => write_root(&mut text, topology, root),
+        None if is_mesh(topology) => write_mesh(&mut text, topology),
         None => text.push_str("no root: no pool has a star-center yet\n"),
     }
-    for star in topology.stars.iter().filter(|star| star.center.is_none()) {
+    for star in topology.stars.iter().filter(|star| star.center.is_none() && !is_mesh(topology)) {
         let hosts: Vec<&str> = star.members.iter().map(|member| member.host.as_str()).collect();
         let hosts = if hosts.is_empty() { "none".to_owned() } else { hosts.join(", ") };
         let _ = writeln!(text, "pool {} has no star-center; its hosts: {hosts}", star.pool);
     }
+    text.extend(mesh::summary(topology).map(|line| line + "\n"));
     for line in moves(topology).iter().chain(&topology.waiting) {
         let _ = writeln!(text, "→ {line}");
     }
     text
 }
 
-/// One sentence for each move or drain in progress.
+/// One sentence for each conversion, move or drain in progress.
 pub fn moves(topology: &v1::Topology) -> Vec<String> {
-    let mut moves = Vec::new();
+    let mut moves =
+        Vec::from_iter(topology.conversion.as_ref().map(|it| it.describe(shape_word(topology.shape()))));
     if let Some(next) = &topology.next_pool {
         let why = word!(Cause, "CAUSE_", next.cause).replace('_', " ");
         moves.push(format!("the pool-center moves to {} ({why})", next.pool));
@@ -73,9 +82,9 @@ pub fn properties(topology: &v1::Topology) -> Vec<String> {
         word!(Encapsulation, "ENCAPSULATION_", topology.encapsulation),
         topology.vni.map_or_else(|| "no VNI yet".to_owned(), |vni| format!("VNI {vni}")),
         format!("MTU {}", topology.mtu),
-        word!(Resilience, "RESILIENCE_", topology.resilience),
+        if is_mesh(topology) { "mesh".into() } else { word!(Resilience, "RESILIENCE_", topology.resilience) },
     ];
-    if topology.detection() == v1::Detection::Fast {
+    if topology.detection() == v1::Detection::Fast && !is_mesh(topology) {
         properties.push("fast".into());
     }
     properties
@@ -111,6 +120,15 @@ fn write_root(text: &mut String, topology: &v1::Topology, root: &str) {
     }
     let _ = writeln!(text, "{line}");
     write_below(text, &below, "");
+}
+
+fn write_mesh(text: &mut String, topology: &v1::Topology) {
+    for star in &topology.stars {
+        let _ =
+            writeln!(text, "pool {}{}", star.pool, if star.members.is_empty() { ": no hosts" } else { "" });
+        let host = |member| Node { line: leaf(topology, member) + &vms(member), below: Vec::new() };
+        write_below(text, &Vec::from_iter(star.members.iter().map(host)), "");
+    }
 }
 
 fn write_below(text: &mut String, nodes: &[Node], indent: &str) {
@@ -189,10 +207,14 @@ fn remarks(topology: &v1::Topology, member: &v1::Member) -> Vec<String> {
         | v1::Rank::Leaf
         | v1::Rank::Unspecified => {}
     }
-    if topology.resilience() == v1::Resilience::Dual && member.uplinks() == v1::Uplinks::One {
+    if topology.resilience() == v1::Resilience::Dual
+        && member.uplinks() == v1::Uplinks::One
+        && !is_mesh(topology)
+    {
         remarks.push("can't bond: one uplink".to_owned());
     }
-    for link in topology.links.iter().filter(|link| link.from == member.host) {
+    remarks.extend(mesh::remark(topology, member));
+    for link in uplinks(topology).filter(|link| link.from == member.host) {
         match link.state() {
             v1::LinkState::Down => remarks.push(format!("✗ link to {} is down", link.to)),
             v1::LinkState::Unknown => remarks.push(format!("? link to {} is unknown", link.to)),

@@ -6,7 +6,7 @@ use asterism_api::v1::{
 };
 
 use super::path::Path;
-use crate::{health::remedy, output::table::first_names};
+use crate::{health::remedy, output::table::first_names, view::shape::is_mesh};
 
 type Ends<'a> = [&'a VmInterface; 2];
 
@@ -23,7 +23,7 @@ pub fn find(
     for star in &topology.stars {
         let on_path: Vec<&v1::Member> = star.members.iter().filter(|it| path.contains(&it.host)).collect();
         problems.extend(on_path.iter().filter_map(|member| stopped_switch(topology, member)));
-        if is_broken && !on_path.is_empty() {
+        if is_broken && !is_mesh(topology) && !on_path.is_empty() {
             problems.extend(missing_center(topology, star));
         }
     }

@@ -5,7 +5,8 @@ use std::{collections::BTreeSet, iter};
 use asterism_api::v1;
 
 use crate::view::{
-    topology::{LinkView, is_inactive},
+    shape::is_mesh,
+    topology::{LinkView, is_inactive, is_probe, uplinks},
     trace::TunnelView,
 };
 
@@ -17,13 +18,19 @@ pub enum Path<'a> {
 }
 
 impl<'a> Path<'a> {
-    /// Frames go up toward the root until a host is above both.
+    /// In a mesh, frames take the direct tunnel. In stars, they go up toward the root until a host is above both.
     pub fn between(topology: &'a v1::Topology, from: &'a str, to: &'a str) -> Self {
+        if is_mesh(topology) && from != to {
+            let connects = |link: &&v1::Link| [[from, to], [to, from]].contains(&[&link.from, &link.to]);
+            let works =
+                topology.links.iter().find(connects).is_some_and(|it| it.state() != v1::LinkState::Down);
+            return if works { Self::Whole(vec![from, to]) } else { Self::Broken([from, to].into()) };
+        }
         let (up, down) = (path_to_root(topology, from), path_to_root(topology, to));
         let Some(turn) = up.iter().find_map(|host| down.iter().position(|other| other == host)) else {
             let ends = [up.last(), down.last()];
             let is_beyond = |link: &&v1::Link| ends.into_iter().flatten().any(|host| link.from == **host);
-            let beyond = topology.links.iter().filter(is_beyond).map(|link| link.to.as_str());
+            let beyond = uplinks(topology).filter(is_beyond).map(|link| link.to.as_str());
             return Self::Broken(up.iter().chain(&down).copied().chain(beyond).collect());
         };
         let rising = up.into_iter().take_while(|host| *host != down[turn]);
@@ -47,7 +54,8 @@ impl<'a> Path<'a> {
                 TunnelView { from: to, to: from, state_at_from: state_at_to, state_at_to: state_at_from }
             }
         };
-        let links = topology.links.iter().filter(|link| self.contains(&link.from) && self.contains(&link.to));
+        let links = topology.links.iter().filter(|link| !is_probe(link));
+        let links = links.filter(|link| self.contains(&link.from) && self.contains(&link.to));
         let hop = |ends: &[&str]| {
             let link = links.clone().find(|link| ends.contains(&&*link.from) && ends.contains(&&*link.to))?;
             Some(tunnel(link, ends[0]))
@@ -83,7 +91,7 @@ impl<'a> Path<'a> {
 /// The path from a host toward the root, as far as the tunnels are up.
 fn path_to_root<'a>(topology: &'a v1::Topology, from: &'a str) -> Vec<&'a str> {
     let next = |host: &&str| {
-        let mut uplinks = topology.links.iter().filter(|link| link.from == **host);
+        let mut uplinks = uplinks(topology).filter(|link| link.from == **host);
         let used = uplinks.find(|link| !is_inactive(link) && link.state() != v1::LinkState::Down)?;
         Some(used.to.as_str())
     };

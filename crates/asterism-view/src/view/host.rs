@@ -63,6 +63,8 @@ pub struct BfdView {
     pub interval_ms: Option<u32>,
     /// In networks with fast detection; null where it has none.
     pub fast_interval_ms: Option<u32>,
+    /// In meshes; null where it has none.
+    pub mesh_interval_ms: Option<u32>,
     pub packets_per_second: u32,
     pub budget: u32,
 }
@@ -130,8 +132,15 @@ impl From<v1::Host> for HostView {
 
 impl From<v1::BfdLoad> for BfdView {
     fn from(load: v1::BfdLoad) -> Self {
-        let v1::BfdLoad { sessions, interval_ms, fast_interval_ms, packets_per_second, budget } = load;
-        Self { sessions, interval_ms, fast_interval_ms, packets_per_second, budget }
+        let v1::BfdLoad {
+            sessions,
+            interval_ms,
+            fast_interval_ms,
+            mesh_interval_ms,
+            packets_per_second,
+            budget,
+        } = load;
+        Self { sessions, interval_ms, fast_interval_ms, mesh_interval_ms, packets_per_second, budget }
     }
 }
 
@@ -140,7 +149,8 @@ impl BfdView {
     fn text(&self) -> String {
         let normal = self.interval_ms.map(|interval| format!("every {interval} ms"));
         let fast = self.fast_interval_ms.map(|interval| format!("fast ones every {interval} ms"));
-        let intervals: Vec<String> = normal.into_iter().chain(fast).collect();
+        let mesh = self.mesh_interval_ms.map(|interval| format!("every {interval} ms in meshes"));
+        let intervals: Vec<String> = normal.into_iter().chain(fast).chain(mesh).collect();
         let sessions = counted(self.sessions, "session");
         let (sends, budget) = (self.packets_per_second, self.budget);
         format!("{sessions}, {}: {sends} of {budget} packets/s", intervals.join(", "))

@@ -24,6 +24,7 @@ pub mod probe;
 pub mod receipt;
 pub mod secrets;
 pub mod settings;
+pub mod shape;
 pub mod snapshot;
 #[cfg(test)]
 mod tests;

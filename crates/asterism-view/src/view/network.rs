@@ -9,6 +9,7 @@ use serde::Serialize;
 use super::{
     View,
     pool_vm::{PoolVmView, listed},
+    shape::{ConversionView, shape_word},
     vm::{self, VmView},
     word,
 };
@@ -23,6 +24,10 @@ pub struct NetworkView {
     /// Null until the planner has chosen.
     pub vni: Option<u32>,
     pub requested_vni: Option<u32>,
+    /// The requested shape: `stars` or `mesh`. A mesh does not use resilience, detection and preferred centers.
+    pub shape: String,
+    /// Null unless the shape is changing.
+    pub conversion: Option<ConversionView>,
     pub resilience: String,
     pub detection: String,
     pub is_encrypted: bool,
@@ -88,6 +93,7 @@ pub struct NetworkStatusView {
 
 impl From<v1::Network> for NetworkView {
     fn from(network: v1::Network) -> Self {
+        let shape = network.shape();
         let mut bridges = network.bridges;
         let pools = network.pools.into_iter().map(|(pool, attachment)| {
             let v1::PoolAttachment { transport, preferred_host } = attachment;
@@ -101,6 +107,8 @@ impl From<v1::Network> for NetworkView {
             mtu: network.mtu,
             vni: network.vni,
             requested_vni: network.requested_vni,
+            shape: shape_word(shape).into(),
+            conversion: network.conversion.map(|it| ConversionView::of(&it, shape)),
             resilience: word!(Resilience, "RESILIENCE_", network.resilience),
             detection: word!(Detection, "DETECTION_", network.detection),
             is_encrypted: network.is_encrypted,
@@ -133,6 +141,20 @@ impl From<v1::Network> for NetworkView {
 }
 
 impl NetworkView {
+    /// Whether the traffic uses a mesh now.
+    pub fn is_mesh(&self) -> bool {
+        self.conversion.as_ref().map_or(&self.shape, |conversion| &conversion.shape_in_use) == "mesh"
+    }
+
+    fn shape_cell(&self) -> String {
+        if self.conversion.is_some() { format!("{} (converting)", self.shape) } else { self.shape.clone() }
+    }
+
+    /// Marks a setting that only stars use.
+    fn for_stars(&self, text: &str) -> String {
+        if self.is_mesh() && !text.is_empty() { format!("{text} (not used in a mesh)") } else { text.into() }
+    }
+
     fn encryption_text(&self) -> String {
         if self.is_encrypted {
             format!("yes, by IPsec with {}", self.authentication)
@@ -203,6 +225,7 @@ impl View for NetworkView {
         "LINKS UP",
         "BRIDGE",
         "VMS",
+        "SHAPE",
     ];
 
     fn cells(&self) -> Vec<String> {
@@ -218,12 +241,13 @@ impl View for NetworkView {
             self.links_text(),
             self.bridges().join(","),
             self.vm_count.map(|count| count.to_string()).unwrap_or_default(),
+            self.shape_cell(),
         ]
     }
 
     fn text(&self) -> String {
         let pools = self.pools.iter().map(|(pool, attachment)| match &attachment.preferred_host {
-            Some(host) => format!("{pool} over {}, prefers {host}", attachment.transport),
+            Some(host) => format!("{pool} over {}, prefers {}", attachment.transport, self.for_stars(host)),
             None => format!("{pool} over {}", attachment.transport),
         });
         let mut rows = vec![
@@ -233,17 +257,19 @@ impl View for NetworkView {
             ("encapsulation", self.encapsulation.clone()),
             ("vni", self.vni_text()),
             ("mtu", format!("{} bytes", self.mtu)),
-            ("resilience", self.resilience.clone()),
-            ("detection", self.detection.clone()),
+            ("shape", self.conversion.as_ref().map_or_else(|| self.shape.clone(), ConversionView::progress)),
+            ("resilience", self.for_stars(&self.resilience)),
+            ("detection", self.for_stars(&self.detection)),
             ("encrypted", self.encryption_text()),
             ("pools", pools.collect::<Vec<_>>().join("; ")),
-            ("preferred pool", self.preferred_pool.clone().unwrap_or_default()),
+            ("preferred pool", self.for_stars(self.preferred_pool.as_deref().unwrap_or_default())),
             ("pool-center", self.pool_center.clone().unwrap_or_default()),
             ("root", self.root.clone().unwrap_or_default()),
             ("hosts programmed", self.hosts_text()),
             ("links up", self.links_text()),
             ("revision", self.revision.to_string()),
         ];
+        rows.retain(|(label, _)| !(self.is_mesh() && matches!(*label, "pool-center" | "root")));
         let left_out: Vec<String> =
             self.left_out.iter().map(|LeftOutView { host, why }| format!("{host}: {why}")).collect();
         rows.extend((!left_out.is_empty()).then(|| ("left out", left_out.join("; "))));

@@ -107,7 +107,7 @@ impl OverviewView {
                     of(|status| (status.hosts_programmed, status.hosts)),
                     of(|status| (status.links_up, status.links)),
                     network.root.clone().unwrap_or_default(),
-                    names(&centers),
+                    if network.is_mesh() { "none (mesh)".into() } else { names(&centers) },
                 ]
             })
             .collect();

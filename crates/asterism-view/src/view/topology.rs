@@ -4,7 +4,11 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, time, word};
+use super::{
+    View,
+    shape::{ConversionView, shape_word},
+    time, word,
+};
 use crate::output::tree;
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -14,6 +18,10 @@ pub struct TopologyView {
     pub encapsulation: String,
     pub mtu: u32,
     pub vni: Option<u32>,
+    /// The requested shape: `stars` or `mesh`. A mesh does not use resilience, detection and preferred centers.
+    pub shape: String,
+    /// Null unless the shape is changing.
+    pub conversion: Option<ConversionView>,
     pub resilience: String,
     pub detection: String,
     pub revision: u64,
@@ -21,6 +29,7 @@ pub struct TopologyView {
     /// The next pool-center, during a move.
     pub next_pool: Option<NextPoolView>,
     pub root: Option<String>,
+    /// All pools with their hosts. In a mesh they have no centers.
     pub stars: Vec<StarView>,
     pub links: Vec<LinkView>,
     /// What the moves in progress are waiting for.
@@ -99,6 +108,8 @@ pub struct LinkView {
     pub state_at_from: String,
     pub state_at_to: String,
     pub is_backup: bool,
+    /// A tunnel of a mesh. It is not active while a future mesh is probed.
+    pub is_direct: bool,
     /// Whether `from` sends through this link; null if unknown.
     pub is_active: Option<bool>,
     /// The BFD interval.
@@ -113,6 +124,8 @@ impl From<v1::Topology> for TopologyView {
             encapsulation: word!(Encapsulation, "ENCAPSULATION_", message.encapsulation),
             mtu: message.mtu,
             vni: message.vni,
+            shape: shape_word(message.shape()).into(),
+            conversion: message.conversion.as_ref().map(|it| ConversionView::of(it, message.shape())),
             resilience: word!(Resilience, "RESILIENCE_", message.resilience),
             detection: word!(Detection, "DETECTION_", message.detection),
             revision: message.revision,
@@ -138,6 +151,16 @@ pub fn root_of(topology: &v1::Topology) -> Option<&str> {
 /// inactive.
 pub fn is_inactive(link: &v1::Link) -> bool {
     link.is_active.map_or(link.is_backup, |is_active| !is_active)
+}
+
+/// Whether the link belongs to a future mesh, and carries only BFD.
+pub fn is_probe(link: &v1::Link) -> bool {
+    link.is_direct && is_inactive(link)
+}
+
+/// The links of the stars.
+pub fn uplinks(topology: &v1::Topology) -> impl Iterator<Item = &v1::Link> {
+    topology.links.iter().filter(|link| !link.is_direct)
 }
 
 impl From<&v1::Choice> for ChoiceView {
@@ -210,6 +233,7 @@ impl From<&v1::Link> for LinkView {
             state_at_from: state(link.state_at_from),
             state_at_to: state(link.state_at_to),
             is_backup: link.is_backup,
+            is_direct: link.is_direct,
             is_active: link.is_active,
             interval_ms: link.interval_ms,
         }

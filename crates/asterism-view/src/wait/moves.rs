@@ -8,7 +8,11 @@ use asterism_model::{HostRef, Name};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::pool_cleanup;
-use crate::view::{topology::root_of, word};
+use crate::view::{
+    shape::{ConversionView, shape_word},
+    topology::root_of,
+    word,
+};
 
 /// A step of a move takes a few BFD intervals.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -30,6 +34,8 @@ pub enum Goal {
     Read { pool: Name },
     /// The network has hosts to wait for.
     Populated { network: Name },
+    /// The network has this shape, and its conversion has ended.
+    Converted { network: Name, shape: v1::Shape },
     /// These pools have removed the network's objects.
     LetGo { network: u32, pools: BTreeSet<String> },
     /// The pool and its hosts are removed from the state.
@@ -108,6 +114,14 @@ pub async fn until(
 }
 
 impl Goal {
+    /// The conversion to a shape as a configuration names it. The default is stars.
+    pub fn converted(network: Name, shape: Option<&str>) -> Self {
+        Self::Converted {
+            network,
+            shape: if shape == Some("mesh") { v1::Shape::Mesh } else { v1::Shape::Stars },
+        }
+    }
+
     async fn poll(&self, client: &mut Client) -> Result<GoalStatus, Failure> {
         match self {
             Self::Drained { host } => {
@@ -126,10 +140,9 @@ impl Goal {
             Self::PoolCenter { network, pool } => {
                 Ok(pool_center_status(&topology(client, network).await?, pool.as_str()))
             }
-            Self::Populated { network } => {
-                let request =
-                    v1::ListNetworksRequest { network: Some(network.to_string()), ..Default::default() };
-                Ok(network_status(&client.call(request).await?.networks))
+            Self::Populated { network } => Ok(network_status(&read_network(client, network).await?)),
+            Self::Converted { network, shape } => {
+                Ok(conversion_status(&read_network(client, network).await?, *shape))
             }
             Self::LetGo { network, pools } => {
                 let all = client.call(v1::ListPoolsRequest::default()).await?.pools;
@@ -141,11 +154,24 @@ impl Goal {
 }
 
 /// Reports a network without hosts. Without a leader the count is unknown, and nothing is reported.
-fn network_status(networks: &[v1::Network]) -> GoalStatus {
-    let status = networks.first().and_then(|network| network.status.as_ref());
-    match status.is_some_and(|status| status.hosts == 0) {
+fn network_status(network: &v1::Network) -> GoalStatus {
+    match network.status.is_some_and(|status| status.hosts == 0) {
         true => GoalStatus::ReachedBut(Outcome::NothingToDo("it has no hosts yet".into())),
         false => GoalStatus::Reached,
+    }
+}
+
+fn conversion_status(network: &v1::Network, shape: v1::Shape) -> GoalStatus {
+    let wanted = shape_word(network.shape());
+    if wanted != shape_word(shape) {
+        return GoalStatus::Cancelled(format!("the shape was changed to {wanted}; see `asterctl audit`"));
+    }
+    match &network.conversion {
+        None => network_status(network),
+        Some(conversion) if conversion.is_deferred => {
+            GoalStatus::ReachedBut(Outcome::Partial(conversion.waiting_for.clone()))
+        }
+        Some(conversion) => GoalStatus::InProgress(ConversionView::of(conversion, shape).progress()),
     }
 }
 
@@ -156,6 +182,11 @@ fn xapi_status(pool: &v1::Pool) -> GoalStatus {
     };
     let error = xapi.status.as_ref().map(|status| status.last_error.as_str()).unwrap_or_default();
     GoalStatus::InProgress(if error.is_empty() { "the pool is being read".into() } else { error.to_owned() })
+}
+
+async fn read_network(client: &mut Client, network: &Name) -> Result<v1::Network, Failure> {
+    let request = v1::ListNetworksRequest { network: Some(network.to_string()), ..Default::default() };
+    Ok(client.call(request).await?.networks.pop().unwrap_or_default())
 }
 
 async fn topology(client: &mut Client, network: &Name) -> Result<v1::Topology, Failure> {

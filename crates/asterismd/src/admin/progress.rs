@@ -255,16 +255,15 @@ fn answers(leading: &LeadingView, host: HostId) -> bool {
     leading.lane(host).is_some_and(|lane| lane.evidence.answers())
 }
 
-/// Hosts with a tunnel that is not up at their end, except tunnels to hosts that do not answer.
+/// Hosts with a tunnel that is not up at their end, except probes and tunnels to hosts that do not answer.
 fn tunnels_not_up(state: &NetworkState, leading: &LeadingView) -> BTreeSet<HostId> {
     let mut hosts = BTreeSet::new();
     for network in state.networks().values() {
-        let both_answer = |from: HostId, to: HostId| answers(leading, from) && answers(leading, to);
-        for (from, to, _) in live::ends(state, network).filter(|(from, to, _)| both_answer(*from, *to)) {
-            for (host, peer) in [(from, to), (to, from)] {
-                if !live::end(leading, network.id, host, peer).is_some_and(|end| live::is_up(end.state())) {
-                    hosts.insert(host);
-                }
+        for link in live::links(state, Some(leading), network) {
+            if link.kind != live::LinkKind::Probe && answers(leading, link.from) && answers(leading, link.to)
+            {
+                let ends = [link.from, link.to].into_iter().zip(link.states());
+                hosts.extend(ends.filter(|(_, state)| !live::is_up(*state)).map(|(host, _)| host));
             }
         }
     }

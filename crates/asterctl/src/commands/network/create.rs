@@ -10,7 +10,7 @@ use asterism_api::{
 use asterism_model::{Name, NetworkSpec, Vni};
 use clap::Args;
 
-use super::{AuthenticationArg, DetectionArg, EncapsulationArg, ResilienceArg, parse_vni};
+use super::{AuthenticationArg, DetectionArg, EncapsulationArg, ResilienceArg, parse_vni, shape::ShapeArg};
 use crate::{
     args::{AttachmentArg, WriteArgs, attachments},
     context::Context,
@@ -26,6 +26,7 @@ Examples:
   asterctl network create green --pool p1:vm --encapsulation gre --wait verified
   asterctl network create red --pool p1:storage,prefer=a --pool p2:storage --prefer-pool p1 --mtu 1400 --vni 100
   asterctl network create voice --pool p1:storage --detection fast   # find dead tunnels within 50 ms
+  asterctl network create data --pool p1:storage --shape mesh        # direct tunnels, no centers
   asterctl network create gray --pool xcp:network=Storage --pool p1:storage
   asterctl network create plain --pool p1:storage --resilience single
   asterctl network create secret --pool p1:storage --encrypted       # by IPsec, on hosts that are prepared for it")]
@@ -52,11 +53,16 @@ pub struct Create {
     #[arg(long, value_parser = parse_vni)]
     vni: Option<Vni>,
 
-    /// Redundancy of the tunnels
+    /// Which hosts have a tunnel between them. A mesh stores the options for stars, and uses them after a
+    /// conversion
+    #[arg(long, value_enum, default_value_t = ShapeArg::Stars)]
+    shape: ShapeArg,
+
+    /// Redundancy of the tunnels (stars only)
     #[arg(long, value_enum, default_value_t = ResilienceArg::Dual)]
     resilience: ResilienceArg,
 
-    /// Speed of failure detection
+    /// Speed of failure detection (stars only)
     #[arg(long, value_enum, default_value_t = DetectionArg::Normal)]
     detection: DetectionArg,
 
@@ -69,7 +75,7 @@ pub struct Create {
     #[arg(long, value_enum, default_value_t = AuthenticationArg::Keys, requires = "encrypted")]
     authentication: AuthenticationArg,
 
-    /// Preferred pool-center
+    /// Preferred pool-center (stars only)
     #[arg(long, value_name = "POOL")]
     prefer_pool: Option<Name>,
 
@@ -79,7 +85,9 @@ pub struct Create {
 
 impl Create {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        let receipt = context.commit_network(&self.write, Operation::CreateNetwork(self.message()?)).await?;
+        let operation = Operation::CreateNetwork(self.message()?);
+        self.shape.check_support(&mut context.client).await?;
+        let receipt = context.commit_network(&self.write, operation).await?;
         let goal = Goal::Populated { network: self.network.clone() };
         context.reach(&self.write, &receipt, Some(goal), format!("network {} created", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;
@@ -95,6 +103,7 @@ impl Create {
             vni: self.vni,
             resilience: self.resilience.into(),
             detection: self.detection.into(),
+            shape: self.shape.to(),
             pools: BTreeMap::new(),
             preferred_pool: self.prefer_pool.clone(),
             is_encrypted: self.encrypted,

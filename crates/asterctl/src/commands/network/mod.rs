@@ -6,6 +6,7 @@ mod list;
 mod move_center;
 mod move_pool_center;
 mod rotate_keys;
+mod shape;
 mod show;
 mod update;
 mod vms;

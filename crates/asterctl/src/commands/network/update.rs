@@ -12,6 +12,7 @@ use clap::{Args, ValueEnum};
 
 use super::{
     AuthenticationArg, DetectionArg, ResilienceArg,
+    shape::ShapeArg,
     vms::{ConfirmArgs, look_at},
 };
 use crate::{
@@ -36,6 +37,7 @@ Examples:
   asterctl network update blue --pool p3:storage --remove-pool p2
   asterctl network update blue --prefer-pool p1 --prefer-host p1/a
   asterctl network update blue --resilience dual      # no packet loss, also when changing back
+  asterctl network update blue --shape mesh           # waits until all hosts have direct paths
   asterctl network update blue --encrypted on --mtu 1413     # IPsec takes 37 bytes of each packet
   asterctl network update blue --no-prefer-pool --no-prefer-host p1")]
 pub struct Update {
@@ -55,11 +57,16 @@ pub struct Update {
     #[arg(long, value_name = "BYTES")]
     mtu: Option<u16>,
 
-    /// Redundancy of the tunnels
+    /// Convert the network, and wait until the conversion has ended. Traffic pauses briefly twice. A mesh
+    /// stores the options for stars, and uses them after a conversion
+    #[arg(long, value_enum)]
+    shape: Option<ShapeArg>,
+
+    /// Redundancy of the tunnels (stars only)
     #[arg(long, value_enum)]
     resilience: Option<ResilienceArg>,
 
-    /// Speed of failure detection
+    /// Speed of failure detection (stars only)
     #[arg(long, value_enum)]
     detection: Option<DetectionArg>,
 
@@ -73,7 +80,7 @@ pub struct Update {
     #[arg(long, value_enum)]
     authentication: Option<AuthenticationArg>,
 
-    /// Preferred pool-center
+    /// Preferred pool-center (stars only)
     #[arg(long, value_name = "POOL", conflicts_with = "no_prefer_pool")]
     prefer_pool: Option<Name>,
 
@@ -81,7 +88,7 @@ pub struct Update {
     #[arg(long)]
     no_prefer_pool: bool,
 
-    /// Preferred star-center of its pool
+    /// Preferred star-center of its pool (stars only)
     #[arg(long = "prefer-host", value_name = "POOL/HOST")]
     prefer_hosts: Vec<HostRef>,
 
@@ -99,9 +106,14 @@ pub struct Update {
 impl Update {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let operation = Operation::UpdateNetwork(self.message()?);
-        let goal = self.goal(&mut context.client).await?;
+        let mut goals = Vec::new();
+        if let Some(shape) = self.shape {
+            shape.check_support(&mut context.client).await?;
+            goals.push(Goal::Converted { network: self.network.clone(), shape: shape.to() });
+        }
+        goals.extend(self.goal(&mut context.client).await?);
         let receipt = context.commit_network(&self.write, operation).await?;
-        context.reach(&self.write, &receipt, goal, format!("network {} updated", self.network)).await?;
+        context.reach(&self.write, &receipt, goals, format!("network {} updated", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;
         Ok(())
     }
@@ -114,6 +126,7 @@ impl Update {
             detection: self.detection.map(Into::into),
             is_encrypted: self.encrypted.map(|switch| matches!(switch, Switch::On)),
             authentication: self.authentication.map(Into::into),
+            shape: self.shape.map(ShapeArg::to),
             set_pools: BTreeMap::new(),
             remove_pools: self.remove_pools.clone(),
             prefer_hosts: self.preferences()?,

@@ -14,11 +14,13 @@ use super::{
 };
 use crate::{
     output::{
+        mesh,
         table::{counted, first_names, names},
         tree::{moves, properties},
     },
     view::{
-        topology::{is_inactive, root_of},
+        shape::is_mesh,
+        topology::{is_inactive, is_probe, root_of},
         word,
     },
 };
@@ -77,7 +79,10 @@ impl<'a> Canvas<'a> {
     pub fn new(topology: &'a v1::Topology, layout: &'a Layout) -> Self {
         let bounds = Bounds::of(&layout.regions);
         let legend = legend::draw(topology);
-        let width = bounds.width().max(legend.1) + 2.0 * EDGE;
+        // The legend of a mesh is shorter than the subtitle, and a conversion lengthens the subtitle.
+        let has_long_subtitle = is_mesh(topology) || topology.conversion.is_some();
+        let subtitle_width = if has_long_subtitle { legend::width(&Self::subtitle(topology)) } else { 0.0 };
+        let width = bounds.width().max(legend.1).max(subtitle_width) + 2.0 * EDGE;
         let scale = (width / NORMAL_WIDTH).max(1.0);
         let shift =
             Point { x: width / 2.0 - (bounds.left + bounds.right) / 2.0, y: HEADER * scale - bounds.top };
@@ -99,7 +104,7 @@ impl<'a> Canvas<'a> {
     fn begin(&mut self) {
         let (width, height) = (number(self.width), number(self.height));
         let name = escape(&self.topology.network);
-        let properties = escape(&self.subtitle());
+        let properties = escape(&Self::subtitle(self.topology));
         let _ = write!(
             self.svg,
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
@@ -120,17 +125,19 @@ impl<'a> Canvas<'a> {
         );
     }
 
-    fn subtitle(&self) -> String {
-        let stars = &self.topology.stars;
+    fn subtitle(topology: &v1::Topology) -> String {
+        let stars = &topology.stars;
         let hosts: usize = stars.iter().map(|star| star.members.len()).sum();
-        let down = self.topology.links.iter().filter(|link| link.state() == v1::LinkState::Down).count();
-        let mut parts = properties(self.topology);
+        let down = topology.links.iter().filter(|link| link.state() == v1::LinkState::Down).count();
+        let mut parts = properties(topology);
         parts.push(counted(stars.len(), "pool"));
         parts.push(counted(hosts, "host"));
-        if down > 0 {
+        if let Some(omission) = mesh::omission(topology) {
+            parts.push(omission);
+        } else if down > 0 {
             parts.push(format!("{} down", counted(down, "link")));
         }
-        parts.extend(moves(self.topology));
+        parts.extend(moves(topology));
         parts.join("  ·  ")
     }
 
@@ -205,12 +212,13 @@ impl<'a> Canvas<'a> {
     /// Draws the tunnels.
     pub fn links(&mut self) {
         let (backups, in_use): (Vec<_>, Vec<_>) =
-            self.topology.links.iter().partition(|link| is_inactive(link));
+            mesh::drawn_links(self.topology).partition(|link| is_inactive(link));
         for link in backups.into_iter().chain(in_use) {
             let (Some(from), Some(to)) = (self.place(&link.from), self.place(&link.to)) else { continue };
             let (from, to) = (from.point, to.point);
             let (from_pool, to_pool) = (self.pool_of(&link.from), self.pool_of(&link.to));
-            let mut class = String::from(if from_pool == to_pool { "link" } else { "link trunk" });
+            let mut class =
+                String::from(if from_pool == to_pool || link.is_direct { "link" } else { "link trunk" });
             match link.state() {
                 v1::LinkState::Down => class.push_str(" down"),
                 v1::LinkState::Unknown => class.push_str(" unseen"),
@@ -223,7 +231,13 @@ impl<'a> Canvas<'a> {
                 escape(&link.from),
                 escape(&link.to),
                 word!(LinkState, "LINK_STATE_", link.state),
-                if is_inactive(link) { ", standby" } else { "" }
+                if is_probe(link) {
+                    ", probe"
+                } else if is_inactive(link) {
+                    ", standby"
+                } else {
+                    ""
+                }
             );
             if is_inactive(link) {
                 class.push_str(" backup");
@@ -265,7 +279,11 @@ impl<'a> Canvas<'a> {
 
     fn draw_host(&mut self, member: &v1::Member, role: Role, place: Place, color: &str) {
         let name = member.host.rsplit('/').next().unwrap_or(&member.host);
-        let rank = word!(Rank, "RANK_", member.rank).replace('_', " ");
+        let rank = if is_mesh(self.topology) {
+            "mesh host".into()
+        } else {
+            word!(Rank, "RANK_", member.rank).replace('_', " ")
+        };
         let health = word!(Health, "HEALTH_", member.health);
         let _ = writeln!(
             self.svg,

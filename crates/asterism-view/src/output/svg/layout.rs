@@ -1,11 +1,12 @@
 //! Positions pools and hosts. The root's pool is in the middle of a ring of the other pools. In each pool,
-//! the star-center is in the middle and the other hosts are on orbits around it.
+//! the star-center is in the middle and the other hosts are on orbits around it. A mesh has no pool
+//! and no host in the middle.
 
 use std::{collections::BTreeMap, f64::consts::TAU};
 
 use asterism_api::v1;
 
-use crate::view::topology::root_of;
+use crate::view::{shape::is_mesh, topology::root_of};
 
 /// Distance from a star-center to its first orbit, and from one orbit to the next.
 const FIRST_ORBIT: f64 = 78.0;
@@ -77,14 +78,16 @@ pub struct Layout {
 pub fn of(topology: &v1::Topology) -> Layout {
     let middle = middle_star(topology);
     let radii: Vec<f64> = topology.stars.iter().map(radius).collect();
-    let centers = centers(&radii, middle);
+    let centers = if is_mesh(topology) { ring(&radii) } else { centers(&radii, middle) };
     let mut layout = Layout::default();
     for (index, star) in topology.stars.iter().enumerate() {
         // The directions of this star's links to other stars.
         let links: Vec<f64> = centers
             .iter()
             .enumerate()
-            .filter(|(other, _)| *other != index && (index == middle || *other == middle))
+            .filter(|(other, _)| {
+                *other != index && (is_mesh(topology) || index == middle || *other == middle)
+            })
             .map(|(_, other)| centers[index].angle_to(*other))
             .collect();
         place_hosts(&mut layout.hosts, star, centers[index], &links);
@@ -124,6 +127,15 @@ fn centers(radii: &[f64], middle: usize) -> Vec<Point> {
         centers[index] = Point::at(origin, if count < 1.5 { -PAIR_SLOPE } else { angle }, distance);
     }
     centers
+}
+
+/// The centers of pools that are all on one ring.
+fn ring(radii: &[f64]) -> Vec<Point> {
+    let step = TAU / real(radii.len().max(2));
+    let room = radii.iter().copied().fold(0.0, f64::max) + GAP / 2.0;
+    let distance = if radii.len() > 1 { room / (step / 2.0).sin() } else { 0.0 };
+    let center = |index| Point::at(Point { x: 0.0, y: 0.0 }, UP + step * (real(index) - 0.5), distance);
+    (0..radii.len()).map(center).collect()
 }
 
 /// How many hosts an orbit holds.
@@ -229,7 +241,7 @@ fn real(count: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::output::fixture::{grid, three_pools};
+    use crate::output::fixture::{grid, mesh_of, three_pools};
 
     fn distance(a: Point, b: Point) -> f64 {
         (a.x - b.x).hypot(a.y - b.y)
@@ -237,8 +249,12 @@ mod tests {
 
     #[test]
     fn regions_never_overlap_and_hold_their_hosts() {
-        for (pools, hosts) in [(1, 1), (1, 64), (2, 3), (3, 9), (16, 4), (5, 40)] {
-            let topology = grid(pools, hosts);
+        let sizes = [(1, 1), (1, 64), (2, 3), (3, 9), (16, 4), (5, 40)];
+        for topology in sizes
+            .into_iter()
+            .flat_map(|(pools, hosts)| [grid(pools, hosts), mesh_of(grid(pools, hosts), &[])])
+        {
+            let (pools, hosts) = (topology.stars.len(), topology.stars[0].members.len());
             let layout = of(&topology);
             for (index, a) in layout.regions.iter().enumerate() {
                 for b in &layout.regions[index + 1..] {

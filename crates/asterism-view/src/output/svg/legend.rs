@@ -4,7 +4,13 @@ use std::{collections::BTreeSet, fmt::Write as _};
 
 use asterism_api::v1;
 
-use crate::view::topology::is_inactive;
+use crate::{
+    output::mesh::drawn_links,
+    view::{
+        shape::is_mesh,
+        topology::{is_inactive, is_probe},
+    },
+};
 
 use super::{
     layout::Point,
@@ -52,7 +58,11 @@ pub fn draw(topology: &v1::Topology) -> (String, f64) {
 }
 
 fn hosts(topology: &v1::Topology) -> Vec<(Role, &'static str, &'static str)> {
-    let mut keys = vec![(Role::Root, "", "root"), (Role::Center, "", "star-center")];
+    let mut keys = if is_mesh(topology) {
+        Vec::new()
+    } else {
+        vec![(Role::Root, "", "root"), (Role::Center, "", "star-center")]
+    };
     if topology.stars.iter().any(|star| star.standby.is_some()) {
         keys.push((Role::Standby, "", "standby"));
     }
@@ -69,11 +79,12 @@ fn hosts(topology: &v1::Topology) -> Vec<(Role, &'static str, &'static str)> {
 
 fn links(topology: &v1::Topology) -> Vec<(&'static str, &'static str)> {
     let has = |state: v1::LinkState, backup: bool| {
-        topology.links.iter().any(|link| link.state() == state && is_inactive(link) == backup)
+        drawn_links(topology).any(|link| link.state() == state && is_inactive(link) == backup)
     };
+    let idle = if drawn_links(topology).any(is_probe) { "probe or standing by" } else { "standing by" };
     let keys = [
         (has(v1::LinkState::Up, false), "link trunk", "link up"),
-        (has(v1::LinkState::Up, true), "link trunk backup", "standing by"),
+        (has(v1::LinkState::Up, true), "link trunk backup", idle),
         (has(v1::LinkState::Drained, false) || has(v1::LinkState::Drained, true), "link drained", "drained"),
         (has(v1::LinkState::Down, false) || has(v1::LinkState::Down, true), "link down", "link down"),
         (
@@ -85,7 +96,8 @@ fn links(topology: &v1::Topology) -> Vec<(&'static str, &'static str)> {
     keys.into_iter().filter(|(is_there, ..)| *is_there).map(|(_, class, word)| (class, word)).collect()
 }
 
-fn width(word: &str) -> f64 {
-    // The labels are short constants, so the conversion can't fail.
+/// The approximate width of a text.
+pub fn width(word: &str) -> f64 {
+    // The labels are short, so the conversion can't fail.
     LETTER * f64::from(u32::try_from(word.len()).unwrap_or(0))
 }

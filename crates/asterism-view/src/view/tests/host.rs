@@ -41,6 +41,7 @@ fn hosts() -> Vec<HostView> {
             sessions: 2,
             interval_ms: Some(100),
             fast_interval_ms: Some(15),
+            mesh_interval_ms: Some(1000),
             packets_per_second: 77,
             budget: 4000,
         }),

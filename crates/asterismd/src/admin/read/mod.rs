@@ -9,7 +9,7 @@ mod vms;
 use std::collections::BTreeMap;
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{BfdState, Mode, NetworkState, NodeId, PrivateNetwork};
+use asterism_model::{Mode, NetworkState, NodeId, PrivateNetwork};
 use asterism_planner::{Finding, HealthTimeouts, Targets, Verdicts, judge};
 use asterism_raft::View;
 
@@ -17,7 +17,7 @@ use super::{pool_status, pool_vms};
 use crate::{
     clock::Clock,
     leader::{LeaderView, LeaderWatch, LeadingView},
-    live,
+    live::{self, LinkKind},
 };
 use vms::Inventory;
 
@@ -118,6 +118,7 @@ impl Reader {
             let mut message = convert::network(&view.state, network);
             if let Some(leading) = &shown.leading {
                 message.status = Some(live::network_status(&view.state, leading, network));
+                message.conversion = live::conversion(&view.state, leading, network);
                 pool_vms::add(&view.state, leading, network, &mut message);
             }
             if let Some(inventory) = &inventory {
@@ -147,6 +148,7 @@ impl Reader {
                 if view.state.settings().mode == Mode::ReadOnly && is_moving(&topology) {
                     topology.waiting.push(live::READ_ONLY.into());
                 }
+                topology.conversion = live::conversion(&view.state, leading, network);
                 add_uplinks(&mut topology);
                 add_health(&view.state, leading, verdicts, &mut topology);
             }
@@ -168,12 +170,13 @@ fn require_leading(shown: &LeaderView) -> Result<&LeadingView, ApiError> {
 
 fn is_moving(topology: &v1::Topology) -> bool {
     topology.next_pool.is_some()
+        || topology.conversion.is_some()
         || topology.stars.iter().any(|star| star.next.is_some() || star.drain.is_some())
 }
 
 /// The uplink that each host uses, from the state of its links.
 fn add_uplinks(topology: &mut v1::Topology) {
-    let used = topology.links.iter().filter(|link| link.is_active == Some(true));
+    let used = topology.links.iter().filter(|link| !link.is_direct && link.is_active == Some(true));
     let used: BTreeMap<&str, &str> = used.map(|link| (link.from.as_str(), link.to.as_str())).collect();
     for member in topology.stars.iter_mut().flat_map(|star| &mut star.members) {
         member.active_uplink = used.get(member.host.as_str()).map(|to| (*to).to_owned());
@@ -191,24 +194,25 @@ fn add_health(state: &NetworkState, leading: &LeadingView, verdicts: &Verdicts, 
 
 /// A network's links with their BFD state.
 fn links(state: &NetworkState, leading: Option<&LeadingView>, network: &PrivateNetwork) -> Vec<v1::Link> {
-    let mut links: Vec<v1::Link> = live::ends(state, network)
-        .map(|(from, to, is_backup)| {
-            let end = |host, peer| leading.and_then(|leading| live::end(leading, network.id, host, peer));
-            let (near, far) = (end(from, to), end(to, from));
-            let state_of = |end: Option<live::End<'_>>| end.map_or(BfdState::Unknown, |end| end.state());
-            let (at_from, at_to) = (state_of(near), state_of(far));
-            v1::Link {
-                from: state.host_label(from),
-                to: state.host_label(to),
-                state: live::link_state(live::both_ends(at_from, at_to)).into(),
-                state_at_from: live::link_state(at_from).into(),
-                state_at_to: live::link_state(at_to).into(),
-                is_backup,
-                is_active: near.and_then(|end| end.is_active()),
-                interval_ms: near.into_iter().chain(far).map(|end| end.interval_ms()).max().unwrap_or(0),
-            }
-        })
-        .collect();
+    let convert = |link: live::Link<'_>| {
+        let [at_from, at_to] = link.states();
+        v1::Link {
+            from: state.host_label(link.from),
+            to: state.host_label(link.to),
+            state: live::link_state(link.state()).into(),
+            state_at_from: live::link_state(at_from).into(),
+            state_at_to: live::link_state(at_to).into(),
+            is_backup: link.kind == LinkKind::Backup,
+            is_direct: matches!(link.kind, LinkKind::Direct | LinkKind::Probe),
+            is_active: match link.kind {
+                LinkKind::Uplink | LinkKind::Backup => link.ends[0].and_then(live::End::is_active),
+                LinkKind::Direct => Some(true),
+                LinkKind::Probe => Some(false),
+            },
+            interval_ms: link.ends.into_iter().flatten().map(live::End::interval_ms).max().unwrap_or(0),
+        }
+    };
+    let mut links: Vec<v1::Link> = live::links(state, leading, network).into_iter().map(convert).collect();
     links.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
     links
 }

@@ -8,6 +8,7 @@ use asterism_api::{
 };
 use asterism_model::{
     Command, HostId, NetworkState, NextPool, Operation, PoolId, PrivateNetwork, Star, StarPlan, TopologyPlan,
+    Wiring,
 };
 use asterism_planner::{Targets, plan, to_plan};
 use asterism_raft::View;
@@ -83,6 +84,15 @@ fn choices(
     if before.is_none() {
         choices.push(choice(Subject::Vni, None, Some(change.vni.to_string()), v1::Cause::First));
     }
+    if let Some(before) = before.filter(|before| before.wiring != change.wiring) {
+        let [from, to] = [before.wiring, change.wiring].map(|wiring| Some(wiring_word(wiring).to_owned()));
+        choices.push(choice(Subject::Shape, from, to, v1::Cause::Unspecified));
+    }
+    let vnis = [before.and_then(|before| before.temporary_vni), change.temporary_vni];
+    let [from, to] = vnis.map(|vni| vni.map(|vni| vni.to_string()));
+    if from != to {
+        choices.push(choice(Subject::TemporaryVni, from, to, v1::Cause::Unspecified));
+    }
     let from = before.and_then(|before| before.pool_center.as_ref()).map(|choice| choice.holder);
     let to = change.pool_center.map(|(pool, _)| pool);
     if from != to {
@@ -106,6 +116,14 @@ fn choices(
         }
     }
     choices
+}
+
+fn wiring_word(wiring: Wiring) -> &'static str {
+    match wiring {
+        Wiring::Stars => "stars",
+        Wiring::Probing => "probing",
+        Wiring::Mesh => "mesh",
+    }
 }
 
 type HostChoice = (Subject, Option<HostId>, Option<HostId>, v1::Cause);

@@ -4,7 +4,7 @@ use asterism_api::{convert, v1};
 use asterism_model::{Host, LeftOut, NetworkState, PrivateNetwork, Uplinks, pool::Standing};
 use asterism_planner::{Targets, links::Fabric};
 
-use super::{Reader, finding, statement, way_up};
+use super::{Reader, finding, mesh, statement, way_up};
 use crate::{admin::read::bfd, leader::LeadingView, live};
 
 impl Reader {
@@ -31,6 +31,12 @@ impl Reader {
                 "uplinks",
                 "its Open vSwitch has no active-backup bonds: one uplink in each network; the controller replaces a \
                 failed center",
+            ));
+        }
+        if host.lacks_protected_ports {
+            findings.push(statement(
+                "mesh",
+                "no meshes: its Open vSwitch has no protected ports; upgrade it to 2.7 or later",
             ));
         }
         if let Some(obstacle) = host.encryption_obstacle() {
@@ -72,9 +78,11 @@ fn place_in(
         (Some(rank), _) => rank.to_string(),
         (None, Some(LeftOut::NotEncrypting(_))) => "left out: the network is encrypted".to_owned(),
         (None, Some(why @ LeftOut::NoAddress(_))) => format!("left out: {why}"),
+        (None, None) if mesh::is_mesh(state, network) => "mesh".to_owned(),
         (None, None) => "not connected: its pool has no star-center".to_owned(),
     }];
     words.extend(way_up(state, leading, network.id, host.id, &uplinks));
+    words.extend(mesh::direct_tunnels(targets.members(), leading, network, host));
     let because = role.map(|role| role_findings(state, leading, network, host, role));
     finding("place", format!("network {}: {}", network.name, words.join("; ")), because.unwrap_or_default())
 }

@@ -1,6 +1,7 @@
 //! Why things are as they are: statements, and the statements that they rest on.
 
 mod host;
+mod mesh;
 mod mtu;
 mod network;
 
@@ -54,10 +55,9 @@ fn way_up(
     let names: Vec<String> = uplinks.iter().map(|uplink| state.host_label(*uplink)).collect();
     let mut words = vec![format!("uplink to {}", names.join(", then "))];
     let Some(leading) = leading else { return words };
-    let ends: Vec<(HostId, live::End<'_>)> = uplinks
-        .iter()
-        .filter_map(|uplink| Some((*uplink, live::end(leading, network, host, *uplink)?)))
-        .collect();
+    let seen = live::ends(leading, network, host).unwrap_or_default();
+    let ends: Vec<(HostId, live::End<'_>)> =
+        uplinks.iter().filter_map(|uplink| Some((*uplink, *seen.get(uplink)?))).collect();
     words.push(match ends.iter().find(|(_, end)| end.is_active() == Some(true)) {
         Some((uplink, end)) if !live::is_up(end.state()) => {
             format!("the one to {} is not up", state.host_label(*uplink))

@@ -3,15 +3,16 @@
 
 use asterism_api::v1;
 use asterism_model::{
-    Cause, DrainExtent, LeftOut, NetworkState, PrivateNetwork, Resilience, Star, Timestamp,
+    Cause, Detection, DrainExtent, LeftOut, NetworkState, PrivateNetwork, Resilience, Star, Timestamp,
 };
 use asterism_planner::{
-    BfdLoad, Evidence, Explanation, budget,
+    BfdLoad, Evidence, Explanation,
+    budget::{self, BfdClass},
     explain::{Candidate, PoolExplanation},
 };
 
 use super::{
-    Reader, finding,
+    Reader, finding, mesh,
     mtu::{ipsec_mtu_finding, mtu_finding},
     statement, way_up,
 };
@@ -25,9 +26,14 @@ impl Reader {
         let explained =
             asterism_planner::explain(state, network.id, &evidence, &self.timeouts, self.clock.tick());
         let Some(explained) = explained else { return Vec::new() };
-        let mut findings = vec![self.root_finding(state, &explained)];
-        let place = Place { state, leading, network };
-        findings.extend(explained.pools.iter().map(|pool| self.pool_finding(&place, pool)));
+        let mut findings = Vec::from_iter(mesh::conversion_finding(state, leading, network));
+        if mesh::is_mesh(state, network) {
+            findings.push(self.mesh_finding(state, leading, network));
+        } else {
+            findings.push(self.root_finding(state, &explained));
+            let place = Place { state, leading, network };
+            findings.extend(explained.pools.iter().map(|pool| self.pool_finding(&place, pool)));
+        }
         findings.extend(left_out_findings(state, network));
         findings.extend(encryption_finding(state, network));
         findings.push(bfd_finding(state, &explained));
@@ -183,9 +189,13 @@ fn move_findings(state: &NetworkState, star: &Star) -> Vec<v1::Finding> {
 /// How fast the hosts detect a dead tunnel, and which hosts the BFD budget slows down.
 fn bfd_finding(state: &NetworkState, explained: &Explanation<'_>) -> v1::Finding {
     let detection = explained.network.detection;
-    let wanted = budget::wanted_ms(detection);
+    let (class, wanted, purpose) = if mesh::is_mesh(state, explained.network) {
+        (BfdClass::Mesh, budget::wanted_ms(Detection::Normal), "monitoring only".to_owned())
+    } else {
+        (detection.into(), budget::wanted_ms(detection), format!("{detection} detection"))
+    };
     let candidates = explained.pools.iter().flat_map(|pool| &pool.candidates);
-    let is_slow = |bfd: &BfdLoad| bfd.sessions(detection) > 0 && bfd.interval(detection) > wanted;
+    let is_slow = |bfd: &BfdLoad| bfd.sessions(class) > 0 && bfd.interval(class) > wanted;
     let slowed: Vec<v1::Finding> = candidates
         .filter(|candidate| is_slow(&candidate.bfd))
         .filter_map(|candidate| {
@@ -199,7 +209,7 @@ fn bfd_finding(state: &NetworkState, explained: &Explanation<'_>) -> v1::Finding
         1 => "but slower on 1 host, to keep its budget".to_owned(),
         hosts => format!("but slower on {hosts} hosts, to keep their budgets"),
     };
-    finding("bfd", format!("{detection} detection: BFD every {wanted} ms, {slower}"), slowed)
+    finding("bfd", format!("{purpose}: BFD every {wanted} ms, {slower}"), slowed)
 }
 
 fn why(cause: Cause) -> &'static str {

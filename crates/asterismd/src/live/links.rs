@@ -1,0 +1,77 @@
+//! A network's links, with what the hosts show at both ends.
+
+use std::collections::BTreeMap;
+
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState, PrivateNetwork, target::tunnel_peer};
+use asterism_planner::{links::Fabric, participants::Participants};
+
+use super::{End, both_ends};
+use crate::leader::LeadingView;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LinkKind {
+    /// The preferred uplink of `from`.
+    Uplink,
+    /// Another uplink of `from`.
+    Backup,
+    /// A tunnel of a mesh.
+    Direct,
+    /// A tunnel of a future mesh, which carries only BFD.
+    Probe,
+}
+
+pub struct Link<'a> {
+    pub from: HostId,
+    pub to: HostId,
+    pub kind: LinkKind,
+    /// At `from` and at `to`; `None` if the host does not answer or has no such tunnel.
+    pub ends: [Option<End<'a>>; 2],
+}
+
+impl Link<'_> {
+    /// At `from` and at `to`.
+    pub fn states(&self) -> [BfdState; 2] {
+        self.ends.map(|end| end.map_or(BfdState::Unknown, End::state))
+    }
+
+    pub fn state(&self) -> BfdState {
+        let [one, other] = self.states();
+        both_ends(one, other)
+    }
+}
+
+/// All links that a network should have. The ends of a direct link are ordered by name.
+pub fn links<'a>(
+    state: &NetworkState,
+    leading: Option<&'a LeadingView>,
+    network: &PrivateNetwork,
+) -> Vec<Link<'a>> {
+    let members = Participants::of(state);
+    let Some(fabric) = Fabric::of(&members, network) else { return Vec::new() };
+    let hosts = || state.participants_of(network).map(|host| host.id);
+    let seen: BTreeMap<_, _> =
+        hosts().filter_map(|host| Some((host, ends(leading?, network.id, host)?))).collect();
+    let end = |host: HostId, peer: HostId| seen.get(&host)?.get(&peer).copied();
+    let link = |from, to, kind| Link { from, to, kind, ends: [end(from, to), end(to, from)] };
+    let mut links = Vec::new();
+    for (from, uplinks) in fabric.links() {
+        let kind = |place| if place == 0 { LinkKind::Uplink } else { LinkKind::Backup };
+        links.extend(uplinks.into_iter().enumerate().map(|(place, to)| link(from, to, kind(place))));
+    }
+    let kind = if fabric.topology().is_mesh() { LinkKind::Direct } else { LinkKind::Probe };
+    let labels: BTreeMap<HostId, String> = hosts().map(|host| (host, state.host_label(host))).collect();
+    for mut pair in fabric.direct_links() {
+        pair.sort_by_key(|host| labels.get(host));
+        links.push(link(pair[0], pair[1], kind));
+    }
+    links
+}
+
+/// A host's ends of a network's tunnels, by peer; `None` if the host does not answer.
+pub fn ends(view: &LeadingView, network: NetworkId, host: HostId) -> Option<BTreeMap<HostId, End<'_>>> {
+    let lane = view.lane(host).filter(|lane| lane.evidence.answers())?;
+    let bridges = lane.picture.as_deref()?.bridges.values().filter(|bridge| bridge.network == Some(network));
+    let ports = bridges.flat_map(|bridge| bridge.ports.values());
+    let ends = ports.flat_map(|port| port.interfaces.values().map(move |interface| End { port, interface }));
+    Some(ends.filter_map(|end| Some((tunnel_peer(network, &end.interface.name)?, end))).collect())
+}

@@ -147,8 +147,22 @@ groups:
         annotations:
           summary: "A pool of a dual network has no standby: a failure of its center interrupts traffic for seconds"
           action: "`asterctl plan`"
+      - alert: AsterismNoDirectPath
+        expr: asterism_network_pairs_disconnected > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Mesh {{ $labels.network }} has {{ $value }} pairs of hosts whose VMs can't reach each other"
+          action: "`asterctl verify {{ $labels.network }}`"
+      - alert: AsterismConversionStuck
+        expr: asterism_network_converting == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Network {{ $labels.network }} has been changing its shape for ten minutes"
+          action: "`asterctl network show {{ $labels.network }}`"
       - alert: AsterismNetworkDegraded
-        expr: asterism_network_links - asterism_network_links_up > 0
+        expr: asterism_network_links - asterism_network_links_up > 0 unless asterism_network_pairs_disconnected > 0
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -1,18 +1,21 @@
 // The state, searchable text and table of networks, hosts, pools and VMs.
 
-import { compareNames, counted, matches, term, vmName } from "./text.js";
+import { compareNames, counted, isMesh, matches, term, vmName } from "./text.js";
 import { badge, hostLink, listed, networkLink, poolLink, table, vmLink } from "./widgets.js";
 
 const SEVERITIES = ["critical", "warning", "unknown", "note", "ok"];
 const UNKNOWN = ["unknown", "unknown"];
 
-export function networkState({ status, root }) {
+export function networkState(network) {
+  const { status, root, conversion } = network;
   if (!status) return UNKNOWN;
   if (status.hosts === 0) return ["note", "no hosts"];
-  if (!root) return ["critical", "no root"];
+  if (!root && !isMesh(network)) return ["critical", "no root"];
+  if (status.pairs_disconnected > 0) return ["critical", `${counted(status.pairs_disconnected, "pair")} disconnected`];
   if (status.links_up < status.links) {
     return [status.links_up > 0 ? "warning" : "critical", `${counted(status.links - status.links_up, "link")} not up`];
   }
+  if (conversion) return ["note", "converting"];
   return status.hosts_programmed < status.hosts ? ["warning", "hosts pending"] : ["ok", "up"];
 }
 
@@ -58,7 +61,7 @@ export function networkTable(networks, query) {
       Network: (it) => networkLink(it.name),
       State: (it) => badge(networkState(it)),
       Pools: (it) => listed(Object.keys(it.pools), poolLink, 3),
-      Root: (it) => hostLink(it.root),
+      Root: (it) => (isMesh(it) ? "none (mesh)" : hostLink(it.root)),
       "Links up": ({ status }) => status && `${status.links_up} of ${status.links}`,
       Type: (it) => `${it.encapsulation}${it.is_encrypted ? ", encrypted" : ""}`,
       VNI: (it) => it.vni,

@@ -7,6 +7,7 @@ const TERMS = {
   next_root_standby: "next root's standby",
   disabled: "drained",
   vni: "VNI",
+  temporary_vni: "temporary VNI",
 };
 
 /** The term for a value of one of the API's enums. */
@@ -15,6 +16,9 @@ export const term = (value) => TERMS[value] ?? value.replaceAll("_", " ");
 export const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
 
 export const duration = (ms) => (ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(1)} s`);
+
+/** Whether the traffic of a network or topology uses a mesh now. */
+export const isMesh = ({ shape, conversion }) => (conversion?.shape_in_use ?? shape) === "mesh";
 
 export const poolOf = (host) => host.split("/")[0];
 

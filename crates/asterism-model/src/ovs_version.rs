@@ -9,7 +9,10 @@ pub struct OvsVersion(pub u32, pub u32);
 /// What older versions lack that Asterism uses, with the first version that has it.
 const USED: [(OvsVersion, &str); 5] = [
     // `Port.protected`, whose change has a switch forget what it learned there.
-    (OvsVersion(2, 7), "after a failure, frames to a VM that sends nothing may be lost for up to 5 minutes"),
+    (
+        OvsVersion(2, 7),
+        "no meshes; after a failure, frames to a VM that sends nothing may be lost for up to 5 minutes",
+    ),
     // `options:egress_pkt_mark`.
     (OvsVersion(2, 8), "no encrypted networks"),
     // Interfaces of type `ip6gre`.

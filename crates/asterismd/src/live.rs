@@ -272,10 +272,13 @@ pub fn network_status(
         .count();
     let mut links = links(state, Some(leading), network);
     links.retain(|link| link.kind != LinkKind::Probe);
+    let answers = |host| leading.evidence.answers(host);
+    let direct = links.iter().filter(|it| it.kind == LinkKind::Direct && answers(it.from) && answers(it.to));
     v1::NetworkStatus {
         hosts: count(hosts.len()),
         hosts_programmed: count(programmed),
         links: count(links.len()),
+        pairs_disconnected: count(direct.filter(|link| !is_up(link.state())).count()),
         links_up: count(links.iter().filter(|link| is_up(link.state())).count()),
     }
 }

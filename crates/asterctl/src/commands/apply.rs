@@ -92,7 +92,7 @@ impl Apply {
         let (stage, result) = if self.dry_run {
             (None, if answer.changes.is_empty() { Ok(()) } else { Err(Problem::ChangesPending.into()) })
         } else {
-            let waited = self.wait(context, &receipt, &answer.changes).await;
+            let waited = self.wait(context, &receipt, &answer.changes, &files).await;
             (Some(if waited.is_ok() { self.write.wait } else { Stage::Committed }), waited)
         };
         let view = ConfigChangesView::new(answer, stage.map(Stage::as_str));
@@ -128,14 +128,28 @@ impl Apply {
         context: &mut Context,
         receipt: &v1::Receipt,
         changes: &[v1::ResourceChange],
+        files: &Files,
     ) -> Result<()> {
-        for outcome in context.wait(&self.write, receipt, changes.iter().filter_map(goal)).await? {
+        let mut goals: Vec<Goal> = changes.iter().filter_map(goal).collect();
+        if changes.is_empty() && self.write.wait != Stage::Committed {
+            goals = open_conversions(context, files).await?;
+        }
+        for outcome in context.wait(&self.write, receipt, goals).await? {
             if let Outcome::Partial(what) = outcome {
                 output::notice(&format!("warning: {what}"));
             }
         }
         Ok(())
     }
+}
+
+/// The unfinished conversions of the files' networks. A repeated run keeps waiting for them.
+async fn open_conversions(context: &mut Context, files: &Files) -> Result<Vec<Goal>> {
+    let mut networks = context.client.call(v1::ListNetworksRequest::default()).await?.networks;
+    networks.retain(|network| network.conversion.is_some());
+    let wanted = files.configuration.networks.iter();
+    let open = wanted.filter(|wanted| networks.iter().any(|it| it.name == wanted.name.as_str()));
+    Ok(open.map(|it| Goal::Converted { network: it.name.clone(), shape: it.shape.into() }).collect())
 }
 
 fn needs_confirmation(change: &v1::ResourceChange) -> bool {

@@ -6,6 +6,7 @@
 mod audit;
 mod encryption;
 mod health;
+mod mesh;
 mod moves;
 mod pki;
 mod pools;

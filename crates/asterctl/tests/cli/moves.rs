@@ -18,7 +18,7 @@ const A: HostId = HostId(1);
 const B: HostId = HostId(2);
 
 /// Pools p1 and p2 of two hosts each; network `blue` over both with `p1/a` as root, `p1/b` its standby.
-async fn lab() -> Setup {
+pub async fn lab() -> Setup {
     let setup = Setup::new(1).await;
     for words in [
         "pool add p1",
@@ -41,10 +41,9 @@ fn adopt(cluster: &FakeCluster, center: HostId, standby: Option<HostId>, root: P
     let star = StarPlan { standby, ..StarPlan::around(center, Cause::Disabled) };
     let other = StarPlan::around(HostId(3), Cause::First);
     let plan = TopologyPlan {
-        vni: Vni::MIN,
         stars: [(P1, star), (P2, other)].into(),
         pool_center: Some((root, Cause::First)),
-        next_pool: None,
+        ..TopologyPlan::empty(Vni::MIN)
     };
     let changes = BTreeMap::from([(BLUE, plan)]);
     let based_on = cluster.state().revision();

@@ -15,6 +15,10 @@ const ENCAPSULATIONS = [
   ["gre", "GRE"],
   ["geneve", "Geneve"],
 ];
+const SHAPES = [
+  ["stars", "Stars: through centers"],
+  ["mesh", "Mesh: direct tunnels"],
+];
 const RESILIENCES = [
   ["dual", "Dual: center and standby"],
   ["single", "Single: center only"],
@@ -53,11 +57,13 @@ export function networkForm(config, status, isNew) {
       isNew && field("Encapsulation", choice(config, "encapsulation", ENCAPSULATIONS)),
       isNew && field("VNI", number("requested_vni", 2 ** 24 - 1)),
       field("MTU", number("mtu", 2 ** 16 - 1)),
+      field("Shape", choice(config, "shape", SHAPES)),
       field("Resilience", choice(config, "resilience", RESILIENCES)),
       field("Failure detection", choice(config, "detection", DETECTIONS)),
       field("Encryption", encryption(config)),
       field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools])),
     ),
+    config.shape === "mesh" && note("A mesh stores resilience, detection and preferred centers, but does not use them."),
   ];
 }
 

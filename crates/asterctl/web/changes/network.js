@@ -9,6 +9,7 @@ import { networkForm } from "./network-form.js";
 
 const DEFAULTS = {
   encapsulation: "vxlan",
+  shape: "stars",
   resilience: "dual",
   detection: "normal",
   is_encrypted: false,
@@ -19,6 +20,7 @@ const FLAGS = {
   encapsulation: "--encapsulation",
   requested_vni: "--vni",
   mtu: "--mtu",
+  shape: "--shape",
   resilience: "--resilience",
   detection: "--detection",
   authentication: "--authentication",
@@ -103,10 +105,11 @@ function extent({ pools }, status) {
 }
 
 function progress({ name }, { networks }) {
-  const status = networks.find((network) => network.name === name)?.status;
+  const { status, conversion } = networks.find((network) => network.name === name) ?? {};
   return (
     status &&
     facts({
+      Conversion: conversion?.waiting_for || conversion?.text,
       "Hosts programmed": `${status.hosts_programmed} of ${status.hosts}`,
       "Links up": `${status.links_up} of ${status.links}`,
     })

@@ -7,9 +7,9 @@ import { alarmsAbout, explanation, readForecast, recentEvents, vmCard } from "..
 import { route } from "../route.js";
 import { read, readVms } from "../store.js";
 import { networkState, networkTable } from "../tables.js";
-import { compareNames } from "../text.js";
+import { compareNames, isMesh } from "../text.js";
 import { picture } from "../topology/picture.js";
-import { selectionCard } from "../topology/selection.js";
+import { hasCenters, selectionCard } from "../topology/selection.js";
 import { card, choiceFilter, facts, heading, hostLink, loaded, note, poolLink, prose, textFilter } from "../widgets.js";
 
 export function networksPage({ networks }) {
@@ -27,7 +27,7 @@ export function networkPage(status, name) {
     heading(
       name,
       network && networkState(network),
-      button("Move center", "move"),
+      network && hasCenters(network) && button("Move center", "move"),
       button("Edit", "edit"),
       button("Delete", "delete"),
     ),
@@ -63,18 +63,20 @@ function topologyCard(topology, vms) {
       h("div.actions", choiceFilter("pool", "All pools", pools)),
     ),
     picture(topology, vms, forecast || null),
+    topology.conversion && h("p.banner.note", topology.conversion.text),
     topology.waiting.map((step) => h("p.banner.note", prose(step))),
   );
 }
 
 function settingsCard(network) {
+  const forStars = (value) => value && [value, isMesh(network) && " (not used in a mesh)"];
   const attachment = ([pool, { transport, bridge, preferred_host }]) =>
     h(
       "p",
       poolLink(pool),
       ` over ${transport}`,
       bridge && `, bridge ${bridge}`,
-      preferred_host && `, prefers ${preferred_host}`,
+      preferred_host && forStars(`, prefers ${preferred_host}`),
     );
   return card(
     "Settings",
@@ -82,11 +84,12 @@ function settingsCard(network) {
       Encapsulation: network.encapsulation,
       VNI: network.vni,
       MTU: network.mtu,
-      Resilience: network.resilience,
-      Detection: network.detection,
+      Shape: network.conversion?.text ?? network.shape,
+      Resilience: forStars(network.resilience),
+      Detection: forStars(network.detection),
       Encryption: network.is_encrypted ? `IPsec with ${network.authentication}` : "none",
       Pools: Object.entries(network.pools).map(attachment),
-      "Preferred pool": poolLink(network.preferred_pool),
+      "Preferred pool": forStars(poolLink(network.preferred_pool)),
       "Left out": network.left_out?.map(({ host, why }) => h("p", hostLink(host), ": ", prose(why))),
     }),
   );

@@ -26,7 +26,7 @@ export function layout(stars, poolCenter, isNarrow) {
 /** A link between two hosts on one ring curves around the star-center. */
 export function linkPath(from, to) {
   let control = { x: (from.x + to.x) / 2, y: (from.y + to.y) / 2 };
-  if (from.pool === to.pool && from.angle !== null && to.angle !== null) {
+  if (from.pool === to.pool && from.pool.star.center && from.angle !== null && to.angle !== null) {
     const between = (from.angle + to.angle + (Math.abs(from.angle - to.angle) > TURN / 2 ? TURN : 0)) / 2;
     control = polar(from.pool, between, 0.8 * Math.hypot(from.x - from.pool.x, from.y - from.pool.y));
   }
@@ -66,7 +66,8 @@ function placeHosts(pool, ring) {
   return members.map((member) => {
     const index = outer.indexOf(member);
     if (index < 0) return { ...member, pool, x: pool.x, y: pool.y, angle: null };
-    const angle = pool.exit + (TURN * (index + 1)) / (outer.length + 1);
+    const share = center ? (index + 1) / (outer.length + 1) : (index + 0.5) / outer.length;
+    const angle = pool.exit + TURN * share;
     return { ...member, pool, ...polar(pool, angle, ring), angle };
   });
 }

@@ -1,6 +1,7 @@
 // The symbols of hosts and links, as in `asterctl topology -o svg`, and their legend.
 
 import { h } from "../dom.js";
+import { isMesh, term } from "../text.js";
 import { coordinates, polar } from "./layout.js";
 
 const ROOT = starPath(5, 16, 7);
@@ -31,13 +32,15 @@ export function memberState({ health, standing }) {
   return [health === "alive" ? "ok" : "unknown", health];
 }
 
-export function linkState({ state, is_active, is_backup }) {
+export function linkState({ state, is_active, is_backup, is_direct }) {
+  if (state === "up" && is_direct && !is_active) return ["note", "probe"];
   if (state === "up") return (is_active ?? !is_backup) ? ["ok", "active"] : ["note", "backup"];
   return [{ down: "critical", drained: "warning" }[state] ?? "unknown", state];
 }
 
 /** Lists the roles, and the states that occur in the topology. */
-export function legend({ stars, links }) {
+export function legend(topology) {
+  const { stars, links } = topology;
   const states = (items, state) => [...new Set(items.map((item) => state(item)[1]))].sort();
   const entry = (label, classes, mark) =>
     h("li", h("svg", { viewBox: "-17 -17 34 34", "aria-hidden": "true" }, h("g", { class: classes }, mark)), label);
@@ -48,9 +51,7 @@ export function legend({ stars, links }) {
   return h(
     "ul.legend",
     { "aria-label": "Legend" },
-    entry("root", "", hostMark("root")),
-    entry("star-center", "", hostMark("star_center")),
-    entry("standby", "", hostMark("standby")),
+    !isMesh(topology) && ["root", "star_center", "standby"].map((rank) => entry(term(rank), "", hostMark(rank))),
     hostStates.map((state) => entry(state === "alive" ? "host" : state, state, hostMark("leaf", 8))),
     entry("VM", "", vmMark(0, 0)),
     states(links, linkState).map((state) => entry(`${state} link`, state, h("path.line", { d: "M-17 0H17" }))),

@@ -2,7 +2,7 @@
 
 import { h } from "../dom.js";
 import { route, withParams } from "../route.js";
-import { counted, poolOf, shorten, term, vmName } from "../text.js";
+import { counted, isMesh, poolOf, shorten, term, vmName } from "../text.js";
 import { note, vmHref } from "../widgets.js";
 import { coordinates, layout, linkPath } from "./layout.js";
 import { hostMark, legend, linkState, memberState, vmMark } from "./marks.js";
@@ -10,6 +10,8 @@ import { hostMark, legend, linkState, memberState, vmMark } from "./marks.js";
 export const narrowScreen = matchMedia("(max-width: 640px)");
 /** A host with more VMs shows only their number. */
 const FEW_VMS = 4;
+/** Of more direct links, only faulty ones and those of the selected host are drawn. */
+const FEW_DIRECT_LINKS = 66;
 const MAX_SCALE = 1.15;
 const COLORS = 6;
 
@@ -23,6 +25,8 @@ export function picture(topology, vms, forecast) {
   const scene = {
     ...layout(stars, topology.pool_center?.holder, narrowScreen.matches),
     selected,
+    isMesh: isMesh(topology),
+    hidesDirectLinks: topology.links.filter((link) => link.is_direct).length > FEW_DIRECT_LINKS,
     vms: Map.groupBy(vms, (vm) => vm.host),
     colors: new Map(topology.stars.map((star, index) => [star.pool, `color${index % COLORS}`])),
     successors: new Set(forecast?.successions.map((succession) => succession.to)),
@@ -51,6 +55,7 @@ export function picture(topology, vms, forecast) {
       [...scene.hosts.values()].map((host) => drawHost(scene, host)),
     ),
     legend(topology),
+    scene.hidesDirectLinks && note("Only faulty direct links are drawn. Select a host to see all of its links."),
   ];
 }
 
@@ -95,13 +100,16 @@ function drawLink(scene, link) {
   const isRelated = [`host:${link.from}`, `host:${link.to}`, linkId(link)].includes(scene.selected);
   const isIdleBackup = state === "backup" || (state === "unknown" && link.is_backup);
   if (isIdleBackup && scene.isCompact && !isRelated) return null;
+  // A link that was never up is unknown.
+  const isFaulty = state === "down" || (state === "unknown" && from.health === "alive" && to.health === "alive");
+  if (link.is_direct && scene.hidesDirectLinks && !isFaulty && !isRelated) return null;
   const d = linkPath(from, to);
   const color = poolOf(link.from) === poolOf(link.to) ? scene.colors.get(poolOf(link.from)) : "trunk";
   const title = `Link ${link.from} to ${link.to}: ${state}`;
   return selectable(
     scene,
     linkId(link),
-    { title, classes: ["link", state, color, isRelated && "related"] },
+    { title, classes: ["link", state, color, link.is_direct && "direct", isRelated && "related"] },
     (color === "trunk" || !scene.isCompact) && h("path.target", { d }),
     h("path.line", { d }),
   );
@@ -110,9 +118,10 @@ function drawLink(scene, link) {
 function drawHost(scene, host) {
   const vms = scene.vms.get(host.host) ?? [];
   const [, state] = memberState(host);
-  const isSmall = scene.isCompact && scene.isCrowded && host.rank === "leaf";
+  const isSmall = scene.isCompact && scene.isCrowded && (scene.isMesh || host.rank === "leaf");
+  const role = scene.isMesh ? "mesh host" : term(host.rank);
   const options = {
-    title: `${host.host}: ${term(host.rank)}, ${state}, ${counted(vms.length, "VM")}, ${host.address}`,
+    title: `${host.host}: ${role}, ${state}, ${counted(vms.length, "VM")}, ${host.address}`,
     classes: ["host", state, scene.successors.has(host.host) && "successor"],
     isTabStop: !scene.isCompact,
   };

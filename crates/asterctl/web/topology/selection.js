@@ -5,10 +5,15 @@ import { changeButton, drainButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
 import { explanation, whatIf } from "../panels.js";
 import { route, withParams } from "../route.js";
-import { term } from "../text.js";
+import { isMesh, term } from "../text.js";
 import { badge, facts, hostLink, listed, poolLink, time, vmLink } from "../widgets.js";
 import { linkState, memberState } from "./marks.js";
 import { linkId } from "./picture.js";
+
+const LISTED_LINKS = 8;
+
+/** Whether centers can be moved: the network is no mesh, and is not becoming one. */
+export const hasCenters = (network) => network.shape !== "mesh" && !isMesh(network);
 
 /** Null if nothing of this topology is selected. */
 export function selectionCard(topology, vms) {
@@ -39,30 +44,42 @@ export function selectionCard(topology, vms) {
   );
 }
 
-function hostDetails({ network, links, stars }, member, allVms) {
+function hostDetails(topology, member, allVms) {
+  const { network, links, stars } = topology;
   const { host, rank, address, standing, health } = member;
   const vms = allVms.filter((vm) => vm.host === host);
-  const uplinks = links.filter((link) => link.from === host);
-  const uplink = (link) =>
-    h("p", h("a", { href: withParams({ select: linkId(link) }) }, `to ${link.to}`), " ", badge(linkState(link)));
+  const uplinks = links.filter((link) => link.from === host && !link.is_direct);
+  const direct = links
+    .filter((link) => link.is_direct && [link.from, link.to].includes(host))
+    .sort((a, b) => (a.state === "up") - (b.state === "up"));
+  const peer = (link) => (link.from === host ? link.to : link.from);
+  const row = (link) =>
+    h("p", h("a", { href: withParams({ select: linkId(link) }) }, `to ${peer(link)}`), " ", badge(linkState(link)));
+  const more = direct.slice(LISTED_LINKS);
   const isCandidate = health === "alive" && standing === "enabled" && !stars.some((it) => it.center?.holder === host);
   return {
     title: ["Host ", hostLink(host)],
     state: memberState(member),
     facts: {
-      Role: term(rank),
+      Role: isMesh(topology) ? "mesh host" : term(rank),
       Address: address,
-      Uplinks: uplinks.length > 0 && uplinks.map(uplink),
+      Uplinks: uplinks.length > 0 && uplinks.map(row),
+      "Direct links": direct.length > 0 && [
+        direct.slice(0, LISTED_LINKS).map(row),
+        more.length > 0 && h("details", h("summary", `${more.length} more`), more.map(row)),
+      ],
       VMs: vms.length > 0 && listed(vms, vmLink),
     },
     actions: [
       drainButton(host, standing),
-      isCandidate && changeButton("Make star-center", "move", { network, to: host }),
+      isCandidate && hasCenters(topology) && changeButton("Make star-center", "move", { network, to: host }),
     ],
   };
 }
 
-function poolDetails({ network, pool_center }, { pool, transport, center, standby }) {
+function poolDetails(topology, { pool, transport, center, standby }) {
+  const { network, pool_center } = topology;
+  const isCandidate = hasCenters(topology) && pool_center?.holder !== pool;
   return {
     title: ["Pool ", poolLink(pool)],
     facts: {
@@ -71,7 +88,7 @@ function poolDetails({ network, pool_center }, { pool, transport, center, standb
       Standby: hostLink(standby),
       Transport: transport,
     },
-    actions: pool_center?.holder !== pool && changeButton("Make pool-center", "move", { network, to: pool }),
+    actions: isCandidate && changeButton("Make pool-center", "move", { network, to: pool }),
   };
 }
 

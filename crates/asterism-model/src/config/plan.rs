@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use super::{
-    Action, Batch, Change, Configuration, Identity, Precondition, Resource, change::changed_fields,
-    steps::steps,
+    Action, Batch, Change, Configuration, Identity, Precondition, Resource, ShapeConfig,
+    change::changed_fields, steps::steps,
 };
 use crate::{Listing, Name, NetworkState, PoolInventory, Refusal, SealedSecret, XapiAccess};
 
@@ -164,6 +164,12 @@ fn identity_to_use<'a>(
         return Ok((None, false));
     }
     identity.check().map_err(invalid)?;
+    let is_adopted = |name| identity.networks.get(name).is_some_and(|network| network.adoption.is_some());
+    let mut meshes = request.wanted.networks.iter().filter(|network| network.shape == ShapeConfig::Mesh);
+    if let Some(mesh) = meshes.find(|mesh| is_adopted(&mesh.name)) {
+        let resource = Resource::Network(mesh.name.clone());
+        return Err(Refusal::AdoptedShape { network: mesh.name.clone() }.of(&resource).into());
+    }
     Ok((Some(identity), takes_over))
 }
 

@@ -2,7 +2,9 @@
 
 use asterism_model::{
     Command, NetworkState, Operation, Refusal, Reply,
-    config::{Configuration, Identity, Precondition, Prune, Request, Resource, TestedAccess, plan},
+    config::{
+        Configuration, Identity, Precondition, Prune, Request, Resource, ShapeConfig, TestedAccess, plan,
+    },
     decode_command, encode_command,
 };
 use asterism_testkit::model::{World, generate::reachable_state, script};
@@ -272,6 +274,37 @@ fn a_take_over_restores_ids_vnis_and_adopted_bridges_in_a_later_timeline() {
         assert_eq!(new.timeline, old.timeline + 1);
         assert!(new.last_network_id > old.last_network_id + 4096);
     }
+}
+
+#[test]
+fn a_file_converts_a_network_and_omits_the_default_shape() {
+    let mut world = World::of(LAB);
+    let stars = edited(&world, &[]);
+    assert!(!serde_json::to_string(&stars.wanted).unwrap().contains("shape"));
+    let mesh = edited(&world, &[(r#""blue""#, r#""blue","shape":"mesh""#)]);
+    for (request, before, after) in [(mesh, "stars", "mesh"), (stars, "mesh", "stars")] {
+        let change = plan(&world.state, &request).unwrap().outcome.unwrap().remove(0);
+        let fields = change.fields.iter().map(|it| (&*it.field, it.before.as_deref(), it.after.as_deref()));
+        assert_eq!(Vec::from_iter(fields), [("shape", Some(before), Some(after))]);
+        assert!(change.impacts[0].text.contains("conversion"));
+        apply(&mut world, &request).unwrap();
+        let mut restored = World::of(NEW);
+        apply(&mut restored, &restoring(&world.state)).unwrap();
+        assert_eq!(Configuration::of(&restored.state), request.wanted);
+    }
+}
+
+#[test]
+fn a_take_over_cannot_make_an_adopted_network_a_mesh() {
+    let lost = World::of(&format!(
+        "{NEW}
+        xapi-pool x1
+        inventory x1 a#1@10.0.9.1,xenbr1=10.1.9.1
+        take old vni=8 one-star x1:10:xapi0:xenbr1:a"
+    ));
+    let mut request = restoring(&lost.state);
+    request.wanted.networks[0].shape = ShapeConfig::Mesh;
+    assert!(apply(&mut World::of(NEW), &request).unwrap_err().contains("keeps its shape"));
 }
 
 #[test]

@@ -44,7 +44,13 @@ pub fn healthy() -> Facts {
         name: "blue".into(),
         encapsulation: v1::Encapsulation::Vxlan.into(),
         root: Some("p1/a".into()),
-        status: Some(v1::NetworkStatus { hosts: 2, hosts_programmed: 2, links: 1, links_up: 1 }),
+        status: Some(v1::NetworkStatus {
+            hosts: 2,
+            hosts_programmed: 2,
+            links: 1,
+            links_up: 1,
+            pairs_disconnected: 0,
+        }),
         ..Default::default()
     };
     let center = v1::Choice { holder: "p1/a".into(), ..Default::default() };

@@ -1,5 +1,7 @@
 //! Summarises direct links, since 64 hosts have too many to list or draw.
 
+use std::collections::BTreeSet;
+
 use asterism_api::v1::{self, LinkState};
 
 use super::table::first_names;
@@ -18,18 +20,29 @@ fn is_crowded(topology: &v1::Topology) -> bool {
     direct_links(topology).count() > MAX_DRAWN
 }
 
-/// The links of a drawing. Of many direct links, only those that are down.
+fn hosts_with(topology: &v1::Topology, health: v1::Health) -> BTreeSet<&String> {
+    let members = topology.stars.iter().flat_map(|star| &star.members);
+    members.filter(|member| member.health() == health).map(|member| &member.host).collect()
+}
+
+/// A link that was never up is unknown, and so is a link of a host that does not answer. Only the first is a fault.
+fn is_faulty(link: &v1::Link, alive: &BTreeSet<&String>) -> bool {
+    match link.state() {
+        LinkState::Down => true,
+        LinkState::Unknown => alive.contains(&link.from) && alive.contains(&link.to),
+        LinkState::Up | LinkState::Drained => false,
+    }
+}
+
+/// The links of a drawing. Of many direct links, only the faulty ones.
 pub fn drawn_links(topology: &v1::Topology) -> impl Iterator<Item = &v1::Link> {
-    let is_crowded = is_crowded(topology);
-    topology
-        .links
-        .iter()
-        .filter(move |link| !(is_crowded && link.is_direct) || link.state() == LinkState::Down)
+    let (is_crowded, alive) = (is_crowded(topology), hosts_with(topology, v1::Health::Alive));
+    topology.links.iter().filter(move |link| !(is_crowded && link.is_direct) || is_faulty(link, &alive))
 }
 
 /// A caption for a drawing that omits links.
 pub fn omission(topology: &v1::Topology) -> Option<String> {
-    summary(topology).filter(|_| is_crowded(topology)).map(|it| format!("{it}; only failed ones are drawn"))
+    summary(topology).filter(|_| is_crowded(topology)).map(|it| format!("{it}; only faulty ones are drawn"))
 }
 
 /// `35 of 36 direct links up, 1 down`; `None` without direct links.
@@ -46,26 +59,27 @@ pub fn summary(topology: &v1::Topology) -> Option<String> {
 
 /// The problems of a host's direct links. A dead host is marked itself, and not at each of its peers.
 pub fn remark(topology: &v1::Topology, member: &v1::Member) -> Option<String> {
-    let own = || direct_links(topology).filter(|link| link.from == member.host || link.to == member.host);
-    if is_mesh(topology) && !topology.links.is_empty() && own().next().is_none() {
-        return Some("✗ left out".into());
+    let is_own = |link: &&v1::Link| link.from == member.host || link.to == member.host;
+    let mut links: Vec<&v1::Link> = direct_links(topology).filter(is_own).collect();
+    if links.is_empty() {
+        return (is_mesh(topology) && !topology.links.is_empty()).then(|| "✗ left out".into());
     }
-    let members = topology.stars.iter().flat_map(|star| &star.members);
-    let dead: Vec<&String> =
-        members.filter(|it| it.health() == v1::Health::Dead).map(|it| &it.host).collect();
-    let peers: Vec<String> = own()
-        .filter(|link| {
-            link.state() == LinkState::Down && !dead.contains(&&link.from) && !dead.contains(&&link.to)
-        })
-        .map(|link| if link.from == member.host { link.to.clone() } else { link.from.clone() })
-        .collect();
-    (!peers.is_empty()).then(|| format!("✗ no direct path to {}", first_names(&peers, NAMED_PEERS)))
+    let [alive, dead] = [v1::Health::Alive, v1::Health::Dead].map(|health| hosts_with(topology, health));
+    links.retain(|link| is_faulty(link, &alive) && !dead.contains(&link.from) && !dead.contains(&link.to));
+    let peer = |link: &&v1::Link| if link.from == member.host { link.to.clone() } else { link.from.clone() };
+    let peers = first_names(&Vec::from_iter(links.iter().map(peer)), NAMED_PEERS);
+    if links.iter().any(|link| link.state() == LinkState::Down) {
+        Some(format!("✗ no direct path to {peers}"))
+    } else {
+        (!links.is_empty()).then(|| format!("? no direct path to {peers} so far"))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
 
+    use super::*;
     use crate::output::{
         dot,
         fixture::{grid, mesh_of, probing_pools, three_pools},
@@ -81,6 +95,16 @@ mod tests {
     #[test]
     fn the_tree_of_a_probed_mesh_shows_the_stars() {
         expect![[""]].assert_eq(&tree::render(&probing_pools()));
+    }
+
+    #[test]
+    fn a_link_that_was_never_up_is_shown_unless_its_host_is_silent() {
+        let mut mesh = mesh_of(grid(1, 20), &[]);
+        mesh.links[0].set_state(v1::LinkState::Unknown);
+        assert!(tree::render(&mesh).contains("no direct path to pool-01/host-02 so far"));
+        assert_eq!(drawn_links(&mesh).count(), 1);
+        mesh.stars[0].members[0].set_health(v1::Health::Unreachable);
+        assert_eq!(drawn_links(&mesh).count(), 0);
     }
 
     #[test]

@@ -102,7 +102,7 @@ fn path_to_root<'a>(topology: &'a v1::Topology, from: &'a str) -> Vec<&'a str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::output::fixture::{dual_pools, three_pools};
+    use crate::output::fixture::{dual_pools, mesh_of, probing_pools, three_pools};
 
     fn path(topology: &v1::Topology, from: &str, to: &str) -> String {
         match Path::between(topology, from, to) {
@@ -119,6 +119,21 @@ mod tests {
         assert_eq!(path(&topology, "p2/b", "p1/a"), "p2/b p2/a p1/a");
         assert_eq!(path(&topology, "p1/a", "p2/b"), "p1/a p2/a p2/b");
         assert_eq!(path(&topology, "p2/b", "p2/b"), "p2/b");
+    }
+
+    #[test]
+    fn a_mesh_has_one_hop_and_no_detour() {
+        let mesh = mesh_of(three_pools(), &[["p1/b", "p3/a"]]);
+        assert_eq!(path(&mesh, "p3/a", "p2/b"), "p3/a p2/b");
+        assert_eq!(path(&mesh, "p1/a", "p1/a"), "p1/a");
+        assert_eq!(path(&mesh, "p3/a", "p1/b"), r#"{"p1/b", "p3/a"}"#);
+    }
+
+    #[test]
+    fn probes_are_on_no_path() {
+        for (from, to) in [("p1/b", "p3/a"), ("p2/b", "p3/a"), ("p2/c", "p1/b")] {
+            assert_eq!(path(&probing_pools(), from, to), path(&three_pools(), from, to));
+        }
     }
 
     #[test]

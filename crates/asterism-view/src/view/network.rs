@@ -89,6 +89,8 @@ pub struct NetworkStatusView {
     pub hosts_programmed: u32,
     pub links: u32,
     pub links_up: u32,
+    /// In a mesh: pairs of hosts that both answer, and whose link is not up.
+    pub pairs_disconnected: u32,
 }
 
 impl From<v1::Network> for NetworkView {
@@ -135,6 +137,7 @@ impl From<v1::Network> for NetworkView {
                 hosts_programmed: status.hosts_programmed,
                 links: status.links,
                 links_up: status.links_up,
+                pairs_disconnected: status.pairs_disconnected,
             }),
         }
     }

@@ -89,9 +89,9 @@ impl View for PlanView {
     fn text(&self) -> String {
         let mut text = String::new();
         if self.choices.is_empty() {
-            text.push_str(&format!("No changes of centers planned at revision {}.\n", self.revision));
+            text.push_str(&format!("No topology changes planned at revision {}.\n", self.revision));
         } else {
-            text.push_str(&format!("Planned changes of centers at revision {}:\n", self.revision));
+            text.push_str(&format!("Planned topology changes at revision {}:\n", self.revision));
             let rows: Vec<Vec<String>> = self.choices.iter().map(PlannedChoiceView::cells).collect();
             text.push_str(&indent(&table(&["NETWORK", "WHAT", "FROM", "TO", "CAUSE"], &rows)));
         }

@@ -287,6 +287,28 @@ mod tests {
     }
 
     #[test]
+    fn a_conversion_is_awaited_unless_it_is_deferred_or_reversed() {
+        let status = |conversion, goal| {
+            conversion_status(
+                &v1::Network { shape: v1::Shape::Mesh.into(), conversion, ..Default::default() },
+                goal,
+            )
+        };
+        let waiting = |is_deferred| {
+            Some(v1::Conversion { waiting_for: "p1/c".into(), is_deferred, ..Default::default() })
+        };
+        assert_eq!(status(None, v1::Shape::Mesh), GoalStatus::Reached);
+        assert!(
+            matches!(status(waiting(false), v1::Shape::Mesh), GoalStatus::InProgress(it) if it.ends_with("p1/c"))
+        );
+        assert_eq!(
+            status(waiting(true), v1::Shape::Mesh),
+            GoalStatus::ReachedBut(Outcome::Partial("p1/c".into()))
+        );
+        assert!(matches!(status(None, v1::Shape::Stars), GoalStatus::Cancelled(_)));
+    }
+
+    #[test]
     fn a_center_move_is_reached_cancelled_or_in_progress() {
         let mut topology = three_pools();
         let pool: Name = "p2".parse().unwrap();

@@ -1,7 +1,7 @@
 //! Metrics of each network: its hosts and links, and how many of them work.
 
 use asterism_api::{convert, v1::NetworkStatus};
-use asterism_model::{NetworkState, PrivateNetwork, Topology};
+use asterism_model::NetworkState;
 
 use super::Sheet;
 use crate::{leader::LeadingView, live::network_status};
@@ -9,21 +9,11 @@ use crate::{leader::LeadingView, live::network_status};
 pub(super) fn fill(sheet: &mut Sheet, state: &NetworkState, leading: Option<&LeadingView>) {
     sheet.gauge("asterism_networks", "Private networks", state.networks().len() as f64);
     sheet.gauge("asterism_hosts", "Hosts", state.hosts().len() as f64);
-    let mut flag = |name, help, is_set: &dyn Fn(&PrivateNetwork) -> bool| {
-        let networks = state.networks().values().filter(|_| leading.is_some());
-        sheet.gauges(
-            name,
-            help,
-            ["network"],
-            networks.map(|it| ([it.name.to_string()], f64::from(is_set(it)))),
-        );
-    };
-    flag("asterism_network_mesh", "On the leader: 1 if a network's traffic uses a mesh", &|network| {
-        state.topologies().get(&network.id).is_some_and(Topology::is_mesh)
+    let converting = state.networks().values().filter(|_| leading.is_some()).map(|network| {
+        ([network.name.to_string()], f64::from(convert::conversion(state, network).is_some()))
     });
-    flag("asterism_network_converting", "On the leader: 1 while a network changes its shape", &|network| {
-        convert::conversion(state, network).is_some()
-    });
+    let help = "On the leader: 1 while a network changes its shape";
+    sheet.gauges("asterism_network_converting", help, ["network"], converting);
     let stats: Vec<(String, NetworkStatus)> = leading
         .into_iter()
         .flat_map(|leading| {
@@ -50,5 +40,10 @@ pub(super) fn fill(sheet: &mut Sheet, state: &NetworkState, leading: Option<&Lea
         "asterism_network_links_up",
         "On the leader: links of a network with BFD up at both ends",
         |status| status.links_up,
+    );
+    seen(
+        "asterism_network_pairs_disconnected",
+        "On the leader: pairs of answering hosts of a mesh whose link is not up",
+        |status| status.pairs_disconnected,
     );
 }

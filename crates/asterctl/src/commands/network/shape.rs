@@ -10,7 +10,7 @@ const MESH_LEVEL: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ShapeArg {
-    /// Traffic passes through elected centers: few tunnels, and only centers must be reachable
+    /// Traffic passes through elected centers: few tunnels, and hosts must reach only the centers
     Stars,
     /// A tunnel between any two hosts: the fastest paths, but all hosts must reach each other
     Mesh,

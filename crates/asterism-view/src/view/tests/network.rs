@@ -29,6 +29,8 @@ fn network() -> NetworkView {
         root: Some("p1/a".into()),
         revision: 9,
         adoption: None,
+        shape: v1::Shape::Unspecified.into(),
+        conversion: None,
         left_out: vec![v1::LeftOutHost { host: "p1/c".into(), why: "it has no address on storage".into() }],
         vms: vec![v1::PoolVm {
             pool: "p2".into(),
@@ -41,7 +43,13 @@ fn network() -> NetworkView {
         bridges: [("p1".to_owned(), "ast1".to_owned()), ("p2".to_owned(), "ast1".to_owned())].into(),
         is_encrypted: false,
         authentication: v1::Authentication::Keys.into(),
-        status: Some(v1::NetworkStatus { hosts: 6, hosts_programmed: 5, links: 5, links_up: 4 }),
+        status: Some(v1::NetworkStatus {
+            hosts: 6,
+            hosts_programmed: 5,
+            links: 5,
+            links_up: 4,
+            pairs_disconnected: 0,
+        }),
     })
 }
 

@@ -63,7 +63,7 @@ export function networkForm(config, status, isNew) {
       field("Encryption", encryption(config)),
       field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools])),
     ),
-    config.shape === "mesh" && note("A mesh stores resilience, detection and preferred centers, but does not use them."),
+    config.shape === "mesh" && note("A mesh does not use resilience, detection and preferred centers."),
   ];
 }
 

@@ -74,7 +74,7 @@ e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, i
 	e2e-kernel/run.sh plain
 	e2e-kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale web" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale mesh web" selects
 	scripts/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost failures moves scale web)
+sections=(planner vms cost failures moves scale mesh web)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -31,6 +31,7 @@ measure() {
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
+        mesh) compare_shapes ;;
         web) scripts/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
     esac
 }
@@ -45,6 +46,23 @@ time_vm_queries() {
     printf '\nasterctl with 200 VMs in the laboratory, longest of three runs\n'
     cargo test --release --workspace --test end_to_end -- inventory:: --nocapture 2>&1 |
         tee $out/vms.log | sed -n 's/.*QUERY //p'
+}
+
+# The controllers forward no traffic, so any build will do: ASTERISM_BIN_DIR=target/debug skips the release build.
+compare_shapes() {
+    scripts/setup.sh mmdebstrap genext2fs >&2 || return
+    [ -n "${ASTERISM_BIN_DIR:-}" ] || build || return
+    local -x ASTERISM_BIN_DIR=$(realpath "${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}")
+    local part rounds status=0
+    for part in traffic:60 kernel:100 interruptions:5 idle:3 broadcasts:5; do
+        rounds=${ROUNDS:-${part#*:}}
+        echo
+        case $part in
+            kernel:*) e2e-kernel/run.sh shapes strongswan "$rounds" ;;
+            *) "$ASTERISM_BIN_DIR/asterism-lab" shapes "${part%:*}" --rounds "$rounds" ;;
+        esac || status=1
+    done
+    return $status
 }
 
 run_scenarios() {

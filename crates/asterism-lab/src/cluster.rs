@@ -226,6 +226,15 @@ impl Lab {
         role_holders.flatten().map(|host| host.parse()).collect()
     }
 
+    /// The hosts that are neither a star-center nor a standby of a network, ordered by name.
+    ///
+    /// # Errors
+    /// As [`Lab::star_centers`].
+    pub fn leaves(&self, network: &str) -> Result<Vec<HostName>> {
+        let role_holders = self.role_holders(network)?;
+        Ok(self.hosts.keys().copied().filter(|host| !role_holders.contains(host)).collect())
+    }
+
     /// The fence of each running host that has one.
     ///
     /// # Errors

@@ -3,6 +3,7 @@
 mod cli;
 mod demo;
 mod scale;
+mod shapes;
 
 use std::process::ExitCode;
 

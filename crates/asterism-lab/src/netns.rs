@@ -25,15 +25,23 @@ impl Netns {
     /// When `ip netns add` refuses, as for a name that is taken.
     pub fn create(name: &str) -> Result<Self> {
         Tool::new("ip").args(["netns", "add", name]).run(format!("creating namespace {name}"))?;
-        let path = Path::new("/run/netns").join(name);
-        let file = File::open(&path)
-            .map_err(|source| LabError::io(format!("opening namespace {}", path.display()), source))?;
-        let netns = Self { name: name.into(), file: Arc::new(file) };
+        let netns = Self::open(name)?;
         netns
             .disable_ipv6()
             .map_err(|source| LabError::io(format!("setting up namespace {name}"), source))?;
         netns.ip("bringing up loopback", "link set lo up\n")?;
         Ok(netns)
+    }
+
+    /// Opens an existing namespace.
+    ///
+    /// # Errors
+    /// When there is none of this name.
+    pub fn open(name: &str) -> Result<Self> {
+        let path = Path::new("/run/netns").join(name);
+        let file = File::open(&path)
+            .map_err(|source| LabError::io(format!("opening namespace {}", path.display()), source))?;
+        Ok(Self { name: name.into(), file: Arc::new(file) })
     }
 
     pub fn name(&self) -> &str {

@@ -1,6 +1,6 @@
 //! Cuts the path between two hosts, which still reach all others.
 
-use asterism_lab::{HostName, Loss, Result, Underlay};
+use asterism_lab::{HostName, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
 use crate::sim::Rng;
@@ -19,19 +19,11 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let others: Vec<HostName> = world.free_hosts().into_iter().filter(|host| *host != one).collect();
     let other =
         target!(rng.pick(&others).ok_or_else(|| format!("all hosts except {one} already have a fault")));
-    let way = |from: HostName, to: HostName| Loss::Between {
-        node: from.flat(),
-        underlay: Underlay::Transport,
-        to: to.transport(),
-    };
-    let ways = [way(one, other), way(other, one)];
     let hosts = [one, other];
-    for (way, host) in ways.iter().zip(hosts) {
-        world.lab.lose(way.clone())?;
-        world.absent(host);
-    }
+    world.lab.cut_path(one, other)?;
+    hosts.into_iter().for_each(|host| world.absent(host));
     let heal = move |world: &mut World| {
-        world.lab.end_losses(|loss| ways.contains(loss))?;
+        world.lab.restore_path(one, other)?;
         hosts.into_iter().for_each(|host| world.present(host));
         Ok(())
     };

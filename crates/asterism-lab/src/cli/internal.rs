@@ -19,6 +19,8 @@ pub(crate) enum Internal {
     },
     /// Run a scenario file once in a new sandbox and print the results as JSON
     Scenario(super::scenario::Once),
+    /// Compare throughput and round-trip time between two existing network namespaces
+    KernelTraffic(super::shapes::KernelTraffic),
     /// Connect the socket on standard input with an address
     Relay { address: SocketAddr },
 }
@@ -28,6 +30,7 @@ impl Internal {
         let command = match self {
             Self::Sandbox { command } => command,
             Self::Scenario(once) => return once.run(),
+            Self::KernelTraffic(traffic) => return traffic.run(),
             Self::Relay { address } => return super::web::relay(address),
         };
         sandbox::enter()?;

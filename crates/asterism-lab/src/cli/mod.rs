@@ -8,6 +8,7 @@ mod remote;
 mod scale;
 mod scenario;
 mod server;
+mod shapes;
 mod up;
 mod upgrade;
 mod web;
@@ -113,6 +114,8 @@ enum Command {
     Upgrade(upgrade::Upgrade),
     /// Measure the controllers' resource use with many hosts and XAPI pools
     Scale(scale::Scale),
+    /// Compare a mesh with stars: traffic, interruptions and CPU use
+    Shapes(shapes::Shapes),
     /// Run an internal command
     #[command(hide = true, subcommand)]
     Internal(internal::Internal),
@@ -136,6 +139,7 @@ pub(crate) fn run() -> Result<ExitCode> {
         Command::Scenario(scenario) => return scenario.run(),
         Command::Upgrade(upgrade) => return upgrade.run(),
         Command::Scale(scale) => return scale.run(),
+        Command::Shapes(shapes) => return shapes.run(),
         Command::Internal(internal) => return internal.run(),
         Command::Exec(exec) => return exec.run(lab),
         Command::Ctl(ctl) => return ctl.run(lab),

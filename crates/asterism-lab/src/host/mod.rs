@@ -28,7 +28,7 @@ use crate::{
     fabric::{Fabric, Underlay},
     netns::Netns,
     pki::OvsdbTls,
-    process::resident_kib,
+    process::{cpu_time, resident_kib},
     rows::{self, Journal, RowSnapshot},
     sandbox,
 };
@@ -285,6 +285,11 @@ impl Host {
     pub fn memory_kib(&self) -> u64 {
         let daemons = [&self.ovsdb, &self.vswitchd];
         daemons.into_iter().flatten().map(|daemon| resident_kib(daemon.pid())).sum()
+    }
+
+    /// CPU time that the running `ovs-vswitchd` has used.
+    pub fn switch_cpu_time(&self) -> Duration {
+        self.vswitchd.as_ref().map(|daemon| cpu_time(daemon.pid())).unwrap_or_default()
     }
 
     pub(crate) fn database_socket(&self) -> PathBuf {

@@ -111,6 +111,22 @@ impl Lab {
         self.fabric.put_back(&node, underlay)
     }
 
+    /// Drops all transport packets between two hosts, in both directions.
+    ///
+    /// # Errors
+    /// When nftables fails.
+    pub fn cut_path(&mut self, one: HostName, other: HostName) -> Result<()> {
+        path_losses(one, other).into_iter().try_for_each(|loss| self.lose(loss))
+    }
+
+    /// Undoes [`Lab::cut_path`].
+    ///
+    /// # Errors
+    /// When nftables fails.
+    pub fn restore_path(&mut self, one: HostName, other: HostName) -> Result<()> {
+        self.end_losses(|loss| path_losses(one, other).contains(loss))
+    }
+
     /// Adds a rule that drops frames while the links stay up.
     ///
     /// # Errors
@@ -184,6 +200,14 @@ impl Lab {
         })?;
         self.fabric.put_back(&name, Underlay::Management)
     }
+}
+
+fn path_losses(one: HostName, other: HostName) -> [Loss; 2] {
+    [(one, other), (other, one)].map(|(from, to)| Loss::Between {
+        node: from.flat(),
+        underlay: Underlay::Transport,
+        to: to.transport(),
+    })
 }
 
 fn controller_node(node: u8) -> String {

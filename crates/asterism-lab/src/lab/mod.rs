@@ -202,6 +202,14 @@ impl Lab {
         self.operator.asterctl_ok(&self.endpoints(), args)
     }
 
+    /// Like [`Lab::asterctl_ok`], with arguments that are separated by spaces.
+    ///
+    /// # Errors
+    /// As [`Lab::asterctl_ok`].
+    pub fn ctl(&self, line: &str) -> Result<String> {
+        self.asterctl_ok(&line.split_whitespace().collect::<Vec<_>>())
+    }
+
     /// The CA of the controllers and the operator.
     pub fn authority(&self) -> &Authority {
         &self.authority

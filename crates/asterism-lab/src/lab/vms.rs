@@ -50,6 +50,15 @@ impl Lab {
     /// When the VM or host is unknown, or the network does not reach the host within 60 s. This is checked
     /// before the VM is unplugged.
     pub fn move_vm(&mut self, name: &str, to: HostName) -> Result<()> {
+        self.move_vm_silently(name, to)?;
+        self.vm(name)?.announce()
+    }
+
+    /// Like [`Lab::move_vm`], without the broadcast.
+    ///
+    /// # Errors
+    /// As [`Lab::move_vm`].
+    pub fn move_vm_silently(&mut self, name: &str, to: HostName) -> Result<()> {
         let Some(mut vm) = self.vms.remove(name) else { return Err(unknown("VM", name, self.vms.keys())) };
         let moved = self.relocate(&mut vm, to);
         self.vms.insert(name.to_owned(), vm);
@@ -105,6 +114,19 @@ impl Lab {
         self.vms.values().filter(|vm| vm.host() == name).try_for_each(|vm| self.unplug(vm))
     }
 
+    /// Gives the VMs of a network permanent ARP entries for each other. They then send no ARP requests, from
+    /// which switches would learn their location.
+    ///
+    /// # Errors
+    /// When `ip` fails.
+    pub fn pin_neighbours(&self, network: &str) -> Result<()> {
+        let vms = || self.vms().filter(|vm| vm.spec().network == network);
+        let entry =
+            |vm: &Vm| format!("neigh replace {} lladdr {} dev eth0 nud permanent\n", vm.address(), vm.mac());
+        let entries: String = vms().map(entry).collect();
+        vms().try_for_each(|vm| vm.netns().ip("adding ARP entries", &entries))
+    }
+
     fn relocate(&self, vm: &mut Vm, to: HostName) -> Result<()> {
         let (from, target) = (vm.host(), self.host(to)?);
         match self.xapi.get(&to.pool) {
@@ -121,7 +143,7 @@ impl Lab {
             }
         }
         vm.now_on(to);
-        vm.announce()
+        Ok(())
     }
 
     fn plug(&self, vm: &Vm) -> Result<()> {

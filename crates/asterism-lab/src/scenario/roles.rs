@@ -15,10 +15,17 @@ use crate::address::HostName;
 pub(super) struct Topology {
     network: String,
     resilience: String,
+    shape: Option<String>,
+    conversion: Option<Conversion>,
     root: Option<String>,
     next_pool: Option<serde_json::Value>,
     stars: Vec<Star>,
     links: Vec<Link>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct Conversion {
+    stage: String,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -57,7 +64,13 @@ impl Topology {
         if self.next_pool.is_some() {
             return of("the pool-center moves".into());
         }
-        for star in &self.stars {
+        // The return to the network's VNI waits for dead hosts.
+        let all_live = self.stars.iter().flat_map(|star| &star.members).all(|it| is_in(&it.host, living));
+        if self.conversion.as_ref().is_some_and(|conversion| all_live || conversion.stage != "switched") {
+            return of("a conversion is in progress".into());
+        }
+        let has_centers = self.shape.as_deref() != Some("mesh");
+        for star in self.stars.iter().filter(|_| has_centers) {
             let pool = &star.pool;
             let candidates = star.members.iter().filter(|member| is_in(&member.host, able)).count();
             if star.next.is_some() || star.drain.is_some() {

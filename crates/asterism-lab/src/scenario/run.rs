@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     path::PathBuf,
     time::{Duration, Instant},
 };
@@ -20,7 +19,6 @@ use crate::{
     address::HostName,
     error::{LabError, Result},
     probe::{Flow, Probe, ProbePlan},
-    process::cpu_time,
     rows::{Journal, RowDiff},
 };
 
@@ -249,11 +247,7 @@ impl Baseline {
 
 /// Processor time of all running switches so far.
 fn switch_time(lab: &Lab) -> Duration {
-    let of = |host: &crate::Host| {
-        let pid = fs::read_to_string(host.dir().join("ovs-vswitchd.pid")).ok()?;
-        Some(cpu_time(pid.trim().parse().ok()?))
-    };
-    lab.hosts().filter_map(of).sum()
+    lab.hosts().map(crate::Host::switch_cpu_time).sum()
 }
 
 /// Names of the VMs on these hosts.

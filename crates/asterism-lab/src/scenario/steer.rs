@@ -4,15 +4,38 @@
 //! A bond keeps the member that came up first, so a center may carry no traffic, and killing it would test
 //! nothing. This module uses `bond/set-active-member` of ovs-vswitchd(8) and writes no row.
 
-use super::testbed::TIMEOUT;
-use crate::{address::HostName, error::Result, host::Host, lab::Lab, tool::Tool, wait::until};
+use super::{roles::Roles, testbed::TIMEOUT};
+use crate::{
+    address::HostName,
+    error::Result,
+    host::{Host, HostState},
+    lab::Lab,
+    tool::Tool,
+    wait::until,
+};
+
+impl Lab {
+    /// Makes each running host of a network use its preferred uplink.
+    ///
+    /// # Errors
+    /// When the controllers or a switch do not answer.
+    pub fn steer(&self, network: &str) -> Result<()> {
+        steer(self, &Roles::of(&self.ask_json(&["topology", network])?), self.network(network)?.id)
+    }
+}
+
+pub(super) fn steer(lab: &Lab, roles: &Roles, network: u32) -> Result<()> {
+    let runs = |name| lab.host(name).is_ok_and(|host| host.state() == HostState::Running);
+    let mut uplinks = roles.preferred_uplinks().into_iter().filter(|(host, peer)| runs(*host) && runs(*peer));
+    uplinks.try_for_each(|(host, peer)| steer_host(lab, host, peer, network))
+}
 
 /// Makes `host` send to `peer` in a network. Does nothing if the host has one uplink only, or none to that
 /// peer. Waits for a tunnel that is down at the moment.
 ///
 /// # Errors
 /// When its database does not answer, or the switch still refuses after 90 s.
-pub(super) fn steer(lab: &Lab, host: HostName, peer: HostName, network: u32) -> Result<()> {
+fn steer_host(lab: &Lab, host: HostName, peer: HostName, network: u32) -> Result<()> {
     let host = lab.host(host)?;
     let find = format!(
         "--bare --columns=_uuid,name find Interface external_ids:asterism-network={network} options:remote_ip=\"{}\"",

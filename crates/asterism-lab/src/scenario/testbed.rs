@@ -14,7 +14,7 @@ use crate::{
     address::HostName,
     cluster::TRANSPORT,
     error::{LabError, Result},
-    fabric::{Loss, Underlay},
+    fabric::Underlay,
     host::{BridgeRef, Daemons, Host, HostState},
     lab::Lab,
     vm::{Cidr, MTU_DEFAULT, VmSpec},
@@ -94,7 +94,8 @@ impl Testbed {
                 Ok(())
             }
             Verb::Host(verb, who) => self.apply_host_verb(*verb, self.host(who)?),
-            Verb::Path(cable, from, to) => self.path(*cable, self.host(from)?, self.host(to)?),
+            Verb::Path(Cable::Cut, from, to) => self.lab.cut_path(self.host(from)?, self.host(to)?),
+            Verb::Path(Cable::Mend, from, to) => self.lab.restore_path(self.host(from)?, self.host(to)?),
             Verb::Cable(cable, which, who) => {
                 let underlay = match which {
                     CableOf::Transport => Underlay::Transport,
@@ -133,7 +134,7 @@ impl Testbed {
                 self.ask(&["network", "update", &network].into_iter().chain(words).collect::<Vec<_>>())
             }
             Verb::Grow { pool, hosts } => self.grow(*pool, *hosts),
-            Verb::Steer => self.steer(),
+            Verb::Steer => steer(&self.lab, &self.roles, self.networks.first().map_or(0, |(_, id)| *id)),
             Verb::Sleep { short, long } => {
                 wait::pause(if self.is_long { *long } else { *short });
                 Ok(())
@@ -187,20 +188,6 @@ impl Testbed {
         }
     }
 
-    /// Cuts or restores the transport path between two hosts, in both directions.
-    fn path(&mut self, cable: Cable, one: HostName, other: HostName) -> Result<()> {
-        let way = |from: HostName, to: HostName| Loss::Between {
-            node: from.flat(),
-            underlay: Underlay::Transport,
-            to: to.transport(),
-        };
-        let ways = [way(one, other), way(other, one)];
-        match cable {
-            Cable::Cut => ways.into_iter().try_for_each(|loss| self.lab.lose(loss)),
-            Cable::Mend => self.lab.end_losses(|loss| ways.contains(loss)),
-        }
-    }
-
     fn power(&mut self, power: Power) -> Result<()> {
         if power == Power::Stop {
             self.look()?;
@@ -225,13 +212,6 @@ impl Testbed {
             self.lab.register_host(name)?;
         }
         Ok(())
-    }
-
-    fn steer(&self) -> Result<()> {
-        let (living, network) = (self.living(), self.networks.first().map_or(0, |(_, id)| *id));
-        let uplinks = self.roles.preferred_uplinks().into_iter();
-        let mut uplinks = uplinks.filter(|(host, peer)| living.contains(host) && living.contains(peer));
-        uplinks.try_for_each(|(host, peer)| steer(&self.lab, host, peer, network))
     }
 
     fn wait_settled(&self) -> Result<()> {

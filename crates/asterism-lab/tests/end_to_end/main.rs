@@ -17,6 +17,7 @@ mod inventory;
 mod leftovers;
 mod losses;
 mod members;
+mod mesh;
 mod mtu;
 mod neighbours;
 mod operation;

@@ -1,0 +1,151 @@
+//! Conversions of a network in use: no frame arrives twice, and all VMs are reached afterwards.
+
+use asterism_lab::probe::{Flow, Mark, Probe};
+use asterism_lab::scenario::Broadcasters;
+use asterism_lab::{Cidr, Daemons, HostName, Lab, Result, Underlay, VmSpec};
+
+use super::{NETWORK, VNI, assert_broadcasts_arrive_once, assert_full_mesh, count_tunnels, create, wait_for};
+use crate::stage::{self, CALM, PATIENCE, end_to_end};
+
+/// Label of further VMs in the network, which never broadcast. The last of them only answers.
+const SILENT: &str = "mute";
+
+#[test]
+fn single_stars_become_a_mesh_and_stars_again() {
+    end_to_end!(|| convert_in_both_directions(stage::cluster(2, 2)?, "single"));
+}
+
+/// On a busy machine, bonds change their uplink after false alarms, which can duplicate a frame.
+#[test]
+fn exclusive_dual_stars_become_a_mesh_and_stars_again() {
+    end_to_end!(|| convert_in_both_directions(stage::cluster(2, 3)?, "dual"));
+}
+
+fn convert_in_both_directions(mut lab: Lab, resilience: &str) -> Result<()> {
+    let traffic = Traffic::start(&mut lab, resilience)?;
+    request(&lab, "mesh")?;
+    traffic.check_after_conversion(&lab, "mesh")?;
+    request(&lab, "stars")?;
+    traffic.check_after_conversion(&lab, "stars")
+}
+
+#[test]
+fn a_pair_without_a_direct_path_is_named_and_delays_the_conversion() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 2)?;
+        let traffic = Traffic::start(&mut lab, "single")?;
+        let [one, other] = cut_between_leaves(&mut lab)?;
+        let named = format!("{one} and {other} have no direct path");
+        let wait_until_named =
+            |lab: &Lab| wait_for(&named, || Ok(lab.asterctl(&["verify"])?.stdout.contains(&named)));
+
+        request(&lab, "mesh")?;
+        wait_until_named(&lab)?;
+        traffic.wait_for_answers(|_| true)?;
+        assert!(lab.network(NETWORK)?.root.is_some());
+        lab.restore_path(one, other)?;
+        traffic.check_after_conversion(&lab, "mesh")?;
+
+        lab.cut_path(one, other)?;
+        wait_until_named(&lab)?;
+        assert_ne!(lab.asterctl(&["verify"])?.code(), 0);
+        traffic
+            .wait_for_answers(|flow| !(flow.from.ends_with(&one.flat()) && flow.to.ends_with(&other.flat())))
+    });
+}
+
+#[test]
+fn conversions_survive_a_killed_leader_and_a_frozen_center() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 2)?;
+        let traffic = Traffic::start(&mut lab, "single")?;
+        // The cut holds the conversion in its first step.
+        let [leaf, other] = cut_between_leaves(&mut lab)?;
+        let center = lab.star_centers(NETWORK)?["p1"];
+        request(&lab, "mesh")?;
+        wait_for("the direct tunnels exist", || Ok(count_tunnels(&lab, leaf, "")? == 3))?;
+        lab.freeze(center, Daemons::Both)?;
+        lab.restore_path(leaf, other)?;
+        finish_with_frozen_host(&mut lab, &traffic, center, leaf)?;
+        traffic.check_after_conversion(&lab, "mesh")?;
+
+        // The leader has not noticed the failure yet, and may elect this host. It must queue no frames:
+        // any replaced center would forward them when it resumes, with or without a conversion.
+        lab.cut(center, Underlay::Transport)?;
+        lab.freeze(center, Daemons::Both)?;
+        request(&lab, "stars")?;
+        finish_with_frozen_host(&mut lab, &traffic, center, leaf)?;
+        traffic.check_after_conversion(&lab, "stars")
+    });
+}
+
+/// Kills the leader while the temporary VNI is in use. Then the frozen host resumes with the old shape.
+fn finish_with_frozen_host(lab: &mut Lab, traffic: &Traffic, frozen: HostName, live: HostName) -> Result<()> {
+    wait_for("the temporary VNI is in use", || uses_temporary_vni(lab, live))?;
+    let (fences, leader) = (lab.fences()?, lab.wait_for_leader(PATIENCE)?);
+    lab.controller_mut(leader)?.kill()?;
+    lab.wait_for_new_epoch(&fences, PATIENCE)?;
+    lab.controller_mut(leader)?.start()?;
+    traffic.wait_for_answers(stage::living(lab))?;
+    assert!(uses_temporary_vni(lab, live)?);
+    lab.restore(frozen, Underlay::Transport)?;
+    lab.thaw(frozen)
+}
+
+fn request(lab: &Lab, shape: &str) -> Result<()> {
+    lab.ctl(&format!("network update {NETWORK} --shape {shape} --wait committed")).map(drop)
+}
+
+fn uses_temporary_vni(lab: &Lab, host: HostName) -> Result<bool> {
+    Ok(count_tunnels(lab, host, &format!("options:key!={VNI}"))? > 0)
+}
+
+/// Cuts a path that stars do not use.
+fn cut_between_leaves(lab: &mut Lab) -> Result<[HostName; 2]> {
+    let leaves = lab.leaves(NETWORK)?;
+    lab.cut_path(leaves[0], leaves[1])?;
+    Ok([leaves[0], leaves[1]])
+}
+
+/// Probes and broadcasts in a network that starts as stars.
+struct Traffic {
+    probe: Probe,
+    broadcasters: Broadcasters,
+    start: Mark,
+}
+
+impl Traffic {
+    fn start(lab: &mut Lab, resilience: &str) -> Result<Self> {
+        create(lab, &format!("--resilience {resilience}"))?;
+        let id = lab.network(NETWORK)?.id;
+        for host in stage::hosts(lab) {
+            let cidr = Cidr::new([172, 16, host.pool, host.host].into(), 16);
+            lab.add_vm(VmSpec { cidr, ..stage::vm(SILENT, id, host) })?;
+        }
+        lab.pin_neighbours(SILENT)?;
+        let probe = stage::probe(lab)?;
+        let broadcasters = Broadcasters::start(lab.vms().filter(|vm| vm.spec().network == NETWORK))?;
+        Ok(Self { start: probe.mark(), probe, broadcasters })
+    }
+
+    fn wait_for_answers(&self, which: impl Fn(&Flow) -> bool) -> Result<()> {
+        self.probe.wait_until_calm(self.probe.mark(), CALM, PATIENCE, which).map(drop)
+    }
+
+    fn check_after_conversion(&self, lab: &Lab, shape: &str) -> Result<()> {
+        stage::wait_for_output(lab, &format!("network update {NETWORK} --shape {shape}"), 0, "")?;
+        for host in stage::hosts(lab) {
+            wait_for("the network's VNI is back", || Ok(!uses_temporary_vni(lab, host)?))?;
+        }
+        if shape == "mesh" {
+            assert_full_mesh(lab)?;
+        } else {
+            assert_eq!(lab.star_centers(NETWORK)?.len(), 2);
+        }
+        self.wait_for_answers(|_| true)?;
+        let report = self.probe.report_between(self.start, self.probe.mark());
+        eprintln!("after the conversion to {shape}: {}", report.totals());
+        assert_eq!(report.duplicates(), 0, "{report}");
+        assert_broadcasts_arrive_once(&self.broadcasters)
+    }
+}

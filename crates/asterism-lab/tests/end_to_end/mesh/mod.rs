@@ -1,0 +1,67 @@
+//! Mesh networks, and conversions between stars and a mesh.
+
+mod conversion;
+mod operation;
+
+use std::collections::BTreeSet;
+
+use asterism_lab::scenario::Broadcasters;
+use asterism_lab::{HostName, Lab, Result, wait};
+
+use crate::stage::{self, PATIENCE};
+
+const NETWORK: &str = "blue";
+const VNI: &str = "77";
+
+/// Creates the network over two pools, with a VM on each host.
+fn create(lab: &mut Lab, options: &str) -> Result<()> {
+    let pools = format!("--pool {} --pool {}", lab.attachment(1), lab.attachment(2));
+    lab.ctl(&format!("network create {NETWORK} {pools} --vni {VNI} {options} --wait verified"))?;
+    stage::add_vms(lab, NETWORK, &stage::hosts(lab))
+}
+
+fn vm_on(host: HostName) -> String {
+    format!("{NETWORK}-{}", host.flat())
+}
+
+fn count_tunnels(lab: &Lab, host: HostName, condition: &str) -> Result<usize> {
+    let find = format!("--bare --columns=name find Interface type=vxlan {condition}");
+    Ok(lab.host(host)?.vsctl().run(&find)?.split_whitespace().count())
+}
+
+fn wait_for(what: &str, mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
+    wait::until(what, PATIENCE, || {
+        condition().map_err(|error| error.chain())?.then_some(()).ok_or_else(|| "not yet".to_owned())
+    })
+}
+
+fn assert_full_mesh(lab: &Lab) -> Result<()> {
+    let network = lab.network(NETWORK)?;
+    assert_eq!(network.root, None);
+    for (host, rows) in lab.rows()? {
+        let peers = stage::hosts(lab).into_iter().filter(|peer| *peer != host);
+        assert_eq!(
+            rows.tunnels(network.id),
+            peers.map(HostName::transport).collect::<BTreeSet<_>>(),
+            "{host}"
+        );
+    }
+    Ok(())
+}
+
+/// Waits until a new broadcast of each VM has reached its whole network. Then asserts that no broadcast has
+/// ever arrived twice or in another network.
+fn assert_broadcasts_arrive_once(broadcasters: &Broadcasters) -> Result<()> {
+    let first = broadcasters.tally().calls();
+    wait_for("a broadcast of each VM reaches all others", || {
+        let tally = broadcasters.tally();
+        let missing = |from| {
+            let received = tally.since(from, |_| true);
+            received.expected - received.heard
+        };
+        Ok((first..tally.calls()).any(|round| missing(round) == missing(round + 1)))
+    })?;
+    let received = broadcasters.tally().since(0, |_| true);
+    assert_eq!((received.twice, received.strange), (0, 0), "{received:?}");
+    Ok(())
+}

@@ -27,7 +27,7 @@ main() {
 
 measure() {
     case $1 in
-        planner) cargo bench --profile dist --package asterism-planner --bench scale -- memory leader ;;
+        planner) cargo bench --profile dist --package asterism-planner --bench scale -- memory leader shapes ;;
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) scripts/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;

@@ -116,8 +116,8 @@ pub enum BondMode {
 /// frame between two of them.
 ///
 /// Stars need a side effect of this column: when it changes, the switch clears the addresses that it learned
-/// on the port. A host that becomes center keeps its tunnel to the old center, but the addresses learned there
-/// are wrong from then on.
+/// on the port. A host that becomes center keeps its tunnel to the old center, but the addresses learned
+/// there are wrong from then on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PortRole {
     Uplink,

@@ -3,8 +3,8 @@
 //!
 //! The interval depends on the number of the host's tunnels. It changes in coarse steps, so that rows change
 //! rarely. Meshes are slowed down first, since no failover waits for their BFD. Networks with fast detection
-//! follow, then all others. Both ends of a tunnel use the longer of their two intervals (RFC 5880 §6.8.3), so a
-//! host never sends more because of a peer.
+//! follow, then all others. Both ends of a tunnel use the longer of their two intervals (RFC 5880 §6.8.3), so
+//! a host never sends more because of a peer.
 //!
 //! Tunnels are counted per pool and per center or standby, not one by one: all leaves of a pool have the same
 //! number, and a pool has at most two other hosts.

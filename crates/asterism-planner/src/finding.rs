@@ -83,8 +83,8 @@ impl Finding {
         }
     }
 
-    /// Whether a conversion is in progress. A dead host that has missed it may be away for days, so waiting for
-    /// this host does not count.
+    /// Whether a conversion is in progress. A dead host that has missed it may be away for days, so waiting
+    /// for this host does not count.
     pub fn delays_conversion(&self) -> bool {
         matches!(
             self,

@@ -24,8 +24,9 @@
 //! another. Such a path never returns to a host, so nothing is withheld in a network at rest. No loop goes
 //! through a host with one port, so leaves never wait.
 //!
-//! **Meshes.** All protected ports of a host count as one port. A host of a mesh has no other, so it never waits
-//! and is in no loop. Probes share this port with the uplinks: a path that arrives over one continues downward.
+//! **Meshes.** All protected ports of a host count as one port. A host of a mesh has no other, so it never
+//! waits and is in no loop. Probes share this port with the uplinks: a path that arrives over one continues
+//! downward.
 //!
 //! **Loops that no decision made** are possible: a host's database was restored from a backup, or somebody
 //! edited it. Such a loop exists when all of its hosts are known, and it goes through no other host. The next

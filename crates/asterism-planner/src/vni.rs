@@ -11,8 +11,8 @@ pub const BESIDE_FLOWS: u32 = 0x70_0000;
 
 /// The first temporary VNI of networks that have become a mesh.
 pub const TEMPORARY_MESH: u32 = 0xa0_0000;
-/// The same for stars. The ranges differ because a host may miss the end of one conversion and the start of the
-/// next.
+/// The same for stars. The ranges differ because a host may miss the end of one conversion and the start of
+/// the next.
 pub const TEMPORARY_STARS: u32 = 0xd0_0000;
 
 /// The VNI of a network: the number of its id, or the next free one, counted from `first`. Ids are never

@@ -39,8 +39,8 @@ pub fn find_duplicate<H: Copy + Ord>(links: &[[End<H>; 2]]) -> Option<[H; 2]> {
     senders.into_iter().find_map(|sender| Some([sender, flood(links, sender).err()?]))
 }
 
-/// Whether a host left the network, missed the end of a conversion, and joined again. Until it is reprogrammed,
-/// it may have the old shape with the current key, and duplicate frames.
+/// Whether a host left the network, missed the end of a conversion, and joined again. Until it is
+/// reprogrammed, it may have the old shape with the current key, and duplicate frames.
 pub fn has_missed_conversion<H: Ord>(
     log: &[Arc<NetworkState>],
     network: NetworkId,

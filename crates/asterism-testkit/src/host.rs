@@ -193,7 +193,8 @@ impl FakeHost {
         }))
     }
 
-    /// The peers of the port that leads toward the root. A host of a mesh has several such ports, and no uplinks.
+    /// The peers of the port that leads toward the root. A host of a mesh has several such ports, and no
+    /// uplinks.
     pub fn uplinks(&self, network: NetworkId) -> BTreeSet<HostId> {
         let mut ports = self.protected_ports(network).filter(|port| !port.is_blocked);
         let (Some(port), None) = (ports.next(), ports.next()) else { return BTreeSet::new() };

@@ -25,7 +25,8 @@ const MOST_NETWORKS: usize = 2;
 pub struct Operator {
     pub number: usize,
     pub rng: Rng,
-    /// Whether the operator creates and converts meshes. Most worlds keep their stars, which have more states.
+    /// Whether the operator creates and converts meshes. Most worlds keep their stars, which have more
+    /// states.
     uses_meshes: bool,
     session: Option<SessionId>,
     sequence: u64,

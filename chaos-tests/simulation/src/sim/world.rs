@@ -336,6 +336,6 @@ mod tests {
                 received.push(generation);
             }
         }
-        assert!(received.iter().copied().eq(0..=20), "{heard:?}");
+        assert!(received.iter().copied().eq(0..=20), "{received:?}");
     }
 }

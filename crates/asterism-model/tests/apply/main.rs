@@ -10,6 +10,7 @@ mod host_update;
 mod inventory;
 mod level;
 mod membership;
+mod mesh;
 mod moves;
 mod network;
 mod pool;

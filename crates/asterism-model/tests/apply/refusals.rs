@@ -304,6 +304,24 @@ fn each_refusal_says_what_is_wrong_and_what_would_be_valid() {
             encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, and hosts' IPsec encrypts GRE over IPv4 alone; expected vxlan or geneve
         (encrypting) update n3 encrypted=yes
             encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, and hosts' IPsec encrypts GRE over IPv4 alone; expected vxlan or geneve
+        (mesh) network n9 p2 shape=mesh
+            network `n9` can't be a mesh: Open vSwitch has no protected ports on p2/old; upgrade it to 2.7 or later, or use `--shape stars`
+        (mesh) update stars shape=mesh
+            network `stars` can't be a mesh: Open vSwitch has no protected ports on p2/old; upgrade it to 2.7 or later, or use `--shape stars`
+        (mesh) update mesh set=p2
+            network `mesh` can't be a mesh: Open vSwitch has no protected ports on p2/old; upgrade it to 2.7 or later, or use `--shape stars`
+        (mesh) update adopted shape=mesh
+            shape: network `adopted` was adopted and keeps its shape; move its VMs to a new network
+        (mesh) update stars shape=one_star
+            shape: only an adopted network can be one star; expected stars or mesh
+        (mesh) move mesh p1/a
+            network `mesh` is a mesh and has no centers
+        (mesh) network n9 p1 vni=9
+            vni: 9 is taken by network `mesh`; choose another, or leave it out to have one allocated
+        (mesh) host p1/last 10.0.2.1
+            network `mesh` would have 129 hosts, and a mesh has at most 128; use `--shape stars`
+        (mesh) update mesh set=x1:xenbr1
+            network `mesh` would have 129 hosts, and a mesh has at most 128; use `--shape stars`
         (leaving) enable p1/a
             host `p1/a` is leaving; it can be added again once it is gone
         (twin) network n3 p1 p3:wan
@@ -383,6 +401,7 @@ fn cases() -> Vec<(String, Refusal)> {
             assert!(matches!(reply, Reply::Applied { .. }), "{line}: {reply:?}");
         }
     }
+    cases.extend(super::mesh::refusals());
     let mut leaving = World::of(&format!("{LAB}\nremove p1/a")).state;
     cases.push(("(leaving) enable p1/a".to_owned(), refuse(&mut leaving, "enable p1/a")));
     let mut twin = World::of(&format!("{LAB}\nhost p3/a lan=10.0.2.1 wan=10.0.0.1")).state;
@@ -418,7 +437,7 @@ fn at_last_epoch() -> NetworkState {
     serde_json::from_value(stored["value"].clone()).unwrap()
 }
 
-fn refuse(state: &mut NetworkState, line: &str) -> Refusal {
+pub fn refuse(state: &mut NetworkState, line: &str) -> Refusal {
     match state.apply(&script::parse(line, state)) {
         Reply::Refused(refusal) => refusal,
         applied @ Reply::Applied { .. } => panic!("`{line}` was not refused: {applied:?}"),

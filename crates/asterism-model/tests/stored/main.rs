@@ -14,9 +14,9 @@ use asterism_model::{
 use asterism_testkit::model::{self, script};
 use serde_json::Value;
 use stories::{
-    ADOPTED, AUDITED, CERTIFIED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, EXTENDED, HISTORY, MEMBERS,
-    MOVES, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES, REFUSED_UPDATES, REFUSED_XAPI,
-    UPDATED, XAPI,
+    ADOPTED, AUDITED, CERTIFIED, CONVERTED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, EXTENDED, HISTORY,
+    MEMBERS, MOVES, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES, REFUSED_UPDATES,
+    REFUSED_XAPI, UPDATED, XAPI,
 };
 
 /// A line of script for each kind of operation, each with all of its parts somewhere.
@@ -54,6 +54,10 @@ const COMMANDS: &[(&str, &str)] = &[
     ("update_network_least", "update n1"),
     ("update_network_unset", "update n1 host=p1:- prefer=-"),
     ("record_uplinks", "uplinks h7 one epoch=9"),
+    ("record_protected_ports", "protected-ports h7 missing epoch=9"),
+    ("create_network_mesh", "network n9 p1 shape=mesh"),
+    ("update_network_stars", "update n1 shape=stars"),
+    ("adopt_topology_mesh", "adopt epoch=3 based=9 n1:vni=7:wiring=mesh:temporary=9 n2:vni=8:wiring=probing"),
     ("record_guard", "guard h7 present epoch=9"),
     ("record_guard_certificate", "guard h7 present certificate=hv-a epoch=9"),
     ("turn_tunnel_keys", "keys 00112233445566778899aabbccddeeff"),
@@ -150,7 +154,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 14] = [
+const STATES: [Kept; 15] = [
+    Kept {
+        file: "state_converted.json",
+        history: || model::World::of(CONVERTED).state,
+        digest: "020dbfa110655896a8ca48bb55ed3f9d86a2841da1aef82b8895ce8eb8fe36cd",
+    },
     Kept {
         file: "state_extended.json",
         history: || model::World::of(EXTENDED).state,

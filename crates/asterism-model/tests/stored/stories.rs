@@ -279,3 +279,16 @@ pub const EXTENDED: &str = "
     extend 1 pool=2 transport=lan
     extend 1 pool=2 transport=san
 ";
+
+pub const CONVERTED: &str = "
+    @1000 init lab id=42351
+    claim c1
+    level 3
+    pool p1
+    host p1/a 10.0.0.1
+    network n1 p1
+    adopt n1:vni=7:p1=h1:center=p1
+    update n1 shape=mesh
+    adopt n1:vni=7:wiring=mesh:temporary=9
+    protected-ports h1 missing
+";

@@ -193,6 +193,24 @@ async fn a_port_turns_and_gains_a_member_at_once() {
 }
 
 #[tokio::test]
+async fn a_probe_is_created_blocked_and_changes_in_place() {
+    let (server, session) = server_with(&[]).await;
+    let mut probe = port(7, 2);
+    probe.role = asterism_model::PortRole::Probe;
+    applied(&session, HostDiff { add_ports: vec![addition(&shown(&session), 7, probe)], ..no_diff() }).await;
+    assert_eq!(server.vsctl(&["get", "port", "at7-2", "protected", "trunks"]), "true\n[4095]\n");
+    let uuid = port_named(&shown(&session), "at7-2").0;
+    for is_blocked in [false, true] {
+        applied(
+            &session,
+            changes([PortChange { is_blocked: Some(is_blocked), ..unchanged(uuid, "at7-2", 7) }]),
+        )
+        .await;
+        assert_eq!(port_named(&shown(&session), "at7-2").1.is_blocked, is_blocked);
+    }
+}
+
+#[tokio::test]
 async fn a_port_that_forgets_has_a_column_changed_each_time_and_keeps_what_else_is_there() {
     let (server, session) = server_with(&[("au7", &[2, 3])]).await;
     server.vsctl(&["set", "port", "au7", "other_config:rstp-port-num=1"]);

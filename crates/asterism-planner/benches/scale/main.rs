@@ -26,7 +26,7 @@ fn main() {
         let mut of_them = words.iter().filter(|word| all.contains(&word.as_str())).peekable();
         of_them.peek().is_none() || of_them.any(|word| word == name)
     };
-    let has_table = |name: &str| is_wanted(name, &["memory", "plans", "death", "leader", "vms"]);
+    let has_table = |name: &str| is_wanted(name, &["memory", "plans", "death", "leader", "vms", "shapes"]);
     // Runs first, before the allocator has freed memory to reuse.
     if has_table("memory") {
         memory::report();
@@ -46,6 +46,9 @@ fn main() {
         if has_table("leader") {
             leader::report(&[(10, 512), (100, 512), (100, 64), (1000, 64)], resilience);
         }
+    }
+    if has_table("shapes") {
+        plans::report_shapes();
     }
 }
 

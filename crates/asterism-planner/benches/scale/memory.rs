@@ -1,6 +1,6 @@
 //! Measures the size of the replicated state, stored and in memory.
 
-use asterism_model::{NetworkState, Resilience, decode_state, encode_state};
+use asterism_model::{NetworkState, Resilience, Shape, decode_state, encode_state};
 use asterism_planner::{HealthTimeouts, plan};
 
 use crate::setup;
@@ -21,7 +21,7 @@ pub fn report() {
     let mut state = setup::hosts(HOSTS);
     let hosts = Weight::of(&state);
     row("hosts", HOSTS, &nothing, &hosts);
-    setup::add_networks(&mut state, NETWORKS, Resilience::Dual);
+    setup::add_networks(&mut state, NETWORKS, Shape::Stars, Resilience::Dual);
     let choices = plan(&state, &setup::all_able(&state), &HealthTimeouts::default(), setup::NOW);
     setup::adopt(&mut state, &choices);
     drop(choices);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_model::{NetworkState, Resilience};
+use asterism_model::{NetworkState, Resilience, Shape};
 use asterism_planner::{Budget, HealthTimeouts, Targets, diff, participants::Participants, plan};
 use asterism_testkit::host;
 
@@ -19,7 +19,7 @@ pub fn report(hosts: usize, resilience: Resilience) {
     );
     let mut before: Option<[Duration; 5]> = None;
     for networks in [10, 100, 1000] {
-        let (times, rows) = measure(networks, hosts, resilience);
+        let (times, rows) = measure(networks, hosts, Shape::Stars, resilience);
         let cell = |place: usize| {
             let growth = before.map(|before| times[place].as_secs_f64() / before[place].as_secs_f64());
             let growth = growth.map(|growth| format!(" x{growth:.1}")).unwrap_or_default();
@@ -33,9 +33,22 @@ pub fn report(hosts: usize, resilience: Resilience) {
     }
 }
 
-fn measure(networks: usize, hosts: usize, resilience: Resilience) -> ([Duration; 5], usize) {
+/// Compares stars with meshes.
+pub fn report_shapes() {
+    println!("\nfull plan, 1000 networks over 64 hosts (ms)");
+    println!(
+        "{:>8} {:>9} {:>9} {:>9} {:>9} {:>9} {:>9}",
+        "shape", "plan", "replan", "budget", "targets", "diffs", "rows"
+    );
+    for shape in [Shape::Stars, Shape::Mesh] {
+        let (times, rows) = measure(1000, 64, shape, Resilience::Dual);
+        println!("{shape:>8} {} {rows:>9}", times.map(|time| format!("{:>9}", ms(time))).join(" "));
+    }
+}
+
+fn measure(networks: usize, hosts: usize, shape: Shape, resilience: Resilience) -> ([Duration; 5], usize) {
     let mut state = setup::hosts(hosts);
-    setup::add_networks(&mut state, networks, resilience);
+    setup::add_networks(&mut state, networks, shape, resilience);
     let evidence = setup::all_able(&state);
     let again = || plan(&state, &evidence, &HealthTimeouts::default(), setup::NOW);
     let (planned, choices) = median(runs(networks), again);

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    ClusterId, Command, Datapath, Detection, Encapsulation, HostId, HostSpec, NetworkSpec, NetworkState,
-    NodeId, Operation, OvsdbEndpoint, PoolAttachmentSpec, Reply, Resilience, Timestamp, Transport,
+    ClusterId, Command, Datapath, Detection, Encapsulation, FeatureLevel, HostId, HostSpec, NetworkSpec,
+    NetworkState, NodeId, Operation, OvsdbEndpoint, PoolAttachmentSpec, Reply, Resilience, Shape, Timestamp,
+    Transport,
 };
 use asterism_planner::{
     Evidence, HealthTimeouts, HostEvidence, Path, Plan, SessionEvidence, Targets, Tick, plan,
@@ -39,13 +40,16 @@ pub fn hosts(count: usize) -> NetworkState {
 }
 
 /// Adds networks over all pools, without choices.
-pub fn add_networks(state: &mut NetworkState, count: usize, resilience: Resilience) {
+pub fn add_networks(state: &mut NetworkState, count: usize, shape: Shape, resilience: Resilience) {
     let attachment = PoolAttachmentSpec { transport: "lan".parse().unwrap(), preferred_host: None };
     let pools: BTreeMap<_, _> =
         (0..POOLS).map(|pool| (format!("p{pool}").parse().unwrap(), attachment.clone())).collect();
+    if shape == Shape::Mesh {
+        commit(state, Operation::RaiseLevel { level: FeatureLevel::HIGHEST });
+    }
     for number in 0..count {
         let network = NetworkSpec {
-            shape: asterism_model::Shape::Stars,
+            shape,
             name: format!("n{number}").parse().unwrap(),
             encapsulation: Encapsulation::Vxlan,
             mtu: None,
@@ -70,7 +74,7 @@ pub fn adopt(state: &mut NetworkState, plan: &Plan) {
 /// Networks over hosts, with all choices made.
 pub fn settled(networks: usize, host_count: usize, resilience: Resilience) -> NetworkState {
     let mut state = hosts(host_count);
-    add_networks(&mut state, networks, resilience);
+    add_networks(&mut state, networks, Shape::Stars, resilience);
     let choices = plan(&state, &all_able(&state), &HealthTimeouts::default(), NOW);
     adopt(&mut state, &choices);
     state

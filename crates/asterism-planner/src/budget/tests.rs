@@ -1,5 +1,6 @@
 //! Tunnels are counted right, and intervals keep the budget.
 
+use asterism_model::PortRole;
 use asterism_testkit::model::generate::reachable_state;
 use proptest::prelude::*;
 
@@ -14,11 +15,13 @@ proptest! {
         for host in state.hosts().keys() {
             let mut counted = Sessions::default();
             for bridge in targets.host(*host).bridges.values() {
-                let tunnels = bridge.ports.values().map(|port| port.tunnels.len()).sum::<usize>();
-                let tunnels = u32::try_from(tunnels).unwrap();
-                match state.networks()[&bridge.network].detection {
-                    Detection::Normal => counted.normal += tunnels,
-                    Detection::Fast => counted.fast += tunnels,
+                for port in bridge.ports.values() {
+                    let count = match state.networks()[&bridge.network].detection {
+                        _ if matches!(port.role, PortRole::Direct | PortRole::Probe) => &mut counted.mesh,
+                        Detection::Normal => &mut counted.normal,
+                        Detection::Fast => &mut counted.fast,
+                    };
+                    *count += u32::try_from(port.tunnels.len()).unwrap();
                 }
             }
             prop_assert_eq!(budget.host(*host).sessions, counted, "{}", host);
@@ -26,11 +29,14 @@ proptest! {
     }
 
     #[test]
-    fn a_host_keeps_its_budget_until_the_last_step(normal in 0..3000_u32, fast in 0..3000_u32, budget in 100..10_000_u32) {
-        let load = BfdLoad::of(Sessions { normal, fast }, budget);
+    fn a_host_keeps_its_budget_until_the_last_step(
+        [normal, fast, mesh] in [0..3000_u32, 0..3000, 0..3000],
+        budget in 100..10_000_u32,
+    ) {
+        let load = BfdLoad::of(Sessions { normal, fast, mesh }, budget);
         prop_assert!(load.packets_per_second() <= u64::from(budget) || load.normal_ms == 10_000);
         prop_assert!(load.fast_ms <= load.normal_ms);
-        let more = BfdLoad::of(Sessions { normal: normal + 1, fast }, budget);
+        let more = BfdLoad::of(Sessions { normal: normal + 1, fast, mesh }, budget);
         prop_assert!(more.normal_ms >= load.normal_ms && more.fast_ms >= load.fast_ms, "more tunnels are never faster");
     }
 }
@@ -38,7 +44,7 @@ proptest! {
 #[test]
 fn fast_tunnels_are_slowed_down_first_and_then_all_together() {
     let steps = |normal, fast| {
-        let load = BfdLoad::of(Sessions { normal, fast }, 4000);
+        let load = BfdLoad::of(Sessions { normal, fast, mesh: 0 }, 4000);
         (load.normal_ms, load.fast_ms, load.packets_per_second())
     };
     assert_eq!(steps(1, 0), (100, 15, 10));
@@ -63,6 +69,19 @@ fn a_center_is_slower_than_its_leaves_where_it_has_more_tunnels() {
         adopt n1:vni=1:p1=h1+h2:center=p1",
     );
     let budget = Budget::of(&Participants::of(&state));
-    let interval = |host: u32| budget.host(HostId(host)).interval(Detection::Fast);
+    let interval = |host: u32| budget.host(HostId(host)).interval(BfdClass::Fast);
     assert_eq!([interval(1), interval(2), interval(3)], [30, 30, 20]);
+}
+
+#[test]
+fn meshes_are_slowed_down_before_stars() {
+    let steps = |mesh| {
+        let load = BfdLoad::of(Sessions { normal: 100, fast: 15, mesh }, 4000);
+        (load.normal_ms, load.fast_ms, load.mesh_ms)
+    };
+    assert_eq!(steps(200), (100, 15, 100));
+    assert_eq!(steps(201), (100, 15, 150));
+    assert_eq!(steps(2000), (100, 15, 1000));
+    assert_eq!(steps(2001), (100, 20, 1000));
+    assert_eq!(steps(4000), (2000, 2000, 2000));
 }

@@ -17,8 +17,8 @@ impl Differ<'_> {
         }
     }
 
-    /// Whether a port of a mesh may still be the uplink of a star: it is the only protected one, and others are
-    /// being added. This happens without a conversion when an old database or snapshot is restored.
+    /// Whether a port of a mesh may still be the uplink of a star: it is the only protected one, and others
+    /// are being added. This happens without a conversion when an old database or snapshot is restored.
     pub(super) fn may_be_uplink(
         &self,
         port: &ObservedPort,

@@ -56,7 +56,7 @@ fn show(it: &Explanation<'_>) -> String {
                 it.stars,
                 it.standbys,
                 it.uplinks,
-                it.bfd.interval(detection),
+                it.bfd.interval(detection.into()),
                 it.bfd.packets_per_second(),
                 it.standing
             );

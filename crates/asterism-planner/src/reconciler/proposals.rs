@@ -217,6 +217,8 @@ mod tests {
         let pool_center = Some((PoolId(u32::MAX), Cause::Preferred));
         let plan = TopologyPlan {
             vni: Vni::MAX,
+            wiring: asterism_model::Wiring::Probing,
+            temporary_vni: Some(Vni::MAX),
             stars,
             pool_center,
             next_pool: Some(NextPool {

@@ -8,11 +8,11 @@
 //! | mesh | stars | all live hosts answer, and their pools can elect centers | stars, with a temporary VNI |
 //! | with a temporary VNI | the same | all hosts, dead ones too, use that VNI | the network's own VNI |
 //!
-//! **Why no frame arrives twice.** A host changes its shape and the key of all its tunnels in one transaction,
-//! and a tunnel carries frames only if both ends have the same key. Each shape has its own temporary VNI, and
-//! the network's VNI returns only when no host has it with the old shape. So a frame stays among hosts of one
-//! shape, in whatever order the hosts change. Loops are excluded without this argument: [`crate::loop_guard`]
-//! ignores keys.
+//! **Why no frame arrives twice.** A host changes its shape and the key of all its tunnels in one
+//! transaction, and a tunnel carries frames only if both ends have the same key. Each shape has its own
+//! temporary VNI, and the network's VNI returns only when no host has it with the old shape. So a frame stays
+//! among hosts of one shape, in whatever order the hosts change. Loops are excluded without this argument:
+//! [`crate::loop_guard`] ignores keys.
 
 use std::collections::BTreeSet;
 

@@ -389,6 +389,7 @@ fn one_network_of_several_is_looked_at_alone() {
     assert!(all[&1] > 0 && all[&2] == 0);
 }
 
+mod mesh;
 mod traffic;
 mod vms;
 mod whatif;

@@ -14,7 +14,7 @@ use asterism_model::{
     NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation, OvsdbEndpoint, PoolAttachmentSpec,
     PoolId, PoolInventory, PoolReport, PrivateNetwork, RequestId, Resilience, SealedSecret, SessionId,
     SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, TransportName,
-    Uplinks, Vni, XapiUuid, encode_state,
+    Uplinks, Vni, Wiring, XapiUuid, encode_state,
 };
 use networks::{network_change, network_spec, vni};
 use proptest::{collection, option, prelude::*, sample};
@@ -169,7 +169,12 @@ impl PlanDraft {
                 is_announced: self.is_drained,
                 is_drained: self.is_drained,
             });
-        Some((network.id, TopologyPlan { stars, pool_center, next_pool, ..TopologyPlan::empty(vni) }))
+        let wiring = match network.shape {
+            Shape::Mesh if stars.is_empty() => Wiring::Mesh,
+            Shape::Mesh => Wiring::Probing,
+            Shape::Stars | Shape::OneStar => Wiring::Stars,
+        };
+        Some((network.id, TopologyPlan { vni, stars, pool_center, next_pool, wiring, temporary_vni: None }))
     }
 
     fn star(&self, members: &[HostId], center: usize) -> Option<StarPlan> {

@@ -2,7 +2,8 @@
 //!
 //! Hypervisors announce a migrated VM. If that announcement is missing or lost, each host of a mesh keeps
 //! sending to the VM's old host, which does not forward the frames. So all hosts clear their port to a host
-//! that a VM has left. A failed host reports no such thing: ports to it are cleared when a VM starts elsewhere.
+//! that a VM has left. A failed host reports no such thing: ports to it are cleared when a VM starts
+//! elsewhere.
 
 use std::collections::BTreeSet;
 

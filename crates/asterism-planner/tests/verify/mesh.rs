@@ -1,0 +1,235 @@
+//! Meshes and conversions: what hosts get, and what `verify` and `whatif` report.
+
+use std::time::Duration;
+
+use asterism_model::{NetworkId, ObservedGuest, Topology, Wiring};
+use asterism_planner::{Delays, HealthTimeouts, Kill, whatif};
+use asterism_testkit::{World, broadcast::flood};
+use expect_test::expect;
+
+use super::{check, host, world};
+
+const NETWORK: NetworkId = NetworkId(1);
+
+fn convert(world: &mut World, shape: &str) {
+    world.operate("level 3");
+    world.operate(&format!("update n shape={shape}"));
+    world.settle();
+}
+
+fn mesh() -> World {
+    let mut world = world();
+    convert(&mut world, "mesh");
+    world.check_healed();
+    world
+}
+
+fn topology(world: &World) -> &Topology {
+    &world.state().topologies()[&NETWORK]
+}
+
+/// How many hosts get a broadcast from p1/a, including itself.
+fn reached(world: &World) -> usize {
+    flood(&world.links_in_use(NETWORK), host(world, "p1/a")).unwrap().len()
+}
+
+/// How often p1/a has flushed its port to this host.
+fn flushes(world: &World, peer: &str) -> usize {
+    let it = &world.hosts[&host(world, "p1/a")];
+    let (port, _) = it.tunnel(NETWORK, host(world, peer)).unwrap();
+    let mut ports = it.rows.bridges.values().flat_map(|bridge| &bridge.ports);
+    let (uuid, _) = ports.find(|(_, other)| other.name == port.name).unwrap();
+    it.forgotten.get(uuid).copied().unwrap_or(0)
+}
+
+fn set_vms(world: &mut World, label: &str, ports: &[&str]) {
+    let id = host(world, label);
+    world.hosts.get_mut(&id).unwrap().edit(|rows| {
+        for bridge in rows.bridges.values_mut() {
+            bridge.guests = ports.iter().map(|port| ((*port).to_owned(), ObservedGuest::default())).collect();
+        }
+    });
+    world.changed(id);
+    world.settle();
+}
+
+#[test]
+fn a_network_converts_in_both_directions_and_keeps_its_vni() {
+    let mut world = mesh();
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 15 links
+    "#]],
+    );
+    assert_eq!(flushes(&world, "p2/f"), 2, "once for each key");
+    convert(&mut world, "stars");
+    world.check_healed();
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 10 links
+    "#]],
+    );
+    assert_eq!((topology(&world).key().get(), reached(&world)), (1, 6));
+}
+
+#[test]
+fn a_host_that_fails_reboots_or_is_drained_changes_no_other_host() {
+    let mut world = mesh();
+    let (failed, other) = (host(&world, "p2/d"), host(&world, "p1/a"));
+    let writes = world.hosts[&other].writes;
+    world.set_alive(failed, false);
+    world.settle();
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 15 links
+        Broken Unreachable: p2/d: its OVSDB does not answer, and no tunnel to it is up (no answer)
+    "#]],
+    );
+    world.empty(failed);
+    world.set_alive(failed, true);
+    world.operate("disable p2/d");
+    world.settle();
+    world.check_healed();
+    assert_eq!(world.hosts[&other].writes, writes);
+}
+
+#[test]
+fn a_pair_without_a_direct_path_is_named() {
+    let mut world = mesh();
+    world.set_link_cut(host(&world, "p1/a"), host(&world, "p2/f"), true);
+    world.settle();
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 15 links
+        Broken LinkDown: network n: p1/a and p2/f have no direct path, so their VMs can't reach each other
+    "#]],
+    );
+}
+
+#[test]
+fn a_conversion_waits_for_all_direct_paths_and_can_be_cancelled() {
+    let mut world = world();
+    world.set_link_cut(host(&world, "p1/a"), host(&world, "p2/f"), true);
+    convert(&mut world, "mesh");
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 15 links
+        Degraded LinkDown: network n: p1/a and p2/f have no direct path, so the network can't become a mesh
+        Note Moving: network n: the conversion to mesh waits: for the tunnels between p1/a and p2/f to come up
+    "#]],
+    );
+    assert_eq!((topology(&world).wiring, reached(&world)), (Wiring::Probing, 6));
+    convert(&mut world, "stars");
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 10 links
+    "#]],
+    );
+}
+
+#[test]
+fn a_conversion_waits_for_a_live_host_that_it_would_cut_off() {
+    let mut world = mesh();
+    world.set_reachable(host(&world, "p1/c"), false);
+    world.settle();
+    convert(&mut world, "stars");
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 15 links
+        Degraded Unreachable: p1/c: its OVSDB does not answer; its tunnels are up (no answer)
+        Note Moving: network n: the conversion to stars waits: until p1/c answers
+    "#]],
+    );
+    for label in ["p2/d", "p2/e", "p2/f"] {
+        world.operate(&format!("disable {label}"));
+    }
+    world.set_reachable(host(&world, "p1/c"), true);
+    world.settle();
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 15 links
+        Note Moving: network n: the conversion to stars waits: p2/d is disabled
+    "#]],
+    );
+    assert_eq!(reached(&world), 6);
+}
+
+#[test]
+fn a_center_that_missed_the_conversion_returns_without_duplicating_frames() {
+    let mut world = world();
+    let root = topology(&world).root().unwrap();
+    world.set_alive(root, false);
+    convert(&mut world, "mesh");
+    world.elect();
+    world.settle();
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 6 hosts, 15 links
+        Broken Unreachable: p1/b: its OVSDB does not answer, and no tunnel to it is up (connecting)
+        Note Moving: network n: the return to VNI 1 after a conversion waits: until p1/b answers
+    "#]],
+    );
+    world.set_alive(root, true);
+    assert_eq!(reached(&world), 5);
+    world.settle();
+    world.check_healed();
+}
+
+#[test]
+fn a_host_without_protected_ports_gets_no_tunnel() {
+    let mut world = mesh();
+    world.operate("host p1/old 10.0.0.7");
+    let old = host(&world, "p1/old");
+    world.hosts.get_mut(&old).unwrap().edit(|rows| rows.lacks_protected_ports = true);
+    world.settle();
+    assert!(world.hosts[&old].peers(NETWORK).is_empty());
+    assert!(world.state().hosts()[&old].lacks_protected_ports);
+    check(
+        &world,
+        expect![[r#"
+        1 networks, 7 hosts, 21 links
+        Broken Blocked: p1/old: its Open vSwitch has no protected ports, which the mesh on bridge ast1 needs; upgrade it to 2.7 or later
+    "#]],
+    );
+    world.hosts.get_mut(&old).unwrap().edit(|rows| rows.lacks_protected_ports = false);
+    world.changed(old);
+    world.settle();
+    world.check_healed();
+}
+
+#[test]
+fn ports_to_the_host_that_a_vm_has_left_are_flushed() {
+    let mut world = mesh();
+    world.hosts.values_mut().for_each(|host| host.forgotten.clear());
+    let counts = |world: &World| ["p2/d", "p2/e", "p2/f"].map(|peer| flushes(world, peer));
+    set_vms(&mut world, "p2/d", &["vm"]);
+    set_vms(&mut world, "p2/e", &["vm"]);
+    assert_eq!(counts(&world), [0, 0, 0]);
+    set_vms(&mut world, "p2/d", &[]);
+    assert_eq!(counts(&world), [2, 0, 0], "the VM has migrated");
+    world.set_alive(host(&world, "p2/e"), false);
+    world.settle();
+    set_vms(&mut world, "p2/f", &["vm"]);
+    assert_eq!(counts(&world), [2, 2, 0], "the VM was restarted after its host failed");
+}
+
+#[test]
+fn the_forecast_cuts_only_the_pair_whose_tunnel_fails() {
+    let world = mesh();
+    let pair = [host(&world, "p1/a"), host(&world, "p2/f")];
+    let kill = Kill { hosts: [host(&world, "p1/b")].into(), links: [pair].into(), ..Kill::default() };
+    let delays = Delays { timeouts: HealthTimeouts::default(), session: Duration::from_secs(3) };
+    let found =
+        whatif(world.state(), Some(&world.leader().reconciler.evidence()), &delays, &kill).networks.remove(0);
+    assert!(found.successions.is_empty() && found.interruptions.is_empty());
+    assert_eq!((found.pairs, found.cut.map(|cut| (cut.count, cut.examples))), (10, Some((1, vec![pair]))));
+}

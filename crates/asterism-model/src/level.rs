@@ -23,7 +23,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Authentication, Guard, NetworkState, Operation, Refusal, SettingsChange};
+use crate::{Authentication, Guard, NetworkState, Operation, Refusal, SettingsChange, Shape};
 
 /// A release raises the level if it writes something new into the log. A value is never above
 /// [`Self::HIGHEST`]: a replica stops at a higher level in its log or in a snapshot.
@@ -118,6 +118,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel::POOL_REPORTS, name: "repair of a replaced CA in XCP-ng pools", is_used_by: |operation| matches!(operation, Operation::RecordPoolReport { .. }) },
     Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
     Feature { level: FeatureLevel(3), name: "applying a configuration", is_used_by: |operation| matches!(operation, Operation::Batch(_)) },
+    Feature { level: FeatureLevel(3), name: "mesh networks", is_used_by: is_about_meshes },
     // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
     // remove them.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
@@ -136,6 +137,12 @@ fn is_about_encryption(operation: &Operation) -> bool {
         return change.is_encrypted.is_some() || change.authentication.is_some();
     }
     matches!(operation, Operation::RecordGuard { .. } | Operation::TurnTunnelKeys { .. })
+}
+
+fn is_about_meshes(operation: &Operation) -> bool {
+    matches!(operation, Operation::CreateNetwork(spec) if spec.shape != Shape::Stars)
+        || matches!(operation, Operation::UpdateNetwork { change, .. } if change.shape.is_some())
+        || matches!(operation, Operation::RecordProtectedPorts { .. })
 }
 
 impl NetworkState {

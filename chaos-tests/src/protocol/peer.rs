@@ -136,7 +136,7 @@ impl Network {
     ) -> Result<(DirectoryId, Description), Unanswered> {
         let serve = |peer: Peer, envelope: Envelope| async move { peer.describe(&envelope).await };
         let (envelope, mut description) = self.client(node).ask(deadline, serve).await?;
-        let opened = self.own.local_node.open_anyhow::<()>(&envelope, NodeId(node));
+        let opened = self.own.local_node.open_from_refused::<()>(&envelope, NodeId(node));
         let ((), sender) = opened.map_err(|problem| Unanswered::Refused(problem.to_string()))?;
         let (directory, told) = (sender.directory, sender.history.as_ref());
         let checked = self.own.local_node.known_peers.check(sender.node, directory, told);

@@ -226,7 +226,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     ];
     for (what, task) in tasks {
         if timeout_at(deadline, task).await.is_err() {
-            warn!(what, ?stop_timeout, "did not stop in time");
+            warn!(what, patience = ?stop_timeout, "did not stop in time");
         }
     }
     let traces = tokio::task::spawn_blocking(move || traces.stop());

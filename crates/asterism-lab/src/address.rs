@@ -6,7 +6,7 @@ use std::{fmt, net::Ipv4Addr, str::FromStr};
 
 use crate::error::LabError;
 
-/// Prefix length of both underlay networks. All pools share them, which stands in for routing between pools.
+/// Prefix length of both underlay networks. All pools share them, which replaces routing between pools.
 pub const PREFIX: u8 = 16;
 /// Where a host's OVSDB listens.
 pub const OVSDB_PORT: u16 = 6640;

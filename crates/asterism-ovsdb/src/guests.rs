@@ -39,7 +39,7 @@ pub fn guest(port: &Row, interface: &Row, owner: BridgeOwner) -> Option<(String,
 }
 
 fn mtu(interface: &Row, owner: BridgeOwner) -> Option<u16> {
-    // A network's MTU is given to a VM's `vif1.0`, and not to the `tap1.0` that stands in until the VM has
+    // A network's MTU is given to a VM's `vif1.0`, and not to the `tap1.0` that is used until the VM has
     // loaded its drivers.
     let is_stand_in = owner != BridgeOwner::Ours && interface.text("name").starts_with("tap");
     let mtu = interface.integer("mtu").filter(|_| KINDS.contains(&interface.text("type")) && !is_stand_in)?;

@@ -48,7 +48,7 @@ pub(crate) struct Serving<'a> {
     work: Work,
     /// Whether the rows have changed since the current picture.
     stale: bool,
-    /// No picture before this time, unless somebody waits for it.
+    /// No picture before this time, unless a caller waits for it.
     next_picture: Instant,
 }
 

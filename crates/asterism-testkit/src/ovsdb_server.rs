@@ -172,7 +172,7 @@ fn spawn(dir: &Path, scheme: &str, port: u16, options: &[String]) -> (Child, u16
     let began = Instant::now();
     loop {
         let text = fs::read_to_string(&log).unwrap_or_default();
-        // The last line that a start writes; the port stands in an earlier one if it was chosen.
+        // The last line that a start writes; the port is in an earlier one if it was chosen.
         if text.contains("ovsdb-server (Open vSwitch)") {
             let chosen = text.split("listening on port ").nth(1).map(|rest| {
                 rest.chars().take_while(char::is_ascii_digit).collect::<String>().parse().unwrap()

@@ -44,7 +44,7 @@ pub struct World {
     pub cut: BTreeSet<HostId>,
     /// Pairs of hosts between which nothing passes, though all else does: the lower id first.
     pub cut_links: BTreeSet<[HostId; 2]>,
-    /// Hosts whose database server has restarted and has not heard from its switch yet.
+    /// Hosts whose database server has restarted, and whose switch has not reconnected yet.
     pub switch_disconnected: BTreeSet<HostId>,
     /// Which uplink each host forwards over: it stays with it as long as that is up and may be used.
     pub active: BTreeMap<(HostId, NetworkId), HostId>,

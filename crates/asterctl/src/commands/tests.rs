@@ -38,7 +38,7 @@ fn operation(words: &str) -> Result<Operation> {
     }
 }
 
-/// The operation that the server makes of a message.
+/// Converts a message to an operation, as the server does.
 fn decoded(message: Message) -> Result<Operation> {
     Ok(operation_from_request(&WriteRequest { request_id: None, operation: Some(message) })?)
 }

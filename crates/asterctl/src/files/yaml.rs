@@ -13,7 +13,7 @@ pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<Vec<T>> {
         duplicate_keys: DuplicateKeyPolicy::Error,
         reject_unsupported_tags: true,
         with_snippet: false,
-        // The library's limits on nesting and on the expansion of aliases stay in force.
+        // The library's limits on nesting and on the expansion of aliases still apply.
         budget: serde_saphyr::budget! {
             max_nodes: MAX_BYTES / 4,
             max_documents: 10_000,

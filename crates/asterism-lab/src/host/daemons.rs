@@ -106,7 +106,7 @@ impl Host {
         })
     }
 
-    /// Takes away the tap devices that the switch left, as a reboot does.
+    /// Removes the tap devices that the switch left, as a reboot does.
     pub(super) fn forget_taps(&self) -> Result<()> {
         let listed = Tool::new("ip").args(["-n", self.netns.name(), "tuntap", "show"]).run("listing taps")?;
         let names = listed.lines().filter_map(|line| line.split_once(':')).map(|(name, _)| name);

@@ -79,7 +79,7 @@ fn lab_program() -> Result<PathBuf, SandboxError> {
     })
 }
 
-/// Runs a closure returning `Result<(), impl Debug>` as the body of the `#[test]` that it stands in, inside a
+/// Runs a closure returning `Result<(), impl Debug>` as the body of the enclosing `#[test]`, inside a
 /// sandbox.
 ///
 /// ```ignore

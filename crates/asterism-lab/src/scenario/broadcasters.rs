@@ -137,7 +137,7 @@ fn receive(sockets: &[Broadcaster], tally: &mut Tally) {
     for (listener, broadcaster) in sockets.iter().enumerate() {
         while let Ok((length, _)) = broadcaster.socket.recv_from(&mut buffer) {
             if let Some((sender, number)) = decode(&buffer[..length]) {
-                tally.heard(listener, sender, number);
+                tally.record(listener, sender, number);
             }
         }
     }

@@ -109,16 +109,17 @@ fn first(rows: &[(HostName, String)], which: impl Fn(HostName) -> bool) -> Optio
     (!needless.is_empty()).then(|| format!("{} unexpected writes: {}", needless.len(), some.join("; ")))
 }
 
-fn broadcasts(heard: &Received, answered_twice: u64) -> Option<String> {
-    if heard.expected > 0 && heard.heard == 0 {
-        return Some(format!("none of {} broadcasts was received", heard.expected));
+fn broadcasts(received: &Received, answered_twice: u64) -> Option<String> {
+    if received.expected > 0 && received.heard == 0 {
+        return Some(format!("none of {} broadcasts was received", received.expected));
     }
-    let twice = heard.twice + answered_twice;
+    let twice = received.twice + answered_twice;
     if twice > 0 {
-        let worst = heard.worst.as_deref().unwrap_or("a probe was answered twice");
+        let worst = received.worst.as_deref().unwrap_or("a probe was answered twice");
         return Some(format!("{twice} frames arrived twice: {worst}"));
     }
-    (heard.strange > 0).then(|| format!("{} broadcasts were received in another network", heard.strange))
+    (received.strange > 0)
+        .then(|| format!("{} broadcasts were received in another network", received.strange))
 }
 
 #[cfg(test)]
@@ -160,7 +161,7 @@ mod tests {
     #[test]
     fn silence_is_no_proof_that_broadcasts_come_once() {
         let promise = || Promise::BroadcastsOnce;
-        let seen = |heard: Received| Measured { broadcasts: heard, ..Measured::default() };
+        let seen = |received: Received| Measured { broadcasts: received, ..Measured::default() };
         let deaf = Received { expected: 9, ..Received::default() };
         assert_eq!(judge(promise(), &seen(deaf), &Writes::default()), ["none of 9 broadcasts was received"]);
         let fine = Received { expected: 9, heard: 9, ..Received::default() };

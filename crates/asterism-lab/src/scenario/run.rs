@@ -144,7 +144,7 @@ impl Run {
         let (stall, took) = (monitors.broadcasters.take_stall(), start.elapsed());
         let calls = monitors.broadcasters.tally();
         let vms = vms_of(&self.testbed.lab, &before.living);
-        let heard = calls.since(monitors.counted, |vm| vms.contains(vm));
+        let received = calls.since(monitors.counted, |vm| vms.contains(vm));
         monitors.counted = calls.calls();
 
         let writes = before.writes(&self.testbed.lab)?;
@@ -163,7 +163,7 @@ impl Run {
             lost_of_all: report.lost(),
             answered_twice: report.duplicates(),
             worst: report.worst(WORST_SHOWN).into_iter().map(ToString::to_string).collect(),
-            broadcasts: heard,
+            broadcasts: received,
             rows,
             settled_ms,
             stall_ms: milliseconds(stall),

@@ -44,8 +44,11 @@ pub(super) fn sentence(seen: &Measured) -> String {
     if let Some(ms) = seen.settled_ms {
         text += &format!(", settled after {ms} ms");
     }
-    let heard = &seen.broadcasts;
-    text += &format!(", {} of {} broadcasts received, {} twice", heard.heard, heard.expected, heard.twice);
+    let received = &seen.broadcasts;
+    text += &format!(
+        ", {} of {} broadcasts received, {} twice",
+        received.heard, received.expected, received.twice
+    );
     text += &format!(", machine stalled {} ms", seen.stall_ms);
     text += &format!("\n   began at {} UTC", seen.began);
     if !seen.hosts.is_empty() {

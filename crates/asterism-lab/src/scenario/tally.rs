@@ -47,7 +47,7 @@ impl Tally {
         self.calls
     }
 
-    pub(super) fn heard(&mut self, listener: usize, sender: usize, number: usize) {
+    pub(super) fn record(&mut self, listener: usize, sender: usize, number: usize) {
         // No VM has sent this number yet.
         if number > self.calls + 1 {
             return;
@@ -68,14 +68,14 @@ impl Tally {
             for sender in chosen.iter().filter(|sender| *sender != listener) {
                 let copies = self.copies.get(&(*listener, *sender)).and_then(|all| all.get(from..));
                 let copies = copies.unwrap_or_default();
-                let heard = copies.iter().filter(|copies| **copies > 0).count() as u64;
+                let received = copies.iter().filter(|copies| **copies > 0).count() as u64;
                 if self.vms[*listener].1 != self.vms[*sender].1 {
-                    sum.strange += heard;
+                    sum.strange += received;
                     continue;
                 }
                 let twice = copies.iter().map(|copies| u64::from(copies.saturating_sub(1))).sum();
                 sum.expected += self.calls.saturating_sub(from) as u64;
-                sum.heard += heard;
+                sum.heard += received;
                 sum.twice += twice;
                 sum.most = sum.most.max(copies.iter().copied().max().unwrap_or(0));
                 if twice > most {
@@ -99,26 +99,26 @@ mod tests {
         let mut tally = Tally::new(vec![vm("a", "blue"), vm("b", "blue"), vm("c", "red")]);
         for number in 0..4 {
             tally.record_sent();
-            tally.heard(1, 0, number);
+            tally.record(1, 0, number);
         }
         tally
     }
 
     #[test]
     fn a_single_copy_of_each_frame_is_correct() {
-        let heard = tally().since(1, |_| true);
-        assert_eq!((heard.expected, heard.heard, heard.twice, heard.strange), (6, 3, 0, 0));
-        assert_eq!(heard.worst, None);
+        let received = tally().since(1, |_| true);
+        assert_eq!((received.expected, received.heard, received.twice, received.strange), (6, 3, 0, 0));
+        assert_eq!(received.worst, None);
     }
 
     #[test]
     fn duplicates_and_foreign_frames_are_counted() {
         let mut tally = tally();
-        tally.heard(1, 0, 2);
-        tally.heard(2, 0, 3);
-        let heard = tally.since(0, |_| true);
-        assert_eq!((heard.twice, heard.most, heard.strange), (1, 2, 1));
-        assert_eq!(heard.worst.as_deref(), Some("b received duplicates from a: 1"));
+        tally.record(1, 0, 2);
+        tally.record(2, 0, 3);
+        let received = tally.since(0, |_| true);
+        assert_eq!((received.twice, received.most, received.strange), (1, 2, 1));
+        assert_eq!(received.worst.as_deref(), Some("b received duplicates from a: 1"));
         assert_eq!(tally.since(3, |_| true).twice, 0, "frames before are another event's");
         assert_eq!(tally.since(0, |vm| vm != "b").twice, 0, "the dead are not asked");
     }
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn a_number_from_nowhere_is_ignored() {
         let mut tally = tally();
-        tally.heard(1, 0, 4_000_000_000);
+        tally.record(1, 0, 4_000_000_000);
         assert_eq!(tally.since(0, |_| true).heard, 4);
     }
 }

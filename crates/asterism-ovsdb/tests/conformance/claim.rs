@@ -102,7 +102,7 @@ async fn a_claim_and_a_write_leave_the_state_that_they_come_from() {
         (shown(&session).fence.clone(), shown(&session).state),
         (StoredFence::Present(fence(2, 0)), of(3))
     );
-    // Somebody gives the host to another cluster by hand, and leaves the rest.
+    // An operator gives the host to another cluster by hand, and leaves the rest.
     server.vsctl(&["remove", ROOT[0], ROOT[1], "external_ids", "asterism-fence"]);
     picture(&session, |seen| seen.fence == StoredFence::Absent).await;
     session.claim(Stamp { fence: fence(3, 0), state: of(4) }).await.unwrap();

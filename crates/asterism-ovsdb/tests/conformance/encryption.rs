@@ -52,7 +52,7 @@ async fn a_carriers_secret_is_written_and_shown_by_its_id_alone() {
     assert!(carrier(1).is_shown_by(&interface.options), "{interface:?}");
     assert!(carrier(1).has_bfd(&interface.bfd) && port.is_protected == Some(true));
 
-    // Another secret, and one that somebody else has put there.
+    // A changed secret, and a foreign one.
     server.vsctl(&["set", "open_vswitch", ".", "external_ids:asterism-ipsec=Linux_strongSwan_U5.9.8"]);
     let change = InterfaceChange { interface: *row, tunnel: carrier(2) };
     for (revision, version, expected) in [(3, "2.17.7", ""), (4, "3.1.0", "\"86398s\"")] {

@@ -26,7 +26,7 @@ async fn ports_are_put_into_a_bridge_that_the_pool_made_and_taken_off_again() {
     let seen = picture(&session, |seen| seen.bridges.values().any(|bridge| bridge.foreign_ports == 1)).await;
     let (uuid, found) = bridge_of(&seen, 7);
     assert_eq!((found.owner, found.foreign_ports, found.ports.len()), (BridgeOwner::Pool, 1, 0));
-    assert_eq!(seen.bridges.len(), 1, "other bridges of the pool are nobody's business");
+    assert_eq!(seen.bridges.len(), 1, "other bridges of the pool are ignored");
 
     let before = server.vsctl(&["list", "bridge", "ast7"]);
     let diff = HostDiff { add_ports: vec![addition(&seen, 7, port(7, 2))], ..no_diff() };
@@ -63,7 +63,7 @@ async fn what_is_the_pools_is_neither_removed_nor_given_to_another_network() {
     assert_eq!(server.vsctl(&["list-ports", "ast7"]), "");
 }
 
-/// XAPI tells a VM's interface the network's MTU, and not the emulated device that stands in for it.
+/// XAPI sets the network's MTU on a VM's interface, but not on its emulated device.
 #[tokio::test]
 async fn the_mtu_of_a_vms_interface_is_reported_and_not_that_of_its_stand_in() {
     let server = Server::start();

@@ -44,7 +44,7 @@ impl Look {
             RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);
         let schema = session.call("get_schema", json!(["Open_vSwitch"]), TIMEOUT).await.unwrap();
         let schema = Schema::from_json(&schema).unwrap();
-        // A session of its own for the monitor, which would end with nobody to take its updates.
+        // The monitor gets its own session, which ends if its updates are not read.
         let stream = UnixStream::connect(path.strip_prefix("unix:").unwrap()).await.unwrap();
         let (monitored, _notifications) =
             RpcSession::start(stream, "a server", liveness, Limits::default(), watch::channel(None).0);

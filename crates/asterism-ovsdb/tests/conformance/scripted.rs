@@ -102,7 +102,7 @@ async fn no_picture_is_shown_while_an_answer_is_late() {
     let done = session.transact(no_diff(), fence(1, 0)).await;
     assert!(matches!(done.outcome, Outcome::Unknown(_)), "{done:?}");
     let late = connection.request("transact").await;
-    // Somebody else's change, from before ours.
+    // An earlier change by another client.
     connection.set_version("before").await;
     for _ in 0..100 {
         session.transact(no_diff(), fence(1, 0)).await;

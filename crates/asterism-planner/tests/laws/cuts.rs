@@ -69,7 +69,7 @@ fn check_data_plane(world: &World) -> usize {
     }
     // The uplinks that hosts choose independently form no loop.
     let carried = links(world).into_iter().filter(|[one, other]| world.carries(NETWORK, *one, *other));
-    assert_eq!(carried.count() + on_their_own, living.len(), "frames pass over what nobody uses");
+    assert_eq!(carried.count() + on_their_own, living.len(), "frames pass over an unused tunnel");
     on_their_own
 }
 

@@ -3,14 +3,14 @@
 //! ```text
 //! n1: vni=1 p1=a+b p2=d+e pool-center=p1    first choices, + before standbys; `p1: a -> b (dead)` is a change with its
 //!                                           cause, `p1: + b -> c` another standby, `p1: > b (moved)` a move that begins
-//! n1 is at p1=a+b>b~a p2=d+e                what is under way: > before the next center or pool, ~ before who is drained,
+//! n1 is at p1=a+b>b~a p2=d+e                moves in progress: > marks the next center or pool, ~ a drained host,
 //!                                           ~~ of its standby alone
 //! p1/a +br +b +^p2/d -c ~^e !f ~g(drained)  the tunnels of one host, named by their peers: + new, - gone, ~ changed in
-//!                                           place, ! removed and added again, ? what was learned by it is forgotten;
+//!                                           place, ! removed and added again, ? learned MAC addresses flushed;
 //!                                           ^ leads toward the root; br is the bridge
 //! p1/b goes by c, no longer by a            another member of its bond is in use
 //! 5 transactions, 9 rows, 6 claims, 0.5s    the time is that of the last write or election, since the verb
-//! report: ..  waits: ..  n1: whole ..       what stands in the way, what is waited for, which running hosts are joined
+//! report: ..  waits: ..  n1: whole ..       findings, pending waits, and which running hosts are connected
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -323,7 +323,7 @@ fn end(runtime: Runtime) {
     thread::spawn(move || runtime.shutdown_timeout(TIMEOUT)).join().unwrap();
 }
 
-/// A killed node's threads let go of its directory a moment later.
+/// A killed node's threads release its directory a moment later.
 async fn start_when_free(
     config: ReplicaConfig,
     peers: Arc<dyn PeerConnector>,

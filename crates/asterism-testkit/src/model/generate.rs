@@ -228,7 +228,7 @@ pub fn reachable_state() -> impl Strategy<Value = NetworkState> {
     })
 }
 
-/// Mostly what every cluster begins with, so that what follows meets hosts; sometimes nothing.
+/// Usually the first commands of a cluster, so that later commands find hosts; sometimes empty.
 fn prelude() -> impl Strategy<Value = Vec<Step>> {
     let plain = |operation| Step { milliseconds: 1, request: None, draft: Draft::Operation(operation) };
     let mut operations = vec![init(), Operation::ClaimEpoch { node: NodeId(1) }, Operation::OpenSession];

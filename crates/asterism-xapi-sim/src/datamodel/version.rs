@@ -31,7 +31,7 @@ impl Version {
         }
     }
 
-    /// `host.software_version`: what the product says of itself.
+    /// `host.software_version`: the product's versions.
     pub(crate) fn software(self) -> Vec<(&'static str, &'static str)> {
         let (product, platform, brand) = match self {
             Version::V1_249 => ("8.2.1", "3.2.1", "XCP-ng"),

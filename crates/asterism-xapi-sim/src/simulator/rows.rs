@@ -11,7 +11,7 @@ use crate::{database::Database, value::Value};
 pub(super) fn pool(spec: &PoolSpec, date: &str) -> (Database, Vec<String>) {
     let mut database = Database::new(spec.version, spec.seed);
     let hosts: Vec<String> = spec.hosts.iter().map(|host| host_row(&mut database, host, date)).collect();
-    // xapi makes its own host before it counts changes: a client that begins hears of it as changed, not as
+    // xapi makes its own host before it counts changes: a new client sees it as changed, not as
     // new.
     let metrics = database.text("host", &hosts[0], "metrics").to_owned();
     database.backdate("host", &hosts[0]);

@@ -21,7 +21,7 @@ use openssl::{
     },
 };
 
-/// What XCP-ng's stunnel is told to offer.
+/// As configured in XCP-ng's stunnel.
 const CIPHERS: &str = "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-RSA-AES128-GCM-SHA256";
 
 /// Generates a key. Hosts of a pool share one, because hundreds take a minute and no client compares keys.

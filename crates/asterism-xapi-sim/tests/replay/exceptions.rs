@@ -192,7 +192,7 @@ pub(super) fn is_unordered(place: &str) -> bool {
     place == "pool.certificate_list"
 }
 
-/// Takes away what a real pool has and the recorded one had not: control domains of slaves,
+/// Removes the objects that the recorded pool lacked: control domains of slaves,
 /// PIFs that were plugged, and wires.
 pub(super) fn make_like_the_recorded_pool(simulator: &Simulator) {
     let hosts = ["h2", "h3"].map(|name| simulator.host(name));

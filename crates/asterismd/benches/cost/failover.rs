@@ -1,7 +1,7 @@
 //! Measures how long writes fail after the leader is killed.
 //!
 //! Both survivors are asked for the same write every few milliseconds, and the first answer counts: what a
-//! client's own pauses and time-outs add is no part of it.
+//! client's own pauses and time-outs add is not included.
 
 use std::time::Duration;
 

@@ -95,7 +95,7 @@ impl Cluster {
         self.nodes.get_mut(&node).unwrap().process = Some(process);
     }
 
-    /// What `--check` says of a node's configuration, and whether that is valid.
+    /// The output of `--check` for a node's configuration, and whether that is valid.
     pub fn check(&self, node: u64) -> (bool, String) {
         let path = self.files.path().join(format!("node{node}.toml"));
         let mut command = Command::new(env!("CARGO_BIN_EXE_asterismd"));
@@ -127,7 +127,7 @@ impl Cluster {
         while !progress.next().await.unwrap().expect("it ends when it is reached").is_reached {}
     }
 
-    /// What a replica says of itself.
+    /// A replica's own status.
     pub async fn status(&mut self, node: u64) -> Result<v1::ReplicaStatus, String> {
         let all = self.client.call(v1::GetClusterStatusRequest { local: false }).await;
         let all = all.map_err(|failure| failure.to_string())?;

@@ -232,7 +232,7 @@ impl Nodes {
     }
 
     pub async fn leader(&mut self) -> u64 {
-        let status = self.status_where("somebody leads", |status| status.leader.is_some()).await;
+        let status = self.status_where("a leader is elected", |status| status.leader.is_some()).await;
         status.leader.unwrap()
     }
 

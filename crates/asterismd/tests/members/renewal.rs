@@ -11,7 +11,7 @@ async fn three() -> Nodes {
     nodes
 }
 
-/// All three vote, nobody is refused, and all have applied the same.
+/// All three vote, none is refused, and all have applied the same entries.
 async fn all_take_part(nodes: &mut Nodes) {
     nodes
         .status_where("all three take part", |status| {

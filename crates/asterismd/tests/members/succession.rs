@@ -3,7 +3,7 @@
 use crate::{add_pool, nodes::Nodes};
 
 /// An election by time would come after minutes.
-const PATIENT: &str = "
+const LONG_TIMEOUTS: &str = "
 [raft]
 election_timeout_min = \"200s\"
 election_timeout_max = \"400s\"
@@ -11,7 +11,7 @@ election_timeout_max = \"400s\"
 
 #[tokio::test]
 async fn a_leader_whose_address_refuses_connections_is_replaced_at_once() {
-    let mut nodes = Nodes::start_with(&[1, 2, 3], PATIENT);
+    let mut nodes = Nodes::start_with(&[1, 2, 3], LONG_TIMEOUTS);
     nodes.initialise(&[1, 2, 3]).await;
     let ended = nodes.leader().await;
     nodes.kill(ended);

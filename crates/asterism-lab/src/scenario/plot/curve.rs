@@ -128,7 +128,7 @@ mod tests {
         let subject = Subject { title: "Gap", unit: "milliseconds", figure: Figure::Gap };
         let svg = draw(&subject, "hosts", &series).unwrap();
         assert_eq!(svg.matches("<circle").count(), 2);
-        assert_eq!(svg.matches("<polyline").count(), 1 + 1, "one stands in the legend");
+        assert_eq!(svg.matches("<polyline").count(), 1 + 1, "one is in the legend");
         assert!(draw(&subject, "hosts", &series[..1]).is_none(), "one point is no line");
     }
 }

@@ -2,7 +2,7 @@
 # Runs a test in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else a release build.
 #
 #   run.sh short                                        what `make test` runs: encrypted and plain networks, new keys, a lost root
-#   run.sh plain                                        plain networks: deaths and planned moves
+#   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -39,7 +39,7 @@ for program in asterismd asterctl; do
         "$(basename "$loader")" "$program" >"$work/share/bin/$program"
     chmod +x "$work/share/bin/$program"
 done
-cp e2e-kernel/inside/{networks,capture}.sh "$work/share/"
+cp e2e-kernel/inside/{networks,capture,ipv6}.sh "$work/share/"
 cp "e2e-kernel/inside/$story.sh" "$work/share/main"
 echo "$times" >"$work/share/times"
 "$binaries/asterctl" pki init --dir "$work/share/certificates" --node 1=10.0.0.100 --node 2=10.0.0.100 --node 3=10.0.0.100 >/dev/null

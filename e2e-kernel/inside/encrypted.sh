@@ -85,8 +85,19 @@ main() {
     told "the encrypted networks are deleted, and their secrets with them"
     nothing_left_in_clear
 
+    # Fewer networks from here on leave more CPU to the IPsec daemons.
+    for network in plain bare; do asterctl network delete "$network" --wait committed >/dev/null; done
+    networks=("rose 107 --encrypted --resilience single" "lime 108 --encrypted --encapsulation gre --resilience single")
+    create_networks
+    vms
+    every_pair_reaches_one_another
+    for name in a d; do change_address $name 107; done
+    delete_networks
+    within 120 no_secret_is_left
+    nothing_left_in_clear
+
     for name in "${hosts[@]}"; do certify "$name"; done
-    networks=("gold 107 --encrypted --authentication certificates --resilience single")
+    networks=("gold 109 --encrypted --authentication certificates --resilience single")
     create_networks
     vms
     every_pair_reaches_one_another
@@ -94,6 +105,25 @@ main() {
     nothing_left_in_clear
     within 120 no_secret_is_left
     [ $apart = 0 ]
+}
+
+# change_address HOST VNI: moves a host from 10.0.0.N to 10.0.0.1N as docs/OPERATIONS.md says.
+change_address() {
+    local number old new peer=a gap
+    number=$(cat "/tmp/hosts/$1/number")
+    old=10.0.0.$number new=10.0.0.1$number
+    [ "$1" != a ] || peer=d
+    at "$1" "sysctl -q net.ipv4.conf.all.promote_secondaries=1 && ip addr add $new/24 dev eth0"
+    # strongSwan takes its address from the route, and ignores the tunnel's `local_ip`.
+    at "$1" "ip route replace 10.0.0.0/24 dev eth0 src $new"
+    gap=$(gap_during 30 "$2" "$1" $peer asterctl host update "${pool[$1]}/$1" \
+        --transport "vm=$new" --ovsdb "tcp:$new" --wait verified --wait-unreachable --wait-timeout 10m 2>progress) ||
+        { tail -n 3 progress; exit 1; }
+    at "$1" "ip addr del $old/24 dev eth0"
+    every_pair_reaches_one_another
+    [ "$(seen "esp and src $new")" -gt 0 ]
+    nothing_left_in_clear
+    told "$1 has the address $new: a gap of $gap ms"
 }
 
 # Gives a host a certificate, as an operator does (cluster-config/host/README.md).

@@ -13,6 +13,8 @@ export PATH=/tmp/bin:$PATH
 hosts=(a b c d)
 declare -A pool=([a]=p1 [b]=p1 [c]=p2 [d]=p2)
 controller_pids=()
+# Options of every new network. A caller may override them locally.
+common_options=(--pool p1:vm --pool p2:vm --mtu 1400)
 
 # A busy emulated CPU may need more than the default ten seconds.
 asterctl() {
@@ -65,8 +67,13 @@ create_networks() {
     for network in "${networks[@]}"; do
         read -r name vni options <<<"$network"
         # shellcheck disable=SC2086
-        asterctl network create "$name" --pool p1:vm --pool p2:vm --vni "$vni" --mtu 1400 $options --wait committed >/dev/null
+        asterctl network create "$name" --vni "$vni" "${common_options[@]}" $options --wait committed >/dev/null
     done
+}
+
+delete_networks() {
+    local network
+    for network in "${networks[@]}"; do asterctl network delete "${network%% *}" --wait committed >/dev/null; done
 }
 
 # Each network has a VM on each host: a port of the network's bridge, with an address.
@@ -136,7 +143,7 @@ gap_during() {
     at "$from" "ping -D -i 0.05 -W 1 -w $((seconds + 1)) $address 2>/dev/null" >gap &
     pings=$!
     sleep 1
-    "$@" >/dev/null
+    "$@" >/dev/null || return
     wait $pings || true
     sed -n 's/^\[\([0-9.]*\)\].*time=.*/\1/p' gap | awk -v seconds="$seconds" '
         NR == 1 { first = last = $1 }

@@ -4,6 +4,7 @@
 set -euo pipefail
 trap '[ $? = 0 ] || trouble' EXIT
 . /share/networks.sh
+. /share/ipv6.sh
 
 networks=(
     "red 101"
@@ -19,6 +20,7 @@ main() {
 
     local rows leader root other
     rows=$(tunnels)
+    no_tunnel_is_left && { echo "found no tunnels"; exit 1; }
     leader=$(asterctl leader show -o json | sed -n 's/.*"node": *\([0-9]*\).*/\1/p')
     told "the leader killed: a gap of $(gap_during 15 101 a d kill -KILL "${controller_pids[$leader]}") ms"
     within 60 asterctl network list >/dev/null
@@ -42,7 +44,12 @@ main() {
     every_pair_reaches_one_another
     told "controllers are back, and every pair reaches one another"
 
-    for network in red green; do asterctl network delete "$network" --wait committed >/dev/null; done
+    delete_networks
+    within 60 no_tunnel_is_left
+
+    networks=("vxlan6 103" "gre6 104 --encapsulation gre" "geneve6 105 --encapsulation geneve --resilience single")
+    test_networks_over_ipv6
+    delete_networks
     within 60 no_tunnel_is_left
     told "the networks are deleted, and no tunnel is left"
 }
@@ -70,7 +77,7 @@ died() {
 tunnels() {
     local name
     for name in "${hosts[@]}"; do
-        echo "$name" "$(at "$name" "ovs-vsctl --bare --columns=_uuid find interface type=vxlan; ovs-vsctl --bare --columns=_uuid find interface type=gre")"
+        echo "$name" "$(at "$name" "ovs-vsctl --bare --columns=_uuid find interface 'options:remote_ip!=none'")"
     done
 }
 

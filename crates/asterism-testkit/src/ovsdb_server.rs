@@ -156,7 +156,7 @@ fn create_database(dir: &Path) {
 fn spawn(dir: &Path, scheme: &str, port: u16, options: &[String]) -> (Child, u16) {
     let log = dir.join("log");
     drop(fs::remove_file(&log));
-    let mut child = Command::new("ovsdb-server")
+    let mut child = daemon("ovsdb-server")
         .arg(dir.join("conf.db"))
         .arg(format!("--remote=punix:{}", socket(dir).display()))
         .arg(format!("--remote=p{scheme}:{port}:127.0.0.1"))
@@ -185,6 +185,13 @@ fn spawn(dir: &Path, scheme: &str, port: u16, options: &[String]) -> (Child, u16
         assert!(began.elapsed() < PATIENCE, "ovsdb-server does not start: {text}");
         std::thread::sleep(Duration::from_millis(2));
     }
+}
+
+/// The command for a daemon of Open vSwitch. An ordinary user's PATH lacks their directory.
+pub fn daemon(name: &str) -> Command {
+    let mut command = Command::new(name);
+    command.env("PATH", format!("{}:/usr/sbin", std::env::var("PATH").unwrap_or_default()));
+    command
 }
 
 /// Runs a tool of Open vSwitch, which must succeed.

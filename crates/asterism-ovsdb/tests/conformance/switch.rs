@@ -8,7 +8,7 @@ use std::{
 };
 
 use asterism_model::{BfdState, BondMode, HostDiff, NetworkId, ObservedHost, ObservedInterface, PortChange};
-use asterism_testkit::ovsdb_server::{Server, run};
+use asterism_testkit::ovsdb_server::{Server, daemon, run};
 
 use crate::{
     bond_members::{applied, change, changes, port_named, removal, server_with},
@@ -24,7 +24,7 @@ struct Switch {
 impl Switch {
     fn start(server: &Server) -> Self {
         let control = server.dir().join("switch.ctl");
-        let child = Command::new("ovs-vswitchd")
+        let child = daemon("ovs-vswitchd")
             .arg(String::from(server.unix_endpoint()))
             .args(["--enable-dummy=override", "--disable-system", "--disable-system-route"])
             .arg(format!("--unixctl={}", control.display()))

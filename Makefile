@@ -56,9 +56,9 @@ test: ## all that CI runs: lint, then every test there is
 upgrade-test: setup ## roll from an older version to this one and back, under probing: make upgrade-test FROM=COMMIT
 	scripts/upgrade-test.sh $(FROM)
 
-install-test: deb ## as root: install, upgrade and purge the packages on new Debian 12 and 13 systems; BUILD=1 also builds there
+install-test: deb ## as root: install, upgrade and purge the packages on new Debian 12 and 13 systems; BUILD=1 builds them there, README=1 runs demo and test there
 	@scripts/setup.sh mmdebstrap systemd-container
-	scripts/install-test.sh $(if $(BUILD),--build) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
+	scripts/install-test.sh $(if $(BUILD),--build) $(if $(README),--readme) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
 
 audit: ## compare Cargo.lock with RustSec's advisories; ADVISORY_DB=DIR names a clone of them
 	scripts/audit.sh $(ADVISORY_DB)

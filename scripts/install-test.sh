@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# Tests the packages in target/deb on new Debian systems: scripts/install-test.sh [--build] OLDER_COMMIT RELEASE...
+# Tests the packages in target/deb on new Debian systems:
+#
+#   scripts/install-test.sh [--build | --readme] OLDER_COMMIT RELEASE...
 #
 # Each system is a minimal root file system from mmdebstrap. It boots with systemd in a container without a network, and
-# runs install-test-guest.sh. With --build, a copy of each system first builds the packages from a clean clone of HEAD,
-# with this machine's Rust. Needs root. DEBIAN_MIRROR names another mirror.
+# runs install-test-guest.sh. With --build, a copy of each system first builds the packages from a clean clone of HEAD.
+# With --readme, a copy first runs `make demo` and `make test`. Both run as BUILD_USER, by default an ordinary user.
+# Needs root. DEBIAN_MIRROR names another mirror.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,9 +15,9 @@ mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1
 
 main() {
-    local is_built_there=false older release
-    [ "${1:-}" != --build ] || { is_built_there=true && shift; }
-    [ $# -ge 2 ] || fail "usage: install-test.sh [--build] OLDER_COMMIT RELEASE..."
+    local mode="" older release
+    case ${1:-} in --build | --readme) mode=$1 && shift ;; esac
+    [[ $# -ge 2 && $1 != -* ]] || fail "usage: install-test.sh [--build | --readme] OLDER_COMMIT RELEASE..."
     [ "$(id -u)" -eq 0 ] || fail "systemd-nspawn needs root"
     older=$(scripts/older.sh "$1")
     shift
@@ -26,12 +29,13 @@ main() {
         echo "== $release: create the system (after $SECONDS s)"
         mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus --aptopt='Acquire::Retries "5"' \
             "$release" "$root" "$mirror"
-        if $is_built_there; then
-            echo "== $release: build from a clean clone (after $SECONDS s)"
-            cp -a "$root" "$root-build"
-            build "$root-build"
-            packages=$root-build/srv/asterism/target/deb
-        fi
+        case $mode in
+        --build)
+            make_in_copy "$root" "deb PROFILE=dev"
+            packages=$scratch/copy/srv/asterism/target/deb
+            ;;
+        --readme) make_in_copy "$root" demo test ;;
+        esac
         install -D -m 0644 -t "$root/srv/new" "$packages"/*.deb
         install -D -m 0644 -t "$root/srv/old" "$older"/*.deb
         install scripts/install-test-guest.sh "$root/srv/guest"
@@ -42,16 +46,11 @@ main() {
     echo "== passed on $* in $SECONDS s"
 }
 
-build() {
-    local registry=${CARGO_HOME:-$HOME/.cargo}/registry
-    git clone --quiet . "$1/srv/asterism"
-    cargo fetch --locked
-    mkdir -p "$1/opt/cargo/registry"
-    cp -a "$registry"/{index,cache} "$1/opt/cargo/registry/"
-    container "$1" --bind-ro="$(rustc --print sysroot):/opt/rust" --setenv=CARGO_HOME=/opt/cargo \
-        --setenv=CARGO_NET_OFFLINE=true --setenv=CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-$(nproc)}" \
-        --setenv=PATH=/opt/rust/bin:/usr/sbin:/usr/bin --setenv=DEBIAN_FRONTEND=noninteractive --chdir=/srv/asterism \
-        bash -ec 'apt-get -qq update; apt-get -qq install make; time make setup; time make deb PROFILE=dev'
+# make_in_copy ROOT TARGET...
+make_in_copy() {
+    rm -rf --one-file-system "$scratch/copy"
+    cp -a "$1" "$scratch/copy"
+    scripts/install-test-source.sh "$scratch/copy" "${BUILD_USER:-tester}" "${@:2}"
 }
 
 boot() {

@@ -97,6 +97,8 @@ test!(an_operator_describes_pools_hosts_and_a_network, 3, |setup| {
                   mtu: 1400
                   vni: null
                   requested_vni: null
+                  shape: stars
+                  conversion: null
                   resilience: dual
                   detection: normal
                   is_encrypted: false

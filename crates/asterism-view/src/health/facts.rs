@@ -71,7 +71,7 @@ impl Facts {
         Ok(facts)
     }
 
-    /// `None` reads all at once. If meshes may have too many links for that, only networks with centers are read.
+    /// `None` reads all at once. If meshes have too many links, only networks with centers are read.
     fn topologies_to_read(&self) -> Vec<Option<String>> {
         let meshes =
             self.networks.iter().filter(|it| it.shape() == v1::Shape::Mesh || it.conversion.is_some());

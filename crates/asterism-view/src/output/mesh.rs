@@ -25,7 +25,7 @@ fn hosts_with(topology: &v1::Topology, health: v1::Health) -> BTreeSet<&String> 
     members.filter(|member| member.health() == health).map(|member| &member.host).collect()
 }
 
-/// A link that was never up is unknown, and so is a link of a host that does not answer. Only the first is a fault.
+/// A link that was never up is unknown, and so is a link of a silent host. Only the first is a fault.
 fn is_faulty(link: &v1::Link, alive: &BTreeSet<&String>) -> bool {
     match link.state() {
         LinkState::Down => true,
@@ -89,12 +89,42 @@ mod tests {
     #[test]
     fn the_tree_of_a_mesh_names_live_pairs_without_a_path() {
         let down = [["p1/b", "p3/a"], ["p1/a", "p2/c"]];
-        expect![[""]].assert_eq(&tree::render(&mesh_of(three_pools(), &down)));
+        expect![[r#"
+            blue: vxlan, VNI 100, MTU 1400, mesh
+            pool p1
+            ├─ p1/a  10.20.1.1
+            ├─ p1/b  10.20.1.2  [✗ no direct path to p3/a]
+            └─ p1/c  10.20.1.3  [disabled]
+            pool p2
+            ├─ p2/a  10.20.2.1
+            ├─ p2/b  10.20.2.2
+            └─ p2/c  10.20.2.3  [✗ dead]
+            pool p3
+            ├─ p3/a  10.20.3.1  [✗ no direct path to p1/b]
+            ├─ p3/b  10.20.3.2
+            └─ p3/c  10.20.3.3  [? unreachable]
+            34 of 36 direct links up, 2 down
+        "#]]
+        .assert_eq(&tree::render(&mesh_of(three_pools(), &down)));
     }
 
     #[test]
     fn the_tree_of_a_probed_mesh_shows_the_stars() {
-        expect![[""]].assert_eq(&tree::render(&probing_pools()));
+        expect![[r#"
+            blue: vxlan, VNI 100, MTU 1400, single
+            ★ p1/a  10.20.1.1  root of p1 (preferred, since 2026-02-25T06:13:20Z)
+            ├─ p1/b  10.20.1.2  [✗ no direct path to p3/a]
+            ├─ p1/c  10.20.1.3  [disabled]
+            ├─ ✦ p2/a  10.20.2.1  star-center of p2 (the previous one died, since 2026-02-25T06:13:20Z)
+            │  ├─ p2/b  10.20.2.2
+            │  └─ p2/c  10.20.2.3  [✗ dead, ✗ link to p2/a is down]
+            └─ ✦ p3/b  10.20.3.2  star-center of p3 (the first, since 2026-02-25T06:13:20Z)
+               ├─ p3/a  10.20.3.1  [✗ no direct path to p1/b]
+               └─ p3/c  10.20.3.3  [? unreachable, ? link to p3/b is unknown]
+            27 of 28 probes up, 1 down
+            → converting to mesh: probing the direct paths while the stars carry the traffic
+        "#]]
+        .assert_eq(&tree::render(&probing_pools()));
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub enum Path<'a> {
 }
 
 impl<'a> Path<'a> {
-    /// In a mesh, frames take the direct tunnel. In stars, they go up toward the root until a host is above both.
+    /// In a mesh, frames take the direct tunnel. In stars, they go up until a host is above both.
     pub fn between(topology: &'a v1::Topology, from: &'a str, to: &'a str) -> Self {
         if is_mesh(topology) && from != to {
             let connects = |link: &&v1::Link| [[from, to], [to, from]].contains(&[&link.from, &link.to]);

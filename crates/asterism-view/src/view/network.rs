@@ -24,7 +24,7 @@ pub struct NetworkView {
     /// Null until the planner has chosen.
     pub vni: Option<u32>,
     pub requested_vni: Option<u32>,
-    /// The requested shape: `stars` or `mesh`. A mesh does not use resilience, detection and preferred centers.
+    /// The requested shape: `stars` or `mesh`. A mesh ignores resilience, detection and preferred centers.
     pub shape: String,
     /// Null unless the shape is changing.
     pub conversion: Option<ConversionView>,

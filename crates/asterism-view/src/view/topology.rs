@@ -18,7 +18,7 @@ pub struct TopologyView {
     pub encapsulation: String,
     pub mtu: u32,
     pub vni: Option<u32>,
-    /// The requested shape: `stars` or `mesh`. A mesh does not use resilience, detection and preferred centers.
+    /// The requested shape: `stars` or `mesh`. A mesh ignores resilience, detection and preferred centers.
     pub shape: String,
     /// Null unless the shape is changing.
     pub conversion: Option<ConversionView>,

@@ -102,7 +102,7 @@ fn hosts_for_people() {
             XAPI:        -
             uplinks:     several
             encryption:  available
-            BFD:         2 sessions, every 100 ms, fast ones every 15 ms: 77 of 4000 packets/s
+            BFD:         2 sessions, every 100 ms, fast ones every 15 ms, every 1000 ms in meshes: 77 of 4000 packets/s
             revision:    3
             roles:
               NETWORK  ROLE          MOVING TO  WAITING FOR
@@ -160,6 +160,7 @@ fn hosts_for_programs() {
                     "sessions": 2,
                     "interval_ms": 100,
                     "fast_interval_ms": 15,
+                    "mesh_interval_ms": 1000,
                     "packets_per_second": 77,
                     "budget": 4000
                   },
@@ -223,6 +224,7 @@ fn hosts_for_programs() {
                 sessions: 2
                 interval_ms: 100
                 fast_interval_ms: 15
+                mesh_interval_ms: 1000
                 packets_per_second: 77
                 budget: 4000
               offices:

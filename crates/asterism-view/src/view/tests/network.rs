@@ -59,8 +59,8 @@ fn networks() {
         Format::Table,
         &[network()],
         expect![[r#"
-            NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP  BRIDGE  VMS
-            blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5       ast1    -
+            NETWORK  ENCAPSULATION  VNI  MTU   POOLS   ROOT  PROGRAMMED  LINKS UP  BRIDGE  VMS  SHAPE
+            blue     vxlan          100  1400  p1, p2  p1/a  5/6         4/5       ast1    -    stars
         "#]],
     );
     check_item(
@@ -73,6 +73,7 @@ fn networks() {
             encapsulation:     vxlan
             vni:               100 (requested)
             mtu:               1400 bytes
+            shape:             stars
             resilience:        dual
             detection:         normal
             encrypted:         no
@@ -101,6 +102,8 @@ fn networks() {
               "mtu": 1400,
               "vni": 100,
               "requested_vni": 100,
+              "shape": "stars",
+              "conversion": null,
               "resilience": "dual",
               "detection": "normal",
               "is_encrypted": false,
@@ -140,7 +143,8 @@ fn networks() {
                 "hosts": 6,
                 "hosts_programmed": 5,
                 "links": 5,
-                "links_up": 4
+                "links_up": 4,
+                "pairs_disconnected": 0
               }
             }
         "#]],

@@ -44,7 +44,7 @@ fn a_plan() {
         Format::Table,
         &plan(),
         expect![[r#"
-            Planned changes of centers at revision 12:
+            Planned topology changes at revision 12:
               NETWORK  WHAT               FROM  TO    CAUSE
               blue     star-center of p1  p1/a  p1/b  dead
             Hosts that differ from their target:
@@ -91,7 +91,7 @@ fn a_plan() {
         Format::Table,
         &at_rest,
         expect![[r#"
-            No changes of centers planned at revision 0.
+            No topology changes planned at revision 0.
             Only the leader knows which hosts differ from their target.
         "#]],
     );

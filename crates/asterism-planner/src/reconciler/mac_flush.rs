@@ -7,6 +7,7 @@
 //! then send over the old path, where frames are dropped, until the VMs send something. VMs that only answer
 //! never do. In a mesh, a VM that moves has the same effect ([`vm_moves`]).
 
+pub(super) mod conversions;
 pub(super) mod switchover;
 pub(super) mod vm_moves;
 
@@ -42,6 +43,8 @@ pub(super) struct MacFlushes {
     dead: BTreeMap<(NetworkId, HostId), Tick>,
     /// Meshes in which a VM has left this host, and when the other hosts clear their ports to it again.
     vacated: BTreeMap<NetworkId, Tick>,
+    /// Networks in which this host uses a temporary VNI.
+    converted: BTreeMap<NetworkId, conversions::SecondFlush>,
     /// Addresses learned on the ports to these peers are to be cleared.
     due: Peers,
     /// A transaction for this is in progress.
@@ -65,6 +68,10 @@ impl MacFlushes {
 
     /// Adds the ports to clear within the scope to a host's changes.
     pub fn send(&mut self, scope: &Scope, picture: &Picture, found: &mut Difference) {
+        // A flush toggles a value. Two flushes cancel each other if the switch reads them together.
+        if picture.lags {
+            return;
+        }
         let (due, later): (Peers, Peers) =
             std::mem::take(&mut self.due).into_iter().partition(|(network, _)| scope.contains(*network));
         self.due = later;
@@ -88,6 +95,24 @@ impl MacFlushes {
         for (network, peers) in std::mem::take(&mut self.sent) {
             self.due.entry(network).or_default().extend(peers);
         }
+    }
+}
+
+/// When the next delayed flush is due.
+pub(super) fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
+    [switchover::deadline(lanes), conversions::deadline(lanes), vm_moves::deadline(lanes)]
+        .into_iter()
+        .flatten()
+        .min()
+}
+
+/// Schedules the flushes that have waited for a host's switch to apply its rows.
+pub(super) fn resume(lanes: &mut Lanes, host: HostId) {
+    if let Some(lane) =
+        lanes.get(host).filter(|lane| lane.lags_since.is_none() && !lane.flushes.due.is_empty())
+    {
+        let networks = lane.flushes.due.keys().copied().collect();
+        lanes.invalidate(Stale::Networks(host, Scope::Networks(networks)));
     }
 }
 

@@ -53,7 +53,7 @@ use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};
 use lanes::{Lanes, Stale};
-use mac_flush::{switchover, vm_moves};
+use mac_flush::{conversions, switchover, vm_moves};
 use outbox::Outbox;
 use planning::Planning;
 use pools::Pools;
@@ -127,6 +127,7 @@ impl Reconciler {
         }
         self.expire(now);
         switchover::follow(&mut self.lanes, &self.context.state, now);
+        conversions::follow(&mut self.lanes, now);
         vm_moves::follow(&mut self.lanes, now);
         if !self.context.is_held() {
             self.step(now);
@@ -161,8 +162,7 @@ impl Reconciler {
             .chain(self.outbox.proposals.deadlines())
             .chain(self.pools.iter().flat_map(|(_, lane)| lane.deadlines()))
             .chain(self.lanes.values().filter_map(|lane| lane.recall.deadline()))
-            .chain(switchover::deadline(&self.lanes))
-            .chain(vm_moves::deadline(&self.lanes))
+            .chain(mac_flush::deadline(&self.lanes))
             .min()
     }
 
@@ -250,6 +250,8 @@ impl Reconciler {
             withholding.reconsider(lanes);
         }
         mac_flush::follow_outages(lanes, &context.state, host);
+        mac_flush::resume(lanes, host);
+        conversions::observe(lanes, &context.state, host, now);
         switchover::observe(lanes, host, now);
         if let Some(before) = before {
             vm_moves::observe(lanes, &context.state, host, &before, now);

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
 
-use super::{Phase, Reconciler, lane::Lane, mac_flush::switchover};
+use super::{Phase, Reconciler, lane::Lane, mac_flush};
 use crate::{
     Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, loop_guard::Peers, pools::PoolLane,
 };
@@ -100,10 +100,10 @@ impl Reconciler {
         self.planning.findings()
     }
 
-    /// Whether a bond has changed its uplink, and it is not decided yet which addresses switches have to
-    /// clear.
+    /// Whether switches may still have to clear addresses, after a bond changed its uplink, a VM moved or a
+    /// network was converted.
     pub fn follows_turns(&self) -> bool {
-        switchover::deadline(&self.lanes).is_some()
+        mac_flush::deadline(&self.lanes).is_some()
     }
 
     /// Whether there is nothing to plan and no lane has anything to do, except lanes without a session. In

@@ -223,6 +223,30 @@ fn ports_to_the_host_that_a_vm_has_left_are_flushed() {
 }
 
 #[test]
+fn a_flush_waits_until_the_switch_has_applied_the_previous_one() {
+    let mut world = mesh();
+    let (slow, before) = (host(&world, "p1/a"), flushes(&world, "p2/d"));
+    set_vms(&mut world, "p2/d", &["vm"]);
+    world.hosts.get_mut(&slow).unwrap().is_stalled = true;
+    set_vms(&mut world, "p2/d", &[]);
+    assert_eq!(flushes(&world, "p2/d"), before + 1);
+    world.hosts.get_mut(&slow).unwrap().is_stalled = false;
+    world.settle();
+    assert_eq!(flushes(&world, "p2/d"), before + 2);
+}
+
+#[test]
+fn each_leader_repeats_the_flush_while_a_dead_host_delays_a_conversion() {
+    let mut world = world();
+    world.set_alive(host(&world, "p2/e"), false);
+    convert(&mut world, "mesh");
+    assert_eq!(flushes(&world, "p2/f"), 2);
+    world.elect();
+    world.settle();
+    assert_eq!(flushes(&world, "p2/f"), 3);
+}
+
+#[test]
 fn the_forecast_cuts_only_the_pair_whose_tunnel_fails() {
     let world = mesh();
     let pair = [host(&world, "p1/a"), host(&world, "p2/f")];

@@ -48,6 +48,8 @@ pub(super) struct World {
     busy_controllers: BTreeSet<u8>,
     busy_hosts: BTreeSet<HostName>,
     pub outages: Vec<HostOutage>,
+    /// Number of requests to convert the second network.
+    pub conversions: usize,
     pub fault_windows: Vec<FaultWindow>,
     /// Hosts that started with an empty database.
     pub emptied: BTreeSet<HostName>,
@@ -83,6 +85,7 @@ impl World {
             busy_controllers: BTreeSet::new(),
             busy_hosts: BTreeSet::new(),
             outages: Vec::new(),
+            conversions: 0,
             fault_windows: Vec::new(),
             emptied: BTreeSet::new(),
             unplugged: BTreeSet::new(),

@@ -3,6 +3,7 @@
 mod blackout;
 mod certificate;
 mod clock;
+mod conversion;
 mod damage;
 mod disk;
 mod host;
@@ -99,6 +100,7 @@ pub const ALL: &[&Nemesis] = &[
     &host::FREEZE,
     &host::HANG,
     &path::PATH,
+    &conversion::CONVERT,
     &pool::HANG,
     &pool::AWAY,
     &pool::MASTER,

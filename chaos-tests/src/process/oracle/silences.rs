@@ -8,6 +8,7 @@ use asterism_lab::{HostName, probe::Gap};
 use super::{
     super::{
         run_report::Silence,
+        setup::OTHER,
         world::{HostOutage, World},
     },
     Evidence,
@@ -43,7 +44,9 @@ pub(super) fn judge(world: &World, evidence: &Evidence<'_>, delays: &[Delay]) ->
         let pair = format!("{} - {}", gap.from, gap.to);
         Silence { pair, from_ms, until_ms, is_too_long: until_ms - from_ms > allowed }
     };
-    evidence.gaps.iter().map(silence).collect()
+    // Any fault can prolong a conversion's gap, because hosts of different shapes exchange no frames.
+    let is_converted = |gap: &Gap| world.conversions > 0 && gap.from.starts_with(OTHER);
+    evidence.gaps.iter().filter(|gap| !is_converted(gap)).map(silence).collect()
 }
 
 /// The gap that a monitor stall of this length excuses.

@@ -73,6 +73,7 @@ e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, i
 	@scripts/setup.sh $(EMULATION)
 	e2e-kernel/run.sh plain
 	e2e-kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
+	e2e-kernel/run.sh mesh $(or $(IKE),strongswan)
 
 bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale mesh web" selects
 	scripts/bench.sh $(ONLY)

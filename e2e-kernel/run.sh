@@ -4,12 +4,14 @@
 #   run.sh short                                        what `make test` runs: encrypted and plain networks, new keys, a lost root
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
+#   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions
+#   run.sh shapes [strongswan|libreswan] [ROUNDS]       the benchmark of a mesh, stars and plain tunnels
 set -euo pipefail
 cd "$(dirname "$0")/.."
 story=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $story in
-    short | plain | encrypted) ;;
-    *) echo "run.sh: \`$story\` is no story; expected short, plain or encrypted" >&2; exit 2 ;;
+    short | plain | encrypted | mesh | shapes) ;;
+    *) echo "run.sh: \`$story\` is no story; expected short, plain, encrypted, mesh or shapes" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
@@ -31,7 +33,9 @@ printf '%s\n' "${packages[@]}" >"$work/setting/packages"
 cp e2e-kernel/inside/setting.sh "$work/setting/main"
 
 # The programs with their libraries and loader: the machine's own may be older.
-for program in asterismd asterctl; do
+programs=(asterismd asterctl)
+[ "$story" != shapes ] || programs+=(asterism-lab)
+for program in "${programs[@]}"; do
     objcopy --strip-debug "$binaries/$program" "$work/share/lib/$program"
     ldd "$binaries/$program" | grep -o '/[^ ]*' | xargs -I{} cp -nL {} "$work/share/lib/"
     loader=$(ldd "$binaries/$program" | grep -o '/[^ ]*ld-linux[^ ]*')

@@ -53,14 +53,16 @@ compare_shapes() {
     scripts/setup.sh mmdebstrap genext2fs >&2 || return
     [ -n "${ASTERISM_BIN_DIR:-}" ] || build || return
     local -x ASTERISM_BIN_DIR=$(realpath "${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}")
-    local part rounds status=0
-    for part in traffic:60 kernel:100 interruptions:5 idle:3 broadcasts:5; do
-        rounds=${ROUNDS:-${part#*:}}
+    local entry rounds benchmark status=0
+    for entry in "60 traffic" "60 kernel" "5 interruptions" "5 broadcasts --hosts "{8,16,32} \
+        "3 idle --hosts "{8,"8 --networks 10",16,32}; do
+        rounds=${ROUNDS:-${entry%% *}} benchmark=${entry#* }
         echo
-        case $part in
-            kernel:*) e2e-kernel/run.sh shapes strongswan "$rounds" ;;
-            *) "$ASTERISM_BIN_DIR/asterism-lab" shapes "${part%:*}" --rounds "$rounds" ;;
-        esac || status=1
+        # shellcheck disable=SC2086
+        case $benchmark in
+            kernel) e2e-kernel/run.sh shapes strongswan "$rounds" ;;
+            *) "$ASTERISM_BIN_DIR/asterism-lab" shapes $benchmark --rounds "$rounds" ;;
+        esac || { echo "$benchmark: failed"; status=1; }
     done
     return $status
 }
@@ -69,7 +71,7 @@ run_scenarios() {
     local file section files=()
     for file in crates/asterism-lab/scenarios/*.txt; do
         case ${file##*/} in
-            drain.txt | move-* | few-hosts.txt | resilience.txt) section=moves ;;
+            drain.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
             hosts-* | networks-*) section=scale ;;
             *) section=failures ;;
         esac

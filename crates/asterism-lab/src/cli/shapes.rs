@@ -4,31 +4,43 @@ use std::{net::Ipv4Addr, process::ExitCode};
 
 use anyhow::Result;
 use asterism_lab::{Netns, sandbox};
-use clap::{Args, ValueEnum, value_parser};
+use clap::{Args, Subcommand, value_parser};
 
 use crate::shapes::{
-    cost, interruptions,
+    HOSTS, cost, interruptions,
     traffic::{self, Case, Pair},
 };
 
 #[derive(Debug, Args)]
 pub(crate) struct Shapes {
+    #[command(subcommand)]
     benchmark: Benchmark,
     /// Number of measurements of each value
-    #[arg(long, default_value_t = 5, value_parser = value_parser!(u16).range(1..))]
+    #[arg(long, global = true, default_value_t = 5, value_parser = value_parser!(u16).range(1..))]
     rounds: u16,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
+#[derive(Clone, Copy, Debug, Subcommand)]
 enum Benchmark {
     /// Throughput and round-trip time, relative to a plain tunnel
     Traffic,
     /// Gaps from a host's failure, a migration and a conversion
     Interruptions,
-    /// CPU use of idle switches, with up to 32 hosts
-    Idle,
-    /// CPU time for a broadcast, with up to 32 hosts
-    Broadcasts,
+    /// CPU use of idle switches
+    Idle {
+        /// Number of hosts
+        #[arg(long, default_value_t = HOSTS, value_parser = parse_hosts)]
+        hosts: u8,
+        /// Number of networks
+        #[arg(long, default_value_t = 1, value_parser = value_parser!(u8).range(1..))]
+        networks: u8,
+    },
+    /// CPU time for a broadcast
+    Broadcasts {
+        /// Number of hosts
+        #[arg(long, default_value_t = HOSTS, value_parser = parse_hosts)]
+        hosts: u8,
+    },
 }
 
 /// The traffic benchmark between two network namespaces of the emulated machine.
@@ -46,13 +58,13 @@ pub(crate) struct KernelTraffic {
 impl Shapes {
     pub(super) fn run(self) -> Result<ExitCode> {
         sandbox::enter()?;
-        let measure = match self.benchmark {
-            Benchmark::Traffic => traffic::measure,
-            Benchmark::Interruptions => interruptions::measure,
-            Benchmark::Idle => cost::measure_idle,
-            Benchmark::Broadcasts => cost::measure_broadcasts,
+        let table = match self.benchmark {
+            Benchmark::Traffic => traffic::measure(self.rounds),
+            Benchmark::Interruptions => interruptions::measure(self.rounds),
+            Benchmark::Idle { hosts, networks } => cost::measure_idle(hosts, networks, self.rounds),
+            Benchmark::Broadcasts { hosts } => cost::measure_broadcasts(hosts, self.rounds),
         };
-        measure(self.rounds).map(print)
+        table.map(print)
     }
 }
 
@@ -64,6 +76,12 @@ impl KernelTraffic {
             Case { name: "leaves of two pools", pairs: self.addresses.into_iter().map(pair).collect() };
         traffic::compare("kernel datapath, emulated", &[case], self.rounds).map(print)
     }
+}
+
+/// Two equal pools, each with at least one leaf.
+fn parse_hosts(text: &str) -> Result<u8, &'static str> {
+    let is_valid = |hosts: &u8| (6..=128).contains(hosts) && hosts.is_multiple_of(2);
+    text.parse().ok().filter(is_valid).ok_or("expected an even number from 6 to 128")
 }
 
 #[expect(clippy::print_stdout, reason = "this is the command's output")]

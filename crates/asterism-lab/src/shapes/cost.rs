@@ -9,8 +9,7 @@ use anyhow::{Result, ensure};
 use asterism_lab::{HostName, Lab, wait};
 
 use super::{
-    POOLS, SHAPES, TIMEOUT, add_missing_vms, build_lab, create, create_both, samples::Samples, vm_name,
-    wait_until_verified,
+    SHAPES, TIMEOUT, build_lab, create, create_both, samples::Samples, vm_name, wait_until_verified,
 };
 
 const BROADCASTS: u32 = 50;
@@ -18,55 +17,42 @@ const BROADCASTS: u32 = 50;
 const BROADCAST_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Networks without VMs. Only one shape exists at a time.
-pub(crate) fn measure_idle(rounds: u16) -> Result<String> {
-    let mut lab = build_lab()?;
+pub(crate) fn measure_idle(hosts: u8, networks: u8, rounds: u16) -> Result<String> {
+    let lab = build_lab(hosts)?;
     let mut samples = Samples::default();
-    for (hosts, networks) in [(8, 1), (8, 10), (16, 1), (32, 1)] {
-        grow(&mut lab, hosts)?;
-        for shape in (0..rounds).flat_map(|_| SHAPES) {
-            for number in 0..networks {
-                create(&lab, &format!("n{number}"), &format!("--shape {shape} --wait committed"))?;
-            }
-            wait_until_verified(&lab)?;
-            // BFD sessions start with a long interval.
-            wait::pause(Duration::from_secs(1));
-            let load = Load::idle(&lab, Duration::from_secs(1))?;
-            let size = format!("{networks} x {hosts} hosts");
-            samples.add(format!("{size}: average switch"), shape, 100.0 * load.total() / hosts as f64);
-            samples.add(format!("{size}: busiest switch"), shape, 100.0 * load.highest());
-            for number in 0..networks {
-                lab.ctl(&format!("network delete n{number} --wait committed"))?;
-            }
+    for shape in (0..rounds).flat_map(|_| SHAPES) {
+        for number in 0..networks {
+            create(&lab, &format!("n{number}"), shape)?;
+        }
+        wait_until_verified(&lab)?;
+        // BFD sessions start with a long interval.
+        wait::pause(Duration::from_secs(1));
+        let load = Load::idle(&lab, Duration::from_secs(1))?;
+        samples.add("average switch, % of a core", shape, 100.0 * load.total() / f64::from(hosts));
+        samples.add("busiest switch, % of a core", shape, 100.0 * load.highest());
+        for number in 0..networks {
+            lab.ctl(&format!("network delete n{number} --wait committed"))?;
         }
     }
-    Ok(samples.ratios(&format!("idle networks, % of a core, {rounds} rounds"), &SHAPES))
+    Ok(samples.ratios(&format!("idle networks, {networks} x {hosts} hosts, {rounds} rounds"), &SHAPES))
 }
 
-pub(crate) fn measure_broadcasts(rounds: u16) -> Result<String> {
-    let mut lab = build_lab()?;
+pub(crate) fn measure_broadcasts(hosts: u8, rounds: u16) -> Result<String> {
+    let mut lab = build_lab(hosts)?;
     // BFD would otherwise cost more than the broadcasts.
     lab.ctl("cluster settings --bfd-budget 100")?;
     create_both(&mut lab)?;
+    let sender = lab.leaves("stars")?[0];
     let mut samples = Samples::default();
-    for hosts in [8, 16, 32] {
-        grow(&mut lab, hosts)?;
-        SHAPES.iter().try_for_each(|network| add_missing_vms(&mut lab, network))?;
-        wait_until_verified(&lab)?;
-        let sender = lab.leaves("stars")?[0];
-        for shape in (0..rounds).flat_map(|_| SHAPES) {
-            let idle = Load::idle(&lab, BROADCAST_INTERVAL * BROADCASTS)?;
-            let load = broadcast(&lab, shape, sender)?.minus(&idle);
-            let period_us = load.time.as_secs_f64() * 1e6 / f64::from(BROADCASTS);
-            for (switch, cores) in [
-                ("sender's switch", load.cores[&sender]),
-                ("busiest switch", load.highest()),
-                ("all switches", load.total()),
-            ] {
-                samples.add(format!("{hosts} hosts: {switch}"), shape, cores * period_us);
-            }
-        }
+    for shape in (0..rounds).flat_map(|_| SHAPES) {
+        let idle = Load::idle(&lab, BROADCAST_INTERVAL * BROADCASTS)?;
+        let load = broadcast(&lab, shape, sender)?.minus(&idle);
+        let period_us = load.time.as_secs_f64() * 1e6 / f64::from(BROADCASTS);
+        samples.add("sender's switch, µs of CPU", shape, load.cores[&sender] * period_us);
+        samples.add("busiest switch, µs of CPU", shape, load.highest() * period_us);
+        samples.add("all switches, µs of CPU", shape, load.total() * period_us);
     }
-    Ok(samples.ratios(&format!("one broadcast, µs of CPU, {rounds} rounds"), &SHAPES))
+    Ok(samples.ratios(&format!("one broadcast, {hosts} hosts, {rounds} rounds"), &SHAPES))
 }
 
 fn broadcast(lab: &Lab, network: &str, sender: HostName) -> Result<Load> {
@@ -84,14 +70,6 @@ fn broadcast(lab: &Lab, network: &str, sender: HostName) -> Result<Load> {
         ensure!(!received.is_empty(), "{vm} received no broadcast");
     }
     Ok(load)
-}
-
-fn grow(lab: &mut Lab, hosts: usize) -> Result<()> {
-    for pool in POOLS.into_iter().cycle().take(hosts - lab.hosts().count()) {
-        let host = lab.add_host(pool)?;
-        lab.register_host(host)?;
-    }
-    Ok(())
 }
 
 /// The share of a core that each switch used during a time.

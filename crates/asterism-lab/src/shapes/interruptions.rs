@@ -8,14 +8,14 @@ use asterism_lab::{
     probe::{ProbePlan, ProbeReport},
 };
 
-use super::{SHAPES, TIMEOUT, build_lab, create_both, samples::Samples, vm_name, wait_until_verified};
+use super::{HOSTS, SHAPES, TIMEOUT, build_lab, create_both, samples::Samples, vm_name, wait_until_verified};
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 /// Loss-free time after which a network counts as recovered.
 const CALM: Duration = Duration::from_millis(500);
 
 pub(crate) fn measure(rounds: u16) -> Result<String> {
-    let mut lab = build_lab()?;
+    let mut lab = build_lab(HOSTS)?;
     create_both(&mut lab)?;
     SHAPES.iter().try_for_each(|network| lab.pin_neighbours(network))?;
     let mut samples = Samples::default();

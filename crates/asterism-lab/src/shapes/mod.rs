@@ -13,40 +13,33 @@ use asterism_lab::{BridgeRef, Cidr, Host, HostName, Lab, MTU_DEFAULT, VmSpec, wa
 
 /// Also the names of the networks.
 const SHAPES: [&str; 2] = ["stars", "mesh"];
-const POOLS: [u8; 2] = [1, 2];
+/// In dual stars, each pool then has two leaves.
+pub(crate) const HOSTS: u8 = 8;
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Two pools of four hosts. In dual stars, each pool has two leaves.
-fn build_lab() -> Result<Lab> {
-    let lab = Lab::builder().pools(2).hosts(4).controllers(1).build()?;
+/// Two pools, each with half of the hosts.
+fn build_lab(hosts: u8) -> Result<Lab> {
+    let lab = Lab::builder().pools(2).hosts(hosts / 2).controllers(1).build()?;
     lab.bootstrap_cluster()?;
     Ok(lab)
 }
 
 /// Creates a network over both pools.
-fn create(lab: &Lab, name: &str, options: &str) -> Result<()> {
-    let [one, other] = POOLS.map(|pool| lab.attachment(pool));
-    lab.ctl(&format!("network create {name} --pool {one} --pool {other} {options}"))?;
+fn create(lab: &Lab, name: &str, shape: &str) -> Result<()> {
+    let [one, other] = [1, 2].map(|pool| lab.attachment(pool));
+    lab.ctl(&format!("network create {name} --pool {one} --pool {other} --shape {shape} --wait committed"))?;
     Ok(())
 }
 
 /// Creates a network of each shape, with a VM on each host.
 fn create_both(lab: &mut Lab) -> Result<()> {
     for shape in SHAPES {
-        create(lab, shape, &format!("--shape {shape} --wait verified"))?;
-        add_missing_vms(lab, shape)?;
+        create(lab, shape, shape)?;
+        let bridge = BridgeRef::OfNetwork(lab.network(shape)?.id);
+        hosts(lab).into_iter().try_for_each(|host| lab.add_vm(vm(shape, bridge.clone(), host)))?;
     }
+    wait_until_verified(lab)?;
     Ok(lab.steer("stars")?)
-}
-
-fn add_missing_vms(lab: &mut Lab, network: &str) -> Result<()> {
-    let bridge = BridgeRef::OfNetwork(lab.network(network)?.id);
-    for host in hosts(lab) {
-        if lab.vm(&vm_name(network, host)).is_err() {
-            lab.add_vm(vm(network, bridge.clone(), host))?;
-        }
-    }
-    Ok(())
 }
 
 fn hosts(lab: &Lab) -> Vec<HostName> {

@@ -13,7 +13,7 @@ use anyhow::{Context, Result};
 use asterism_lab::{BridgeRef, HostName, Lab, Netns};
 
 use super::{
-    TIMEOUT, build_lab, create_both, hosts,
+    HOSTS, TIMEOUT, build_lab, create_both, hosts,
     samples::{Samples, median, sorted},
     vm, vm_name,
 };
@@ -38,7 +38,7 @@ pub(crate) struct Case {
 }
 
 pub(crate) fn measure(rounds: u16) -> Result<String> {
-    let mut lab = build_lab()?;
+    let mut lab = build_lab(HOSTS)?;
     create_both(&mut lab)?;
     // The leaves come first in each pool.
     let (leaves, mut hosts) = (lab.leaves("stars")?, hosts(&lab));
@@ -57,6 +57,8 @@ pub(crate) fn measure(rounds: u16) -> Result<String> {
         case(&lab, "four pairs at once", ["c", "d"], &across)?,
     ];
     lab.steer("stars")?;
+    // The controller takes no part in forwarding, and would compete for the CPUs.
+    lab.controller_mut(1)?.kill()?;
     compare("userspace datapath", &cases, rounds)
 }
 

@@ -5,7 +5,7 @@ mod operation;
 
 use std::collections::BTreeSet;
 
-use asterism_lab::scenario::Broadcasters;
+use asterism_lab::scenario::{Broadcasters, Received};
 use asterism_lab::{HostName, Lab, Result, wait};
 
 use crate::stage::{self, PATIENCE};
@@ -49,9 +49,8 @@ fn assert_full_mesh(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Waits until a new broadcast of each VM has reached its whole network. Then asserts that no broadcast has
-/// ever arrived twice or in another network.
-fn assert_broadcasts_arrive_once(broadcasters: &Broadcasters) -> Result<()> {
+/// Waits until a new broadcast of each VM has reached its whole network. Returns the counts since the start.
+fn count_broadcasts(broadcasters: &Broadcasters) -> Result<Received> {
     let first = broadcasters.tally().calls();
     wait_for("a broadcast of each VM reaches all others", || {
         let tally = broadcasters.tally();
@@ -61,7 +60,5 @@ fn assert_broadcasts_arrive_once(broadcasters: &Broadcasters) -> Result<()> {
         };
         Ok((first..tally.calls()).any(|round| missing(round) == missing(round + 1)))
     })?;
-    let received = broadcasters.tally().since(0, |_| true);
-    assert_eq!((received.twice, received.strange), (0, 0), "{received:?}");
-    Ok(())
+    Ok(broadcasters.tally().since(0, |_| true))
 }

@@ -6,9 +6,7 @@ use asterism_lab::probe::ProbePlan;
 use asterism_lab::scenario::Broadcasters;
 use asterism_lab::{BROADCAST_PORT, Daemons, HostName, Lab, Result, broadcast_frame, send_vxlan_from};
 
-use super::{
-    NETWORK, VNI, assert_broadcasts_arrive_once, assert_full_mesh, count_tunnels, create, vm_on, wait_for,
-};
+use super::{NETWORK, VNI, assert_full_mesh, count_broadcasts, count_tunnels, create, vm_on, wait_for};
 use crate::stage::{self, CALM, PATIENCE, TICK, end_to_end};
 
 const FIRST: HostName = HostName::new(1, 1);
@@ -28,9 +26,8 @@ fn a_mesh_over_an_xcp_ng_pool_and_a_static_pool_connects_only_its_own_vms() {
         let probe = stage::probe(&lab)?;
         assert_full_mesh(&lab)?;
         assert_only_hosts_can_send(&lab)?;
-        assert_broadcasts_arrive_once(&broadcasters)?;
-        // A moving VM can receive a broadcast on both hosts.
-        drop(broadcasters);
+        let received = count_broadcasts(&broadcasters)?;
+        assert_eq!((received.twice, received.strange), (0, 0), "{received:?}");
 
         lab.reboot_host(SECOND)?;
         lab.replug_vms(SECOND)?;

@@ -23,6 +23,7 @@ fn an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
         move_center(&lab, &browser)?;
         kill_center(&mut lab, &browser)?;
         drain(&lab, &browser)?;
+        convert(&browser)?;
         delete(&lab, &browser)?;
 
         activate(&browser, "nav a", "Audit")?;
@@ -125,6 +126,18 @@ fn drain(lab: &Lab, browser: &Browser) -> Result<()> {
     activate(browser, "a.button", "Undrain")?;
     apply(browser, "Undrain")?;
     browser.expect("a.button", "Drain")
+}
+
+fn convert(browser: &Browser) -> Result<()> {
+    go(browser, "/networks/blue?change=edit&network=blue")?;
+    browser.click("dialog option", "Mesh")?;
+    activate(browser, "dialog button", "Preview")?;
+    browser.expect("dialog pre", "--shape mesh")?;
+    apply(browser, "Apply")?;
+    activate(browser, ".topology .host", "p1/h1: mesh host")?;
+    browser.expect("dt", "Direct links")?;
+    browser.expect(".topology .link.direct.active", "")?;
+    inspect(browser, "mesh")
 }
 
 fn delete(lab: &Lab, browser: &Browser) -> Result<()> {

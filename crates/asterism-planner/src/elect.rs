@@ -145,7 +145,17 @@ impl Election<'_> {
 
     /// The best candidate, without `except`.
     pub fn best(&self, hosts: &[&Host], except: Option<HostId>) -> Option<HostId> {
+        self.best_by(hosts, except, |_| 0)
+    }
+
+    /// The same, among the candidates with the lowest `penalty`.
+    pub fn best_by(
+        &self,
+        hosts: &[&Host],
+        except: Option<HostId>,
+        penalty: impl Fn(HostId) -> usize,
+    ) -> Option<HostId> {
         let able = hosts.iter().filter(|host| Some(host.id) != except && self.eligibility(host).is_ok());
-        able.min_by_key(|host| self.load.score(host)).map(|host| host.id)
+        able.min_by_key(|host| (penalty(host.id), self.load.score(host))).map(|host| host.id)
     }
 }

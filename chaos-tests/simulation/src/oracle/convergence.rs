@@ -2,7 +2,7 @@
 //! connected, no leftovers and no further activity.
 
 use asterism_model::{
-    Wiring,
+    Host, Topology,
     clocks::{Gap, runs_ahead},
 };
 use asterism_planner::{
@@ -182,7 +182,14 @@ impl World {
         let mut links = self.fabric.broadcast_links(false);
         for network in state.networks().values() {
             let Some(topology) = state.topologies().get(&network.id) else { continue };
-            if topology.temporary_vni.is_some() || topology.wiring == Wiring::Probing {
+            let is_converted = topology.temporary_vni.is_none()
+                && topology.wiring == Topology::empty(topology.vni, network.shape).wiring;
+            // A mesh stays while one of its pools has only disabled hosts.
+            let can_elect = |host: &Host| {
+                state.participants_of(network).any(|it| it.pool == host.pool && it.is_eligible())
+            };
+            let stays_mesh = topology.is_mesh() && !state.participants_of(network).all(can_elect);
+            if !is_converted && !stays_mesh {
                 return Err(format!("the conversion of {} has not ended", network.id));
             }
             let members = state.participants_of(network);

@@ -37,7 +37,8 @@ impl Reconciler {
             let Some(lane) = lanes.get_mut(host) else { continue };
             let Phase::Ready { fence: stored } = lane.phase else { continue };
             lane.flushes.send(&scope, &picture, &mut found);
-            if lane.note(&scope, [withheld, leaving, readdressing], found.conflicts, now) {
+            let is_news = lane.note(&scope, [withheld, leaving, readdressing], found.conflicts, now);
+            if is_news || found.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule(now + context.settings.plan_delay);
             }
             lane.agenda = found.scope;

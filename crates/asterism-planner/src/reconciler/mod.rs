@@ -48,7 +48,7 @@ pub use phase::Phase;
 pub use settings::Settings;
 pub use status::LaneStatus;
 
-use crate::{Finding, Tick};
+use crate::Tick;
 use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};
@@ -245,8 +245,10 @@ impl Reconciler {
             withholding.observe(picture, &context.state);
             context.losses.observe(&context.state, context.leadership, host, picture);
         }
-        if is_news {
+        if is_news || planning.waits_for_links() {
             planning.schedule(now + context.settings.plan_delay);
+        }
+        if is_news {
             withholding.reconsider(lanes);
         }
         mac_flush::follow_outages(lanes, &context.state, host);
@@ -257,7 +259,7 @@ impl Reconciler {
         ipsec.repairs.observe(lanes, &context.state, host, now);
         outbox.report_abilities(context, lanes, host, now);
         pools.follow_host(context, host, now);
-        self.follow(host, now);
+        self.follow(host);
     }
 
     fn lose_session(&mut self, host: HostId, why: String, now: Tick) {
@@ -278,7 +280,7 @@ impl Reconciler {
                 if lane.evidence.barred != before {
                     self.planning.schedule(now);
                 }
-                self.follow(host, now);
+                self.follow(host);
             }
             Err(later) => {
                 let label = self.context.state.host_label(host);
@@ -290,14 +292,11 @@ impl Reconciler {
     fn take_outcome(&mut self, host: HostId, fence: Fence, outcome: Outcome, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
         lane.take_outcome(fence, outcome, self.context.leadership, &self.context.settings, now);
-        self.follow(host, now);
+        self.follow(host);
     }
 
     /// Updates everything that depends on a host after an event from it.
-    fn follow(&mut self, host: HostId, now: Tick) {
-        if self.planning.findings().iter().any(Finding::waits_for_links) {
-            self.planning.schedule(now + self.context.settings.plan_delay);
-        }
+    fn follow(&mut self, host: HostId) {
         self.withholding.learn(&mut self.lanes, host, &self.context.state);
         self.lanes.invalidate(Stale::KeptFor(host));
     }

@@ -40,6 +40,11 @@ impl Planning {
         self.plan.as_ref().map_or(&[], |plan| &plan.findings)
     }
 
+    /// Whether a move or a conversion may continue when any host shows something, or reaches its target.
+    pub fn waits_for_links(&self) -> bool {
+        self.findings().iter().any(Finding::waits_for_links)
+    }
+
     /// Whether the last plan has considered this state and all evidence.
     pub fn is_current(&self, state: &NetworkState) -> bool {
         !self.has_unplanned_news && self.plan.as_ref().is_some_and(|plan| plan.based_on == state.revision())

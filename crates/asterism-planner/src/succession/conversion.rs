@@ -16,7 +16,7 @@
 
 use std::collections::BTreeSet;
 
-use asterism_model::{HostId, Shape, Vni, Wiring};
+use asterism_model::{Host, HostId, Shape, Topology, Vni, Wiring};
 
 use super::{Step, Succession};
 use crate::{
@@ -67,6 +67,21 @@ impl Succession<'_> {
             }
             (Wiring::Stars, false) | (Wiring::Mesh, true) => Step::to(None),
         }
+    }
+
+    /// The best candidate among those with the fewest [missing paths](Self::missing_paths).
+    pub(super) fn best_connected(&self, hosts: &[&Host], except: Option<HostId>) -> Option<HostId> {
+        self.election.best_by(hosts, except, |host| self.missing_paths(host))
+    }
+
+    /// When a mesh becomes stars: the number of live hosts to which this one has no direct path. Such paths
+    /// are a reason to convert, so the stars should avoid them. Zero in all other elections.
+    pub(super) fn missing_paths(&self, host: HostId) -> usize {
+        if !self.members.state().topologies().get(&self.network.id).is_some_and(Topology::is_mesh) {
+            return 0;
+        }
+        let tunnel_states = self.tunnel_states(self.topology);
+        self.live_hosts().filter(|peer| *peer != host && !tunnel_states.lives(host, *peer)).count()
     }
 
     fn unless(&self, wait: Option<Wait>, motion: Motion, next: Converted) -> Step<Option<Converted>> {

@@ -54,7 +54,9 @@ impl Succession<'_> {
         };
         let preferred = self.network.preferred_pool.filter(|pool| self.is_able(*pool));
         let able = stars.keys().filter(|pool| self.is_able(**pool));
-        let best = able.min_by_key(|pool| (self.election.load.pool(**pool), **pool)).copied();
+        let missing_paths = |pool| self.star_center(pool).map(|center| self.missing_paths(center));
+        let best =
+            able.min_by_key(|pool| (missing_paths(**pool), self.election.load.pool(**pool), **pool)).copied();
         let kept = current.filter(|choice| stars.contains_key(&choice.holder));
         let of = |holder, cause| Choice { holder, cause, since: Timestamp::default(), evidence: None };
         let center = match (next.map(|next| next.pool), preferred, best, kept) {

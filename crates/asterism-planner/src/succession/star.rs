@@ -24,11 +24,13 @@ impl Succession<'_> {
     }
 
     fn first_star(&self, pool: PoolId) -> Step<Option<Star>> {
-        let Some((center, cause)) = self.elect(pool, None) else { return self.nobody(pool, Step::to(None)) };
+        let Some((center, cause)) = self.elect(pool, None) else {
+            return self.without_center(pool, Step::to(None));
+        };
         Step::to(Some(Star { center: new(center, cause, None), standby: None, next: None, drained: None }))
     }
 
-    fn nobody(&self, pool: PoolId, mut step: Step<Option<Star>>) -> Step<Option<Star>> {
+    fn without_center(&self, pool: PoolId, mut step: Step<Option<Star>>) -> Step<Option<Star>> {
         let hosts = self.members.of_star(self.network, pool).iter();
         let hosts =
             hosts.filter_map(|host| Some((host.id, self.election.eligibility(host).err()?))).collect();
@@ -43,7 +45,7 @@ impl Succession<'_> {
         let preferred = self.election.able_preferred(hosts, attachment);
         match preferred.filter(|(host, _)| Some(*host) != except) {
             Some((host, _)) => Some((host, Cause::Preferred)),
-            None => self.election.best(hosts, except).map(|host| (host, Cause::First)),
+            None => self.best_connected(hosts, except).map(|host| (host, Cause::First)),
         }
     }
 
@@ -85,7 +87,7 @@ impl Succession<'_> {
         let successor = standby.or_else(|| self.elect(pool, Some(old)).map(|(host, _)| host));
         let Some(successor) = successor else {
             if self.host(old).is_none() {
-                return self.nobody(pool, step);
+                return self.without_center(pool, step);
             }
             let why = match (failure.cause, failure.evidence) {
                 (Cause::Dead, Some(why)) => format!("dead: {why}"),
@@ -220,7 +222,7 @@ impl Succession<'_> {
                 .standby
                 .filter(|standby| self.is_fit(*standby, pool))
                 .or_else(|| {
-                    self.election.best(self.members.of_star(self.network, pool), Some(star.center.holder))
+                    self.best_connected(self.members.of_star(self.network, pool), Some(star.center.holder))
                 })
                 // Removing a dead standby that can't be replaced gains nothing, and it may return.
                 .or(star.standby.filter(|standby| self.host(*standby).is_some_and(Host::is_eligible))),

@@ -111,6 +111,18 @@ fn a_pair_without_a_direct_path_is_named() {
 }
 
 #[test]
+fn new_stars_avoid_a_pair_without_a_direct_path() {
+    for pair in [["p1/a", "p1/b"], ["p1/b", "p1/c"], ["p1/a", "p2/d"]] {
+        let mut world = mesh();
+        world.set_link_cut(host(&world, pair[0]), host(&world, pair[1]), true);
+        world.operate("update n resilience=single");
+        world.settle();
+        convert(&mut world, "stars");
+        assert_eq!(reached(&world), 6, "{pair:?}");
+    }
+}
+
+#[test]
 fn a_conversion_waits_for_all_direct_paths_and_can_be_cancelled() {
     let mut world = world();
     world.set_link_cut(host(&world, "p1/a"), host(&world, "p2/f"), true);

@@ -50,6 +50,7 @@ pub mod state_version;
 pub mod stored;
 pub mod target;
 pub mod text;
+mod text_map;
 pub mod topology;
 pub mod tunnel_kind;
 pub mod xapi;
@@ -101,6 +102,7 @@ pub use stored::{StoredError, decode_command, decode_state, encode_command, enco
 pub use target::{
     Bfd, BondMode, BridgeAdoption, BridgeOwner, HostTarget, PortRole, TargetBridge, TargetPort, Tunnel,
 };
+pub use text_map::TextMap;
 pub use topology::{
     Cause, Choice, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan, Topology, TopologyPlan,
     Wiring,

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     BondMode, BridgeOwner, Guard, IpsecDaemon, Name, NetworkId, RowUuid, Shared, StateVersion, StoredFence,
-    Vni, XapiUuid,
+    TextMap, Vni, XapiUuid,
 };
 
 /// A host's OVSDB at one moment. Rows that are not ours appear only as names taken and ports counted.
@@ -90,7 +90,7 @@ impl ForeignTunnel {
     /// Whether the switch can't distinguish the frames of this tunnel from those of one of ours.
     pub fn is_mistaken_for(&self, ours: &ObservedInterface) -> bool {
         let key = self.key.map(|key| key.to_string());
-        key.is_some() && ours.options.get("key") == key.as_ref() && self.has_ends_of(ours)
+        key.is_some() && ours.options.get("key") == key.as_deref() && self.has_ends_of(ours)
     }
 
     /// Whether frames of this tunnel come to one of ours if flows give them its key.
@@ -198,9 +198,9 @@ pub struct ObservedInterface {
     pub name: String,
     /// `Interface.type`.
     pub kind: String,
-    pub options: BTreeMap<String, String>,
+    pub options: TextMap,
     /// `Interface.bfd`.
-    pub bfd: BTreeMap<String, String>,
+    pub bfd: TextMap,
     /// From `Interface.bfd_status`.
     pub bfd_state: BfdState,
     /// `Interface.error`: why the switch could not make the device.
@@ -249,5 +249,5 @@ pub struct PluginPort {
     pub interface_name: String,
     /// `Interface.type`.
     pub kind: String,
-    pub options: BTreeMap<String, String>,
+    pub options: TextMap,
 }

@@ -1,16 +1,13 @@
 //! What one host should have. It is derived from the choices and never stored.
 
-use std::{
-    collections::BTreeMap,
-    fmt::{self, Display, Write as _},
-    net::{IpAddr, Ipv6Addr},
-};
+use std::{collections::BTreeMap, net::IpAddr};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Datapath, Encapsulation, HostId, Name, NetworkId, Protection, SecretId, TunnelKind, Vni, XapiUuid,
+    Datapath, Encapsulation, HostId, NetworkId, Protection, TunnelKind, Vni, XapiUuid,
     encryption::GUARD_MARK,
+    text_map::{ColumnValue, Pair, TextMap},
 };
 
 /// The key in `external_ids` of Bridge, Port and Interface that makes a row ours; its value is the network's
@@ -183,90 +180,73 @@ const ADDRESS: &str = "bfd_remote_dst_mac";
 const CPATH_DOWN: &str = "cpath_down";
 
 impl Bfd {
-    /// The column's content.
-    pub fn to_column(self) -> BTreeMap<String, String> {
-        let mut column = to_column(self.pairs());
-        if self.has_address {
-            column.insert(ADDRESS.to_owned(), BFD_ADDRESS.to_owned());
-        }
-        if self.is_drained {
-            column.insert(CPATH_DOWN.to_owned(), true.to_string());
-        }
-        column
-    }
-
-    /// Whether the column has just this content.
-    pub fn is_shown_by(&self, column: &BTreeMap<String, String>) -> bool {
-        let is_drained = lookup(column, CPATH_DOWN).is_some_and(|value| value == "true");
-        let has_address = lookup(column, ADDRESS).is_some_and(|value| value == BFD_ADDRESS);
-        let length = self.pairs().len() + usize::from(self.is_drained) + usize::from(self.has_address);
-        is_drained == self.is_drained
-            && has_address == self.has_address
-            && column.len() == length
-            && shows_all(column, self.pairs())
-    }
-
-    fn pairs(&self) -> [(&'static str, &dyn ColumnValue); 3] {
-        [("enable", &true), ("min_rx", &self.interval_ms), ("min_tx", &self.interval_ms)]
+    /// The content of `Interface.bfd`, ordered by key.
+    fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
+        let pairs: [Option<Pair<'_>>; 5] = [
+            self.has_address.then_some((ADDRESS, &BFD_ADDRESS)),
+            self.is_drained.then_some((CPATH_DOWN, &true)),
+            Some(("enable", &true)),
+            Some(("min_rx", &self.interval_ms)),
+            Some(("min_tx", &self.interval_ms)),
+        ];
+        pairs.into_iter().flatten()
     }
 }
 
 impl Tunnel {
     /// The content of `Interface.options`, with a secret replaced by its id.
-    pub fn to_options(&self) -> BTreeMap<String, String> {
-        let mut column = to_column(self.pairs());
-        column.extend(self.protecting().map(|(key, value)| (key.to_owned(), value.to_string())));
-        column
+    pub fn to_options(&self) -> TextMap {
+        self.options().collect()
     }
 
     /// Whether `Interface.options` has just this content.
-    pub fn is_shown_by(&self, options: &BTreeMap<String, String>) -> bool {
-        let protecting = self.protecting();
-        options.len() == self.pairs().len() + usize::from(protecting.is_some())
-            && shows_all(options, self.pairs())
-            && protecting.is_none_or(|pair| shows_all(options, [pair]))
+    pub fn is_shown_by(&self, options: &TextMap) -> bool {
+        options.consists_of(self.options())
     }
 
     /// The content of `Interface.bfd`.
-    pub fn to_bfd(&self) -> BTreeMap<String, String> {
-        self.bfd.map(Bfd::to_column).unwrap_or_default()
+    pub fn to_bfd(&self) -> TextMap {
+        self.bfd.iter().flat_map(Bfd::pairs).collect()
     }
 
     /// Whether `Interface.bfd` has just this content.
-    pub fn has_bfd(&self, column: &BTreeMap<String, String>) -> bool {
-        self.bfd.map_or(column.is_empty(), |bfd| bfd.is_shown_by(column))
-    }
-
-    fn protecting(&self) -> Option<(&'static str, &dyn ColumnValue)> {
-        match &self.protection {
-            Protection::None => None,
-            Protection::Marked => Some((MARK_OPTION, &GUARD_MARK)),
-            Protection::Carrier(secret) => Some((SECRET_OPTION, secret)),
-            Protection::Certified(peer) => Some((CERTIFIED_OPTION, peer)),
-        }
+    pub fn has_bfd(&self, column: &TextMap) -> bool {
+        self.bfd.map_or(column.is_empty(), |bfd| column.consists_of(bfd.pairs()))
     }
 
     /// Whether `Interface.options` has this content, possibly without the host's own address, as for the
     /// plugin's tunnels. Adding the address would make the switch re-create the tunnel, which can lose a
     /// packet.
-    pub fn is_carried_by(&self, options: &BTreeMap<String, String>) -> bool {
-        let pairs: [(&'static str, &dyn ColumnValue); 2] =
-            [("key", &self.key), ("remote_ip", &self.remote_ip)];
-        is_shown(options, pairs) || self.is_shown_by(options)
+    pub fn is_carried_by(&self, options: &TextMap) -> bool {
+        let pairs: [Pair<'_>; 2] = [("key", &self.key), ("remote_ip", &self.remote_ip)];
+        options.consists_of(pairs.into_iter()) || self.is_shown_by(options)
     }
 
-    /// Whether these are a tunnel between the same ends, of the same kind and key: two such can't be on one
-    /// host.
-    pub fn is_at(&self, kind: &str, options: &BTreeMap<String, String>) -> bool {
-        let pairs: [(&'static str, &dyn ColumnValue); 2] =
-            [("key", &self.key), ("remote_ip", &self.remote_ip)];
+    /// Whether an interface has the same kind, key and ends. A host can't have two such tunnels.
+    pub fn is_at(&self, kind: &str, options: &TextMap) -> bool {
         kind.parse().is_ok_and(|kind: TunnelKind| kind.encapsulation() == self.kind.encapsulation())
-            && shows_all(options, pairs)
-            && options.get("local_ip").is_none_or(|local| *local == self.local_ip.to_string())
+            && options.get("key").is_some_and(|key| self.key.is_written_as(key))
+            && options.get("remote_ip").is_some_and(|remote| self.remote_ip.is_written_as(remote))
+            && options.get("local_ip").is_none_or(|local| self.local_ip.is_written_as(local))
     }
 
-    fn pairs(&self) -> [(&'static str, &dyn ColumnValue); 3] {
-        [("key", &self.key), ("local_ip", &self.local_ip), ("remote_ip", &self.remote_ip)]
+    /// Ordered by key.
+    fn options(&self) -> impl Iterator<Item = Pair<'_>> {
+        let [mark, secret, name]: [Option<Pair<'_>>; 3] = match &self.protection {
+            Protection::None => [None; 3],
+            Protection::Marked => [Some((MARK_OPTION, &GUARD_MARK)), None, None],
+            Protection::Carrier(secret) => [None, Some((SECRET_OPTION, secret)), None],
+            Protection::Certified(peer) => [None, None, Some((CERTIFIED_OPTION, peer))],
+        };
+        let pairs: [Option<Pair<'_>>; 6] = [
+            mark,
+            Some(("key", &self.key)),
+            Some(("local_ip", &self.local_ip)),
+            secret,
+            Some(("remote_ip", &self.remote_ip)),
+            name,
+        ];
+        pairs.into_iter().flatten()
     }
 }
 
@@ -279,66 +259,6 @@ pub const SECRET_OPTION: &str = "psk";
 
 /// The option that names the peer's certificate, used instead of a secret.
 pub const CERTIFIED_OPTION: &str = "remote_name";
-
-fn to_column<const N: usize>(pairs: [(&'static str, &dyn ColumnValue); N]) -> BTreeMap<String, String> {
-    pairs.into_iter().map(|(key, value)| (key.to_owned(), value.to_string())).collect()
-}
-
-/// Compares without making texts: a leader asks this of every tunnel of every host.
-fn is_shown<const N: usize>(
-    column: &BTreeMap<String, String>,
-    pairs: [(&'static str, &dyn ColumnValue); N],
-) -> bool {
-    column.len() == N && shows_all(column, pairs)
-}
-
-/// Faster than `get` for a few keys: most differ in length, so their text is not read.
-fn lookup<'a>(column: &'a BTreeMap<String, String>, key: &str) -> Option<&'a str> {
-    column.iter().find(|(other, _)| *other == key).map(|(_, value)| value.as_str())
-}
-
-fn shows_all<const N: usize>(
-    column: &BTreeMap<String, String>,
-    pairs: [(&'static str, &dyn ColumnValue); N],
-) -> bool {
-    pairs.into_iter().all(|(key, value)| lookup(column, key).is_some_and(|text| value.is_written_as(text)))
-}
-
-/// A value in `Interface.options` or `Interface.bfd`.
-trait ColumnValue: Display {
-    /// Equal to `self.to_string() == text`, and faster.
-    fn is_written_as(&self, text: &str) -> bool {
-        let mut left = Left(text);
-        write!(left, "{self}").is_ok() && left.0.is_empty()
-    }
-}
-
-impl ColumnValue for bool {}
-impl ColumnValue for Name {}
-impl ColumnValue for SecretId {}
-impl ColumnValue for u32 {}
-impl ColumnValue for Vni {}
-impl ColumnValue for Ipv6Addr {}
-
-impl ColumnValue for IpAddr {
-    fn is_written_as(&self, text: &str) -> bool {
-        match self {
-            // The parser accepts one spelling of each address.
-            Self::V4(address) => text.parse() == Ok(*address),
-            Self::V6(address) => address.is_written_as(text),
-        }
-    }
-}
-
-/// A writer that strips what is written from the front of a text, and fails on a mismatch.
-struct Left<'a>(&'a str);
-
-impl fmt::Write for Left<'_> {
-    fn write_str(&mut self, text: &str) -> fmt::Result {
-        self.0 = self.0.strip_prefix(text).ok_or(fmt::Error)?;
-        Ok(())
-    }
-}
 
 /// The name of a network's bridge: `ast` and the network's id in base 36. At most 10 of the 15 bytes that
 /// Linux allows.
@@ -462,10 +382,10 @@ mod tests {
             [("key", "167772"), ("key", "167772150"), ("remote_ip", "fd00::3"), ("csum", "true")]
         {
             let mut other = tunnel.to_options();
-            other.insert(key.into(), text.into());
+            other.insert(key, text);
             assert!(!tunnel.is_shown_by(&other), "{key}={text}");
         }
-        assert!(!tunnel.is_shown_by(&BTreeMap::new()));
+        assert!(!tunnel.is_shown_by(&TextMap::default()));
     }
 
     #[test]

@@ -333,8 +333,8 @@ fn observe_interface(row: &Row) -> ObservedInterface {
     ObservedInterface {
         name: known_name(row).to_owned(),
         kind: row.text("type").to_owned(),
-        options: owned(without_secret(row.pairs("options"))),
-        bfd: owned(row.pairs("bfd")),
+        options: without_secret(row.pairs("options")).collect(),
+        bfd: row.pairs("bfd").collect(),
         bfd_state: bfd_state(row),
         error: Some(row.text("error")).filter(|error| !error.is_empty()).map(str::to_owned),
     }
@@ -355,8 +355,4 @@ fn bfd_state(row: &Row) -> BfdState {
         (Some(_), _, Some("0") | None) => BfdState::Unknown,
         (Some(_), _, Some(_)) => BfdState::Down,
     }
-}
-
-pub(crate) fn owned<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> BTreeMap<String, String> {
-    pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }

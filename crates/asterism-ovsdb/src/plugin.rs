@@ -12,7 +12,7 @@ use asterism_model::{
 };
 
 use crate::{
-    observe::{carried, is_ours, owned},
+    observe::{carried, is_ours},
     replica::Replica,
     row::Row,
     schema::Table,
@@ -61,7 +61,7 @@ fn plugin_port(replica: &Replica, bridge: &str, port: &Row) -> Option<PluginPort
         interface: uuid,
         interface_name: interface.text("name").to_owned(),
         kind: kind.as_str().to_owned(),
-        options: owned(without_secret(interface.pairs("options"))),
+        options: without_secret(interface.pairs("options")).collect(),
     })
 }
 

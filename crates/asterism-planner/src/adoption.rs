@@ -253,7 +253,7 @@ impl Finder<'_> {
     fn peers(&self, host: &Host, found: &mut Found) -> BTreeSet<HostId> {
         let mut peers = BTreeSet::new();
         for port in self.ports(host) {
-            let option = |key| port.options.get(key).map(String::as_str).unwrap_or_default();
+            let option = |key| port.options.get(key).unwrap_or_default();
             if port.kind != found.encapsulation || Some(option("key")) != found.vni.as_deref() {
                 continue;
             }

@@ -63,6 +63,8 @@ pub struct Ledger {
     known: BTreeMap<HostId, BTreeSet<NetworkId>>,
     /// Those of them with [`Certainty::Rows`].
     lagging: BTreeSet<HostId>,
+    /// The layout that each host was last sent, until any host of the network shows something unexpected.
+    permitted: BTreeMap<NetworkId, BTreeMap<HostId, Layout>>,
 }
 
 /// What the layouts of a claimed host cover.
@@ -151,7 +153,11 @@ impl Ledger {
             if layouts.iter().all(|layout| layout.is_empty()) {
                 return false;
             }
-            if !self.within(*network).layouts(host).iter().eq(layouts.iter().copied()) {
+            let expected = self.within(*network).layouts(host);
+            if !expected.iter().eq(layouts.iter().copied()) {
+                if !layouts.iter().all(|layout| expected.contains(layout)) {
+                    self.permitted.remove(network);
+                }
                 self.networks.entry(*network).or_default().insert(host, Holder::of(&layouts));
                 changed.insert(*network);
             }
@@ -170,14 +176,21 @@ impl Ledger {
             Certainty::Switch => self.lagging.remove(&host),
         };
         // If the host might have had anything, everything may be different.
-        if before.is_some() && !has_other_certainty { Scope::Networks(changed) } else { Scope::All }
+        if before.is_none() || has_other_certainty {
+            self.permitted.clear();
+            return Scope::All;
+        }
+        Scope::Networks(changed)
     }
 
-    /// Adds layouts that a known host may have.
+    /// Adds permitted layouts that were sent to a known host.
     pub fn add(&mut self, host: HostId, sent: &Layouts) {
         let networks = self.known.entry(host).or_default();
         for (network, layout) in sent.iter().filter(|(_, layout)| !layout.is_empty()) {
             networks.insert(*network);
+            if layout.passes_on() {
+                self.permitted.entry(*network).or_default().insert(host, layout.clone());
+            }
             let holdings = self.networks.entry(*network).or_default();
             let mut layouts: Vec<&Layout> =
                 holdings.get(&host).into_iter().flat_map(Holder::layouts).collect();
@@ -199,6 +212,7 @@ impl Ledger {
     }
 
     fn remove(&mut self, network: NetworkId, host: HostId) {
+        self.permitted.remove(&network);
         if let Some(holdings) = self.networks.get_mut(&network) {
             holdings.remove(&host);
             if holdings.is_empty() {
@@ -219,6 +233,13 @@ impl Ledger {
 
     pub fn within(&self, network: NetworkId) -> Within<'_> {
         Within { ledger: self, holdings: self.networks.get(&network) }
+    }
+
+    /// Whether the host has just the wanted layout, and got it by a decision. Only an unexpected change could
+    /// have put it into a loop since, so nothing would be withheld.
+    pub fn has_permitted(&self, network: NetworkId, host: HostId, wanted: &Layout) -> bool {
+        self.permitted.get(&network).and_then(|hosts| hosts.get(&host)) == Some(wanted)
+            && self.within(network).layouts(host) == std::slice::from_ref(wanted)
     }
 
     /// Whether a loop might go through `host` if it had these tunnels.

@@ -180,7 +180,7 @@ impl FakeHost {
     /// The local and the remote address of the tunnel to a peer.
     pub fn addresses(&self, network: NetworkId, peer: HostId) -> Option<(String, String)> {
         let options = &self.tunnel(network, peer)?.1.options;
-        Some((options.get("local_ip")?.clone(), options.get("remote_ip")?.clone()))
+        Some((options.get("local_ip")?.to_owned(), options.get("remote_ip")?.to_owned()))
     }
 
     /// The peers, grouped by port.

@@ -211,8 +211,8 @@ fn stray_port() -> impl Strategy<Value = PortDraft> {
         let interface = ObservedInterface {
             name: name.clone(),
             kind: "vxlan".into(),
-            options: BTreeMap::new(),
-            bfd: BTreeMap::new(),
+            options: Default::default(),
+            bfd: Default::default(),
             bfd_state: BfdState::Down,
             error: None,
         };

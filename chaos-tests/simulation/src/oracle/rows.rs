@@ -1,13 +1,10 @@
 //! Every row of ours occurs in some target that was derived at or below its host's fence.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_model::{
     HostTarget, NetworkId, NetworkState, ObservedHost, OvsdbEndpoint, RowUuid, StoredFence, TargetPort,
-    Tunnel,
+    TextMap, Tunnel,
 };
 use asterism_planner::Targets;
 
@@ -19,7 +16,7 @@ enum Fact {
         network: NetworkId,
         name: String,
         kind: String,
-        options: BTreeMap<String, String>,
+        options: TextMap,
     },
     /// Whether a tunnel's port is an uplink. A separate fact, since a late write may change the port of a
     /// tunnel that was edited meanwhile.

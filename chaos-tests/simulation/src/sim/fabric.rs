@@ -290,7 +290,7 @@ fn survey(number: usize, bridges: &Bridges, ignores_keys: bool, ends: &mut BTree
         let Some(network) = bridge.network else { continue };
         for (port_row, port) in &bridge.ports {
             for (row, interface) in port.interfaces.iter() {
-                let option = |key: &str| interface.options.get(key).map(String::as_str).unwrap_or_default();
+                let option = |key: &str| interface.options.get(key).unwrap_or_default();
                 let interval = interface.bfd.get("min_tx").and_then(|text| text.parse().ok());
                 let end = End {
                     network,

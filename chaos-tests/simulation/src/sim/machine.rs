@@ -358,7 +358,7 @@ impl World {
                 }
                 2 => {
                     for interface in interfaces(rows) {
-                        interface.options.insert("remote_ip".into(), "192.0.2.1".into());
+                        interface.options.insert("remote_ip", "192.0.2.1");
                     }
                 }
                 _ => {

@@ -56,7 +56,7 @@ impl Builder<'_> {
                 json!({ "name": seen.name, "interfaces": ["set", [uuid_json(seen.interface)]] }),
             ),
         );
-        let options = map_json(seen.options.iter().map(|(key, value)| (key.as_str(), value.clone())));
+        let options = map_json(seen.options.iter());
         self.check(
             format!("that interface {} is unchanged", seen.interface_name),
             wait(
@@ -79,7 +79,7 @@ impl Builder<'_> {
         }
         self.write(format!("marking {what}"), mutate(Table::Port, this(claim.port), marking.into()));
         // The options stay unchanged; otherwise the switch would rebuild the tunnel.
-        let row = json!({ "bfd": map_json(claim.tunnel.to_bfd()) });
+        let row = json!({ "bfd": map_json(claim.tunnel.to_bfd().iter()) });
         let what = format!("interface {}", seen.interface_name);
         self.write(format!("changing {what}"), update(Table::Interface, this(seen.interface), row));
         let marks =

@@ -262,7 +262,7 @@ impl Builder<'_> {
 
     /// The columns of an interface that a tunnel decides, and that a change rewrites.
     fn tunnel_columns(&self, tunnel: &Tunnel) -> Result<BTreeMap<String, Value>, ChangeRefusal> {
-        let mut options = tunnel.to_options();
+        let mut options = BTreeMap::from(tunnel.to_options());
         if let Some(id) = options.get_mut(SECRET_OPTION) {
             let secret = self.secrets.get(&tunnel.peer).filter(|secret| secret.id() == *id);
             let secret = secret.ok_or_else(|| ChangeRefusal::NoSecret { tunnel: tunnel.name.clone() })?;
@@ -274,7 +274,7 @@ impl Builder<'_> {
         let columns = [
             ("type", json!(tunnel.kind.as_str())),
             ("options", map_json(options)),
-            ("bfd", map_json(tunnel.to_bfd())),
+            ("bfd", map_json(tunnel.to_bfd().iter())),
         ];
         Ok(columns.into_iter().map(|(column, value)| (column.to_owned(), value)).collect())
     }

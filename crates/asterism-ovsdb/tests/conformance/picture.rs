@@ -46,14 +46,12 @@ fn first_interface(seen: &ObservedHost) -> &ObservedInterface {
 }
 
 fn expected(server: &Server, number: u64) -> ObservedHost {
-    let text = |pairs: &[(&str, &str)]| -> BTreeMap<String, String> {
-        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
-    };
+    let text = |pairs: &[(&str, &str)]| pairs.iter().copied().collect();
     let interface = |name: &str| ObservedInterface {
         name: name.to_owned(),
         kind: String::new(),
-        options: BTreeMap::new(),
-        bfd: BTreeMap::new(),
+        options: Default::default(),
+        bfd: Default::default(),
         bfd_state: BfdState::Unreported,
         error: None,
     };

@@ -122,7 +122,7 @@ async fn what_is_not_as_it_was_seen_is_not_taken() {
     let mut of_another = claim(bridge, ports[0].clone());
     of_another.claim_bridges[0].uuid = XapiUuid(1);
     let mut moved = claim(bridge, ports[0].clone());
-    moved.claim_ports[0].seen.options.insert("remote_ip".into(), "10.9.9.9".into());
+    moved.claim_ports[0].seen.options.insert("remote_ip", "10.9.9.9");
     let without_bridge = HostDiff { claim_bridges: Vec::new(), ..claim(bridge, ports[0].clone()) };
     let of_a_vm = PortRemoval { bridge, bridge_name: "xapi3".into(), port: bridge, name: "vif1.0".into() };
     let of_a_vm =

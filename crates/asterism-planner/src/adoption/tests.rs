@@ -93,7 +93,7 @@ impl Place {
                 interface: RowUuid(self.last_row),
                 interface_name: format!("{bridge}_iface{number}"),
                 kind: "vxlan".into(),
-                options: options.map(|(key, value)| (key.to_owned(), value)).into(),
+                options: options.into_iter().collect(),
             };
             ports.insert(RowUuid(self.last_row + 1), port);
         }

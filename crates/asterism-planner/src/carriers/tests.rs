@@ -104,7 +104,10 @@ fn a_host_that_gets_another_certificate_is_known_to_others_by_that() {
         let bridges = world.hosts[&HostId(host)].rows.bridges.values();
         let interfaces =
             bridges.flat_map(|bridge| bridge.ports.values()).flat_map(|port| port.interfaces.values());
-        interfaces.filter_map(|it| it.options.get(CERTIFIED_OPTION)).cloned().collect::<BTreeSet<_>>()
+        interfaces
+            .filter_map(|it| it.options.get(CERTIFIED_OPTION))
+            .map(str::to_owned)
+            .collect::<BTreeSet<_>>()
     };
     assert_eq!(names(1), ["hv-2", "hv-c"].map(str::to_owned).into());
     assert_eq!(names(2), ["hv-a", "hv-c"].map(str::to_owned).into());
@@ -155,7 +158,7 @@ fn secrets(world: &World, host: u32) -> BTreeMap<u32, SecretId> {
     carriers
         .map(|interface| {
             let peer = asterism_model::target::tunnel_peer(network, &interface.name).unwrap();
-            (peer.0, interface.options[SECRET_OPTION].parse().unwrap())
+            (peer.0, interface.options.get(SECRET_OPTION).unwrap().parse().unwrap())
         })
         .collect()
 }

@@ -135,7 +135,7 @@ fn columns_are_changed_in_place() {
             bridge(rows, "ast1").datapath_type = "netdev".into();
             bridge(rows, "ast2").own_interface.as_mut().unwrap().1 = None;
             interface(rows, "at1-2").kind = "gre".into();
-            interface(rows, "at1-3").options.insert("csum".into(), "true".into());
+            interface(rows, "at1-3").options.insert("csum", "true");
             interface(rows, "at2-2").bfd.clear();
         },
         expect![[r#"

@@ -144,7 +144,7 @@ mod tests {
             let rows = &world.hosts[&center].rows;
             let tunnels = interfaces(rows).into_values().map(|(_, _, interface)| interface);
             let tunnels = tunnels.filter(|tunnel| tunnel_peer(NetworkId(1), &tunnel.name) == Some(moved));
-            tunnels.map(|tunnel| tunnel.options["remote_ip"].clone()).collect()
+            tunnels.map(|tunnel| tunnel.options.get("remote_ip").unwrap().to_owned()).collect()
         };
         world.set_reachable(moved, false);
         world.settle();

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     BfdState, BridgeOwner, Encapsulation, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort,
-    Shared,
+    Shared, TextMap,
     target::{bridge_name, carrier_network},
 };
 
@@ -72,7 +72,7 @@ pub(super) fn coming(
 }
 
 /// What a host's IPsec daemon gets: the names and options of its carriers.
-pub(super) fn carriers(picture: &Picture) -> BTreeSet<(&str, &BTreeMap<String, String>)> {
+pub(super) fn carriers(picture: &Picture) -> BTreeSet<(&str, &TextMap)> {
     let interfaces = picture.carriers().flat_map(|port| port.interfaces.values());
     interfaces.map(|interface| (interface.name.as_str(), &interface.options)).collect()
 }

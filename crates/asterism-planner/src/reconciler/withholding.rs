@@ -31,10 +31,9 @@ impl Withholding {
         let mut withheld = Peers::new();
         for bridge in target.bridges.values_mut() {
             let network = bridge.network;
-            // No loop goes through a host that forwards between no two ports.
-            let forwards =
-                bridge.ports.len() > 1 && bridge.ports.values().any(|port| !port.role.is_protected());
-            if !forwards && !self.contested.contains(&network) {
+            let wanted = layout(bridge);
+            let is_safe = !wanted.passes_on() || self.ledger.has_permitted(network, host, &wanted);
+            if is_safe && !self.contested.contains(&network) {
                 continue;
             }
             let ledger = self.ledger.within(network);
@@ -44,7 +43,7 @@ impl Withholding {
                 .flat_map(|port| port.tunnels.iter().map(move |tunnel| (port.role, tunnel.peer)));
             let wants: BTreeMap<HostId, Want> =
                 tunnels.map(|(role, peer)| (peer, want(lanes, ledger, host, role, peer))).collect();
-            let mut waiting = self.ledger.withheld(network, host, &layout(bridge), &wants);
+            let mut waiting = self.ledger.withheld(network, host, &wanted, &wants);
             if self.contested.contains(&network) {
                 let can_wait = wants.iter().filter(|(_, want)| **want >= Want::Spare);
                 waiting.extend(can_wait.map(|(peer, _)| *peer));

@@ -53,7 +53,7 @@ impl Inspector<'_> {
         place: Place,
     ) {
         let name = &interface.name;
-        let key = interface.options.get("key").map(String::as_str).unwrap_or_default();
+        let key = interface.options.get("key").unwrap_or_default();
         let mut others = picture.foreign_tunnels.iter().filter(|other| other.is_mistaken_for(interface));
         if let Some(error) = &interface.error {
             let text = format!("{label}: the switch could not create {name}: {error}");

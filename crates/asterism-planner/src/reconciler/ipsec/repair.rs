@@ -54,7 +54,7 @@ impl Connection {
     }
 
     fn of_interface(host: HostId, peer: HostId, interface: &ObservedInterface) -> Option<Self> {
-        let address = |key: &str| interface.options.get(key).cloned();
+        let address = |key: &str| interface.options.get(key).map(str::to_owned);
         Some(Self::new(&interface.kind, (host, address("local_ip")?), (peer, address("remote_ip")?)))
     }
 }

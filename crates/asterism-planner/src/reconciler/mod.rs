@@ -227,12 +227,12 @@ impl Reconciler {
                     continue;
                 }
                 lane.access = access.clone();
+                self.outbox.push(Action::Disconnect { host: host.id });
+                self.lose_session(host.id, "its address or certificate changed".into(), now);
                 // No attempt has failed yet, so `--wait` must not skip the host as unreachable.
                 if let Some(lane) = self.lanes.get_mut(host.id) {
                     lane.last_error = None;
                 }
-                self.outbox.push(Action::Disconnect { host: host.id });
-                self.lose_session(host.id, "its address or certificate changed".into(), now);
             } else {
                 self.lanes.insert(host.id, Lane::new(access.clone(), now));
             }

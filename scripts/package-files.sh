@@ -77,7 +77,7 @@ asterismd_files() {
     install -m 0644 cluster-config/monitoring/* "$doc/examples/monitoring/"
     install -m 0644 cluster-config/host/* "$doc/examples/host/"
     install -m 0644 cluster-config/README.md docs/{INSTALL,OPERATIONS,XCP-NG,ENCRYPTION,METRICS}.md "$doc/"
-    install -m 0644 docs/{VMS,ROUTER,FILES,HTTP-API,WEB}.md docs/{openapi.json,web.png} "$doc/"
+    install -m 0644 docs/{MESH,VMS,ROUTER,FILES,HTTP-API,WEB}.md docs/{openapi.json,web.png} "$doc/"
 }
 
 # fail MESSAGE [EXIT_CODE]

@@ -1,12 +1,10 @@
-//! The verbs of the scenarios, over the world that all tests of the planner share.
+//! Executes a scenario. Its language is the [model script](asterism_testkit::model::script) with these
+//! additions for hosts, faults and time:
 //!
 //! ```text
-//! pool p1 hosts=a,b,c [down=c]          network n1 pools=p1,p2:b encap=vxlan [prefer=p2]   (p2:b prefers host b)
-//! add-host p1/d                         remove-host p1/a · disable p1/a · enable p1/a
-//! readdress p1/a 10.0.9.1               another address of its transport; wants `level 3`
-//! prefer n1 p1:b · prefer-pool n1 p2    delete-network n1 · take-out n1 p2
-//! move n1 p1/b · move-pool n1 p2        make before break · resilience n1 dual
-//! guard HOST yes|no · keys HEX          whether its guard is in force · another secret for encrypted networks · level 2
+//! pool p1 hosts=a,b,c [down=c]          a pool with simulated hosts
+//! add-host p1/d                         another simulated host
+//! guard HOST yes|no                     whether its IPsec guard is installed
 //! can-bond HOST yes|no                  what its Open vSwitch can do
 //! power-off p1/a · power-on p1/a        no connection is closed: found out by BFD, and by probes after 10 s
 //! host-down p1/a · host-up p1/a         its connections end at once
@@ -92,20 +90,11 @@ impl Stage {
         let word = |place: usize| *words.get(place).unwrap_or_else(|| panic!("`{line}` needs more words"));
         match word(0) {
             "pool" => self.add_pool(word(1), &words[2..]),
-            "network" => self.add_network(word(1), &words[2..]),
             "add-host" => self.add_host(word(1)),
-            "remove-host" => self.operate(&format!("remove {}", words[1..].join(" "))),
-            "disable" | "enable" | "move" | "move-pool" | "settings" | "keys" | "level" => self.operate(line),
-            "readdress" => self.operate(&format!("change-host {} {}", word(1), word(2))),
-            "resilience" => self.operate(&format!("update {} resilience={}", word(1), word(2))),
-            "prefer-pool" => self.operate(&format!("update {} prefer={}", word(1), word(2))),
-            "take-out" => self.operate(&format!("update {} remove={}", word(1), word(2))),
             "can-bond" => self.edit(word(1), |rows| rows.can_bond = word(2) == "yes"),
             "guard" => self.edit(word(1), |rows| {
                 rows.guard = if word(2) == "yes" { Guard::Present } else { Guard::Absent };
             }),
-            "prefer" => self.operate(&format!("update {} host={}", word(1), word(2))),
-            "delete-network" => self.operate(&format!("delete {}", word(1))),
             "power-off" => {
                 let host = self.host(word(1));
                 self.silent.insert(host, self.world.now);
@@ -158,7 +147,7 @@ impl Stage {
                     seconds.expect("`advance` wants seconds, as 10s or 0.5s"),
                 )));
             }
-            other => panic!("there is no verb `{other}`"),
+            _ => self.operate(line),
         }
     }
 
@@ -189,21 +178,6 @@ impl Stage {
         self.operate(&format!("host {label} 10.0.0.{number}"));
         let id = self.world.state().hosts().keys().next_back().copied().unwrap();
         self.labels.insert(id, label.to_owned());
-    }
-
-    fn add_network(&mut self, network: &str, options: &[&str]) {
-        let mut line = format!("network {network}");
-        for word in options {
-            match word.strip_prefix("pools=") {
-                // The model's scripts name the transport in between.
-                Some(pools) => pools.split(',').for_each(|pool| {
-                    line += " ";
-                    line += &pool.replace(':', ":lan:");
-                }),
-                None => line += &format!(" {word}"),
-            }
-        }
-        self.operate(&line);
     }
 
     fn host(&self, label: &str) -> HostId {

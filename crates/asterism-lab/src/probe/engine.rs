@@ -57,17 +57,18 @@ impl Engine {
     pub(super) fn new(
         sockets: Vec<UdpSocket>,
         flows: Vec<EngineFlow>,
+        batch: usize,
         logs: Arc<Mutex<Vec<FlowLog>>>,
         ending: Arc<AtomicBool>,
         start: Instant,
     ) -> Self {
-        // Spread over the first interval, so that not all flows send in the same instant.
-        let count = u32::try_from(flows.len()).unwrap_or(u32::MAX).max(1);
+        // The batches are spread over the interval.
+        let count = u32::try_from(flows.len().div_ceil(batch)).unwrap_or(u32::MAX).max(1);
         let due = flows
             .iter()
             .enumerate()
             .map(|(index, flow)| {
-                let share = u32::try_from(index).unwrap_or(0);
+                let share = u32::try_from(index / batch).unwrap_or(0);
                 Reverse((flow.interval * share / count, index))
             })
             .collect();

@@ -31,6 +31,8 @@ pub use report::{DEVICE_CHANGE_GAP, FlowReport, OUTAGE, ProbeReport, ProbeTotals
 
 /// UDP port of the probes inside the VMs.
 const PROBE_PORT: u16 = 7401;
+/// Number of flows in a batch. Their probes must fit into a socket's default buffer several times.
+const BATCH: usize = 40;
 /// An answer that is later than this counts as lost.
 pub const GRACE: Duration = Duration::from_secs(1);
 
@@ -56,11 +58,20 @@ pub struct Gap {
 #[derive(Clone, Debug, Default)]
 pub struct ProbePlan {
     flows: Vec<Flow>,
+    is_batched: bool,
 }
 
 impl ProbePlan {
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// Sends the probes of many flows at the same instant. This saves CPU time, because waking a userspace
+    /// switch costs far more than forwarding a packet. By default, flows are spread over the interval, so
+    /// that some of them notice even an interruption shorter than the interval.
+    #[must_use]
+    pub fn batched(self) -> Self {
+        Self { is_batched: true, ..self }
     }
 
     /// One pair. The answer goes back the same way, so one direction shows losses of both.
@@ -157,7 +168,8 @@ impl Probe {
         let logs = Arc::new(Mutex::new(plan.flows.iter().cloned().map(FlowLog::new).collect::<Vec<_>>()));
         let ending = Arc::new(AtomicBool::new(false));
         let start = Instant::now();
-        let engine = Engine::new(sockets, flows, Arc::clone(&logs), Arc::clone(&ending), start);
+        let batch = if plan.is_batched { BATCH } else { 1 };
+        let engine = Engine::new(sockets, flows, batch, Arc::clone(&logs), Arc::clone(&ending), start);
         let thread = thread::Builder::new()
             .name("prober".into())
             .spawn(move || engine.run())
@@ -173,9 +185,10 @@ impl Probe {
     /// Results of the probes sent since `since`. Waits up to [`GRACE`] for answers in flight.
     pub fn report(&self, since: Mark) -> ProbeReport {
         let until_mark = self.mark();
-        // If probes were lost, this wait is expected to time out.
-        drop(until("answers on their way", GRACE, || {
-            let open = self.report_between(since, until_mark).lost();
+        // If the last probes were lost, this wait is expected to time out.
+        drop(until("answers in flight", GRACE, || {
+            let oldest = Instant::now().checked_sub(GRACE).map_or(since, Mark).max(since);
+            let open = self.report_between(oldest, until_mark).lost();
             if open == 0 { Ok(()) } else { Err(format!("{open} open")) }
         }));
         self.report_between(since, until_mark)

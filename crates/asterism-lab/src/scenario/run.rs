@@ -36,7 +36,7 @@ const WORST_SHOWN: usize = 3;
 /// How to run a scenario.
 #[derive(Clone, Debug, Default)]
 pub struct RunOptions {
-    /// Of two times given for a `sleep`, take the longer.
+    /// For benchmarks: take the longer of a `sleep`'s two times, and do not batch the probes.
     pub is_long: bool,
     /// Destination for logs, configurations and databases, also after a failure.
     pub keep: Option<PathBuf>,
@@ -52,7 +52,7 @@ pub fn run(
     progress: &mut dyn FnMut(&str),
 ) -> Result<Vec<Measured>> {
     let testbed = Testbed::build(scenario, options.is_long)?;
-    let mut run = Run { testbed, monitors: None, measured: Vec::new() };
+    let mut run = Run { testbed, is_benchmark: options.is_long, monitors: None, measured: Vec::new() };
     let taken = run.take_all(scenario, progress);
     if let Some(to) = &options.keep {
         run.testbed.lab.keep_files(to)?;
@@ -62,6 +62,7 @@ pub fn run(
 
 struct Run {
     testbed: Testbed,
+    is_benchmark: bool,
     monitors: Option<Monitors>,
     measured: Vec<Measured>,
 }
@@ -111,7 +112,7 @@ impl Run {
     fn measure(&mut self, measure: &Measure, progress: &mut dyn FnMut(&str)) -> Result<()> {
         let mut monitors = match self.monitors.take() {
             Some(monitors) => monitors,
-            None => Monitors::start(&self.testbed.lab)?,
+            None => Monitors::start(&self.testbed.lab, self.is_benchmark)?,
         };
         let seen = self.observe(measure, &mut monitors)?;
         self.monitors = Some(monitors);
@@ -196,8 +197,8 @@ impl Run {
 }
 
 impl Monitors {
-    fn start(lab: &Lab) -> Result<Self> {
-        let plan = ProbePlan::new();
+    fn start(lab: &Lab, is_benchmark: bool) -> Result<Self> {
+        let plan = if is_benchmark { ProbePlan::new() } else { ProbePlan::new().batched() };
         let plan = if lab.vms().count() <= PAIRS_UP_TO {
             plan.all_pairs(lab.vms(), TICK)
         } else {

@@ -56,7 +56,7 @@ fn keep_every_promise(name: &str, faults: &[&str], duration_s: u64) -> Result<()
 
 /// If a snapshot is synced but its directory's name is not, no replica starts after a `blackout`.
 #[test]
-fn the_first_snapshot_outlives_a_power_cut() {
+fn the_first_snapshot_survives_a_power_cut() {
     in_sandbox!(|| {
         let dir = Path::new("/run/disk");
         fs::create_dir(dir).unwrap();

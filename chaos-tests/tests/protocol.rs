@@ -28,7 +28,7 @@ fn a_seed_of_the_protocol_gives_one_trace() {
 }
 
 #[test]
-fn whatever_is_broken_of_the_protocol_is_noticed() {
+fn every_deliberate_protocol_bug_is_detected() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };
         let caught = (1..=10).find_map(|seed| run(seed, &options).violation);

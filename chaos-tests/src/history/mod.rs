@@ -105,19 +105,19 @@ mod tests {
     }
 
     #[test]
-    fn a_read_may_show_no_less_than_what_ended_before_it_began() {
+    fn a_read_includes_all_operations_completed_before_it() {
         assert_eq!(order(vec![done(0, 10, 7, true), done(11, 20, 7, false)]), Ok(()));
         assert!(order(vec![done(0, 10, 7, true), done(11, 20, 6, false)]).is_err());
         assert!(order(vec![done(0, 10, 9, false), done(11, 20, 8, false)]).is_err());
     }
 
     #[test]
-    fn two_writes_have_a_place_each() {
+    fn two_writes_have_different_indexes() {
         assert!(order(vec![done(0, 10, 7, true), done(11, 20, 7, true)]).is_err());
     }
 
     #[test]
-    fn a_state_is_one_for_all() {
+    fn all_replicas_have_the_same_state_at_an_index() {
         let mut history = History::default();
         assert_eq!(history.state(1, 5, "a".into()), Ok(()));
         assert_eq!(history.state(2, 5, "a".into()), Ok(()));

@@ -45,8 +45,8 @@ impl Names {
         if !lost.is_empty() {
             return Err(format!("acknowledged and lost: {lost:?}"));
         }
-        let risen: Vec<&String> = self.absent.intersection(there).collect();
-        if risen.is_empty() { Ok(()) } else { Err(format!("refused for good and there: {risen:?}")) }
+        let applied: Vec<&String> = self.absent.intersection(there).collect();
+        if applied.is_empty() { Ok(()) } else { Err(format!("refused but applied: {applied:?}")) }
     }
 }
 

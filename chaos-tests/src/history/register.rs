@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn zones_say_the_same_as_trying_all_orders() {
+    fn the_zone_algorithm_agrees_with_exhaustive_search() {
         let mut verdicts = [0, 0];
         for seed in 0..4000 {
             let mut rng = Rng::of(seed, "register");

@@ -43,7 +43,7 @@ use traffic::Traffic;
 use world::World;
 
 /// Probe interval of a pair.
-const PROBE_EACH: Duration = Duration::from_millis(20);
+const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 /// How long nothing may be lost before the first fault.
 const CALM: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -174,7 +174,7 @@ struct Monitors {
 impl Monitors {
     fn start(world: &World) -> Result<Self> {
         let lab: &Lab = &world.lab;
-        let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), PROBE_EACH))?;
+        let probe = lab.probe(&ProbePlan::new().batched().all_pairs(lab.vms(), PROBE_INTERVAL))?;
         let broadcasters = Broadcasters::start(lab.vms())?;
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true)?;
         let (rows, since) = (lab.rows()?, probe.mark());

@@ -45,7 +45,7 @@ impl Default for Options {
 
 impl Options {
     /// # Errors
-    /// Says which option is wrong, and what would be valid.
+    /// Names the invalid option and its valid values.
     pub fn check(&self) -> Result<(), String> {
         let ranges = [
             ("duration", self.duration_s, 1, 3600),

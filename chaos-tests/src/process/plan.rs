@@ -76,7 +76,7 @@ mod tests {
     use crate::process::nemesis::ALL;
 
     #[test]
-    fn a_seed_gives_one_plan_and_only_keeps_places_of_it() {
+    fn a_seed_determines_the_plan_and_only_selects_from_it() {
         let options = Options { seed: 5, duration_s: 60, ..Options::default() };
         let whole = plan(&options, ALL);
         assert_eq!(whole, plan(&options, ALL));

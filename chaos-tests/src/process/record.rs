@@ -165,7 +165,7 @@ impl Seen {
         }
         if role == "leader" {
             let verdict = self.history.leads(node.into(), term);
-            self.judge("one leader a term", at_ms, verdict);
+            self.judge("one leader per term", at_ms, verdict);
         }
         let last = self.sightings.iter_mut().rev().find(|sighting| sighting.node == node);
         match last.filter(|it| it.role == role && it.term == term && it.until_ms + ROLE_SPAN_GAP_MS > at_ms) {
@@ -178,10 +178,7 @@ impl Seen {
     }
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "to find the moment in the logs of others; nothing is decided by it"
-)]
+#[expect(clippy::disallowed_methods, reason = "only used to correlate logs")]
 fn time_of_day() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
@@ -197,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sightings_are_joined_until_a_replica_changes_or_is_silent() {
+    fn observations_are_merged_until_a_replica_changes_or_is_silent() {
         let record = Record::new(1);
         let mut seen = record.seen();
         for (at, role, term) in [
@@ -215,7 +212,7 @@ mod tests {
         seen.record_role(1, 3_400, "follower", 1);
         seen.record_role(2, 3_400, "leader", 2);
         let broken: Vec<&str> = seen.violations.iter().map(|it| it.oracle.as_str()).collect();
-        assert_eq!(broken, ["terms", "one leader a term"]);
+        assert_eq!(broken, ["terms", "one leader per term"]);
     }
 
     #[test]

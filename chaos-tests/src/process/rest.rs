@@ -95,7 +95,7 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     let voters = status.replicas.iter().filter(|it| it.is_voter).filter_map(|it| u8::try_from(it.node).ok());
     world.set_members(voters.collect());
     if world.members().len() != usize::from(world.options.nodes) {
-        return Err(format!("{:?} vote, and {} should", world.members(), world.options.nodes));
+        return Err(format!("the voters are {:?}, expected {}", world.members(), world.options.nodes));
     }
     let mut states = BTreeSet::new();
     let mut leaders = 0;
@@ -112,7 +112,7 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
     }
     match (leaders, states.len()) {
         (1, 1) => Ok(()),
-        _ => Err(format!("{leaders} lead, with states {states:?}")),
+        _ => Err(format!("{leaders} leaders, with states {states:?}")),
     }
 }
 

@@ -74,7 +74,7 @@ impl<'a> Scheduler<'a> {
     }
 
     fn inject(&mut self, world: &mut World, planned: &Planned) -> Result<()> {
-        let nemesis = nemesis::find(&planned.fault).expect("plans are drawn from the faults there are");
+        let nemesis = nemesis::find(&planned.fault).expect("plans contain only known faults");
         world.supervise_controllers()?;
         let from_ms = world.record.now_ms();
         let injected = match (nemesis.inject)(world, &mut Rng::of(planned.seed, nemesis.name)) {

@@ -21,7 +21,7 @@ pub(super) const OTHER: &str = "red";
 const OTHER_VMS: usize = 2;
 /// Number of spare controllers, if the laboratory has room.
 const SPARES: u8 = 3;
-const CONTROLLERS_MOST: u8 = 9;
+const CONTROLLERS_MAX: u8 = 9;
 /// The directory of a controller's leadership recordings.
 pub(super) const RECORDS: &str = "leaderships";
 /// Frequent snapshots keep logs short, so a returning controller needs a snapshot. Leaders record their
@@ -29,7 +29,7 @@ pub(super) const RECORDS: &str = "leaderships";
 const SETTINGS: &str = "\n[raft]\nsnapshot_every = 100\n\n[record]\ndir = \"leaderships\"\n";
 
 pub(super) fn build(options: &Options) -> Result<World> {
-    let all = (options.nodes + SPARES).min(CONTROLLERS_MOST);
+    let all = (options.nodes + SPARES).min(CONTROLLERS_MAX);
     let mut lab = Lab::builder()
         .pools(options.pools)
         .xapi_pools(options.xapi_pools)

@@ -179,7 +179,7 @@ impl World {
 
     /// The expected members.
     pub fn members(&self) -> &BTreeSet<u8> {
-        &self.rosters.last().expect("there are members from the beginning on").1
+        &self.rosters.last().expect("the cluster always has members").1
     }
 
     pub fn set_members(&mut self, members: BTreeSet<u8>) {
@@ -290,7 +290,7 @@ impl World {
     /// Pools write their databases to disk: what comes after that may be lost.
     ///
     /// # Errors
-    /// Never where pools are as the options say.
+    /// Only if the pools do not match the options.
     pub fn save_pools(&self) -> Result<()> {
         (1..=self.options.xapi_pools).try_for_each(|pool| {
             self.lab.xapi(pool)?.simulator().back_up();

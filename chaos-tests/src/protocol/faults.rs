@@ -43,11 +43,11 @@ pub enum FaultKind {
     Snapshot {
         node: u64,
     },
-    /// A backup is made of a machine that runs.
+    /// A running machine is backed up.
     Backup {
         node: u64,
     },
-    /// The machine goes back to its last backup.
+    /// The machine is reverted to its last backup.
     Revert {
         node: u64,
     },

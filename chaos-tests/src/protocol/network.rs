@@ -28,7 +28,7 @@ use tokio::sync::oneshot;
 use super::{Raft, Types, peer::Peer};
 use crate::sim::Rng;
 
-/// As production has it: a peer syncs its disk before it answers.
+/// As in production: a peer syncs its disk before it answers.
 const APPEND_DEADLINE: Duration = Duration::from_secs(1);
 /// A lost snapshot is noticed after this long; production waits longer, for snapshots that are larger.
 const SNAPSHOT_DEADLINE: Duration = Duration::from_secs(3);
@@ -179,7 +179,7 @@ pub(super) struct Own {
     pub node: u64,
     pub boot_id: BootId,
     pub local_node: Arc<asterism_raft::parts::LocalNode>,
-    /// Whether its messages say nothing of its disk's history, as in versions that had none.
+    /// Whether its messages omit the disk's history, as those of older versions do.
     pub is_silent: bool,
 }
 
@@ -301,7 +301,7 @@ impl Client {
         })
     }
 
-    /// Checks who answered, and remembers it.
+    /// Checks and records the identity of the answering peer.
     pub async fn open(&self, envelope: &Envelope, takes_part: bool) -> Result<(), Unanswered> {
         let local_node = &self.network.own.local_node;
         let opened = local_node.open_answer::<()>(envelope, NodeId(self.to));

@@ -25,7 +25,7 @@ use super::{
 };
 use crate::sim::Rng;
 
-/// So small that snapshots are made, sent and installed all the time.
+/// Small, so that snapshots are created, sent and installed often.
 const SNAPSHOT_EVERY: u64 = 25;
 /// The first boot id of cloned machines.
 const COPIES: BootId = 1 << 16;

@@ -36,7 +36,7 @@ pub enum Breakage {
     StaleReads,
     /// Clients send a retry as a new request.
     NoRequestIds,
-    /// Disks that went back or were emptied look as if nothing had happened.
+    /// Reverted or wiped disks are not detected.
     LossesHidden,
 }
 

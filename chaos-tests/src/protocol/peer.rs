@@ -93,7 +93,7 @@ impl Peer {
         self.local_node.known_peers.led(NodeId(from), vote.leader_id().term, last.into()).ok()
     }
 
-    /// Whether it stands for election, as `Replica::allow_election` has it.
+    /// Whether it stands for election, as in `Replica::allow_election`.
     pub fn stand_if_complete(&self) {
         let gate = &self.local_node.gate;
         self.raft.runtime_config().elect(gate.state() == Clearance::Granted && gate.is_complete());

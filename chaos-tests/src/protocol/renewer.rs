@@ -18,7 +18,7 @@ const PACE: Duration = Duration::from_millis(250);
 const STEP: Duration = Duration::from_secs(5);
 /// How long a voter may take to answer.
 const ANSWER: Duration = Duration::from_millis(450);
-/// A learner that lacks no more entries than that has caught up.
+/// A learner has caught up when it lacks at most this many entries.
 const CAUGHT_UP: u64 = 64;
 /// After this time, a refused duplicate of a node may have been stopped.
 const LATELY: Duration = Duration::from_secs(10);

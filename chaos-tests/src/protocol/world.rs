@@ -35,7 +35,7 @@ const GATHERING: Duration = Duration::from_secs(5);
 /// Fault-free time in which the other nodes can detect the revert.
 const HEARING: Duration = Duration::from_millis(600);
 
-/// What clients see of the replicas.
+/// The clients' view of the replicas.
 pub(super) struct Cluster {
     links: Links,
     count: u64,
@@ -225,7 +225,8 @@ impl World<'_> {
             let metrics = copy.alive.as_ref().map(|alive| alive.raft.metrics().borrow_watched().clone());
             if let Some(metrics) = metrics.filter(|metrics| metrics.state == ServerState::Leader) {
                 let id = COPY + copy.id;
-                self.recorder.record("one leader a term", |history| history.leads(id, metrics.current_term));
+                self.recorder
+                    .record("one leader per term", |history| history.leads(id, metrics.current_term));
             }
             if *until <= SimInstant::now() {
                 self.stop_copy().await;
@@ -302,7 +303,7 @@ impl World<'_> {
             self.recorder.record("equal states", |history| history.state(id, view.index, digest));
         }
         if metrics.state == ServerState::Leader {
-            self.recorder.record("one leader a term", |history| history.leads(id, metrics.current_term));
+            self.recorder.record("one leader per term", |history| history.leads(id, metrics.current_term));
             // A leader's vote was granted by a quorum, itself included, after it was synced.
             let known = self.votes.entry(id).or_insert(metrics.vote);
             if metrics.vote > *known {

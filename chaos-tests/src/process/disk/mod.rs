@@ -34,7 +34,7 @@ pub struct Behavior {
     pub lies: bool,
 }
 
-/// What the driver and the harness share.
+/// State shared by the driver and the harness.
 #[derive(Debug, Default)]
 struct Shared {
     storage: Mutex<Storage>,

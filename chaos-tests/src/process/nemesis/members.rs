@@ -9,7 +9,7 @@ use super::{super::world::World, Injected, Installed, Nemesis, target};
 use crate::sim::Rng;
 
 /// Number of attempts, of a few seconds each, to learn whether a replacement was accepted.
-const ASKED_MOST: usize = 5;
+const ASKED_MAX: usize = 5;
 
 pub(super) const REPLACE: Nemesis = Nemesis {
     name: "replace",
@@ -42,7 +42,7 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
             })
         }
         Err((may_be_so, why)) => {
-            let what = format!("{title} was to be replaced by c{new}: {why}");
+            let what = format!("replacing {title} by c{new} failed: {why}");
             if may_be_so {
                 let heal = Box::new(move |world: &mut World| find_out(world, old, new));
                 let (controllers, hosts) = ([old].into(), std::collections::BTreeSet::new());
@@ -72,7 +72,7 @@ pub(in super::super) fn replace(
 
 /// Resolves an unknown outcome of a replacement from the leader's member list.
 fn find_out(world: &mut World, old: u8, new: u8) -> Result<()> {
-    for _ in 0..ASKED_MOST {
+    for _ in 0..ASKED_MAX {
         if let Ok(status) = world.ask(GetClusterStatusRequest { local: false }) {
             let listed = status.replicas.iter().map(|replica| replica.node);
             let invited = status.invited.iter().map(|invited| invited.node);

@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_has_a_name_of_its_own_and_is_found_by_it() {
+    fn each_fault_is_found_by_its_unique_name() {
         let names: BTreeSet<&str> = ALL.iter().map(|nemesis| nemesis.name).collect();
         assert_eq!(names.len(), ALL.len());
         assert!(names.iter().all(|name| find(name).is_ok_and(|found| found.name == *name)));

@@ -25,9 +25,7 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let status = world.lab.controller_mut(node)?.stop()?;
     let what = format!("{title} stopped gracefully");
     if !status.success() && status.signal() != Some(SIGTERM) {
-        world
-            .record
-            .judge("ends in good order", Err(format!("c{node} was stopped, and ended with {status}")));
+        world.record.judge("graceful shutdown", Err(format!("c{node} was stopped, and ended with {status}")));
     }
     Ok(Installed::of_controller(node, what, move |world| world.start(node)))
 }

@@ -54,7 +54,7 @@ fn revert(world: &mut World, rng: &mut Rng) -> Result<Injected> {
         judge_return(world, node, "was reverted");
         Ok(())
     };
-    Ok(Installed::of_controller(node, format!("c{node} is to be reverted to what it has now"), heal))
+    Ok(Installed::of_controller(node, format!("c{node} will be reverted to its current state"), heal))
 }
 
 fn wipe(world: &mut World, rng: &mut Rng) -> Result<Injected> {

@@ -10,7 +10,7 @@ use crate::sim::Rng;
 
 pub(super) const SNAPSHOT: Nemesis = Nemesis {
     name: "snapshot",
-    about: "a backup is taken under load, and must be whole",
+    about: "a backup is taken under load, and must be complete",
     weight: 2,
     lasts_ms: (0, 0),
     available: always,

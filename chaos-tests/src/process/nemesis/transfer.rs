@@ -28,8 +28,8 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
             Injected::Installed(Installed::passed(format!("leadership handed to c{}", taken.leader)))
         }
         Err((true, why)) => {
-            Injected::Indeterminate(Installed::passed(format!("leadership was to go to {whom}: {why}")))
+            Injected::Indeterminate(Installed::passed(format!("leadership transfer to {whom} failed: {why}")))
         }
-        Err((false, why)) => Injected::Skipped(format!("leadership was to go to {whom}: {why}")),
+        Err((false, why)) => Injected::Skipped(format!("leadership transfer to {whom} failed: {why}")),
     })
 }

@@ -6,7 +6,7 @@ use super::super::{setup, world::World};
 
 pub(super) fn judge(world: &World) -> Result<Result<(), String>> {
     let found = guests_keep_interfaces(world)?.and_then(|()| vms_keep_interfaces(&world.lab));
-    Ok(found.and_then(|()| networks_are_whole(&world.lab)))
+    Ok(found.and_then(|()| networks_are_complete(&world.lab)))
 }
 
 /// VMs that were restored, also those whose network was deleted.
@@ -41,7 +41,7 @@ fn vms_keep_interfaces(lab: &Lab) -> Result<(), String> {
     Ok(())
 }
 
-fn networks_are_whole(lab: &Lab) -> Result<(), String> {
+fn networks_are_complete(lab: &Lab) -> Result<(), String> {
     let pools: std::collections::BTreeSet<u8> = lab.hosts().map(|host| host.name().pool).collect();
     for pool in pools {
         let Ok(xapi) = lab.xapi(pool) else { continue };

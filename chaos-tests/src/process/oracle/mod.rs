@@ -104,23 +104,23 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
     let (controllers, hosts) = (world.members().len(), world.lab.hosts().count());
     let pools = seen.history.pools.count() + seen.networks.count();
     let of: [(&str, String); 27] = [
-        ("faults happen", "those that were asked for by name".into()),
+        ("faults happen", "the faults requested by name".into()),
         ("linearizable", history),
         ("exactly once", format!("{writes} writes")),
         ("answers", format!("{} calls", seen.calls.len())),
-        ("one leader a term", terms.clone()),
+        ("one leader per term", terms.clone()),
         ("terms", terms),
         ("equal states", states.clone()),
         ("goes forward", states),
         ("events", format!("{} events, two listeners", seen.events.len())),
         ("service", format!("{} calls", seen.calls.len())),
         ("stays up", format!("{controllers} controllers")),
-        ("ends in good order", format!("{controllers} controllers")),
+        ("graceful shutdown", format!("{controllers} controllers")),
         ("follows again", "machines that were reset".into()),
         ("logs", format!("{} logs", world.client_pool.nodes().len())),
         ("bounds", format!("{controllers} controllers")),
         ("records", format!("{records} leaderships replayed")),
-        ("backups", "those that were taken".into()),
+        ("backups", "all backups taken".into()),
         ("fences", format!("{fences} writes to {hosts} hosts")),
         ("foreign rows", format!("{hosts} hosts")),
         ("interfaces", format!("{} VMs, {} restored ones", world.lab.vms().count(), world.guests.len())),
@@ -142,6 +142,6 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
         broken: broken.remove(name).unwrap_or_default(),
     });
     let promises = promises.collect();
-    assert!(broken.is_empty(), "a promise without a place in the list: {broken:?}");
+    assert!(broken.is_empty(), "a promise is missing from the list: {broken:?}");
     promises
 }

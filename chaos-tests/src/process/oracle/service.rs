@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_excused_by_a_majority_that_is_ill_or_was_a_moment_ago() {
+    fn unavailability_is_excused_by_current_or_recent_faults_of_a_majority() {
         let all = (0, 40_000);
         let first = [(0, [1, 2, 3].into())];
         let often: Vec<u64> = (0..40).map(|second| second * 1_000).collect();

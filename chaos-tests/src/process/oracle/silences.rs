@@ -111,12 +111,12 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_explains_no_more_than_it_was_seen_to_stall() {
+    fn a_stall_excuses_only_its_measured_duration() {
         assert_eq!([starved(0), starved(STARVED_MS - 1), starved(400)], [0, 0, 400 + REVIVAL_MS]);
     }
 
     #[test]
-    fn a_switch_that_did_not_run_explains_what_was_then_unless_its_host_was_frozen() {
+    fn a_stalled_switch_excuses_a_gap_unless_its_host_was_frozen() {
         let delay = Delay { host: HostName::new(1, 3), until_ms: 5_400, length_ms: 400 };
         assert_eq!(longest(&[delay], &[], 5_300, 7_000), 400);
         assert_eq!(longest(&[delay], &[], 8_000, 9_000), 0, "that was before");

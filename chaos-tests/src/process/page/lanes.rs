@@ -1,4 +1,4 @@
-//! What the chart shows, as lanes of bars on one axis of time. Pure.
+//! The chart's content: lanes of bars on one time axis. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_stands_alone_and_shows_what_was_broken() {
+    fn a_page_is_self_contained_and_shows_violations() {
         let violation = Violation { oracle: "fences".into(), at_ms: 1_500, what: "it fell <down>".into() };
         let run_report = RunReport {
             options: Options { seed: 42, ..Options::default() },

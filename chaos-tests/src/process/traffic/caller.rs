@@ -1,4 +1,4 @@
-//! What all operators have in common: a client, a name, and a record of each call.
+//! The common part of all operators: a client, a name, and a record of each call.
 
 use std::{
     sync::{

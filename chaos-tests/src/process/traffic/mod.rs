@@ -118,7 +118,7 @@ impl Workers {
                 };
                 LocalSet::new().run_until(crew).await;
             });
-            done.expect("the laboratory's namespaces stay while it stands");
+            done.expect("the namespaces exist as long as the laboratory");
         };
         let thread = thread::Builder::new().name(name.into()).spawn(work);
         let thread = thread.map_err(|source| LabError::io(format!("starting the {name}"), source))?;

@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// Pools that one operator has at a time: a cluster holds 256.
-const OWN_MOST: usize = 20;
+const OWN_MAX: usize = 20;
 /// These budgets exceed what the hosts can use, so no BFD interval changes.
 static NEXT_BUDGET: AtomicU32 = AtomicU32::new(ClusterSettings::BFD_BUDGET.1 / 2);
 
@@ -38,7 +38,7 @@ impl Operator {
     pub async fn work(mut self) {
         while !self.caller.is_ending() {
             match self.rng.below(12) {
-                0..3 if self.own.len() < OWN_MOST => self.add().await,
+                0..3 if self.own.len() < OWN_MAX => self.add().await,
                 0..4 => self.remove().await,
                 4..7 => {
                     self.change().await;

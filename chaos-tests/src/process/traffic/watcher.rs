@@ -16,7 +16,7 @@ use asterism_api::{
 use super::super::{client_pool::ClientPool, record::Record};
 
 const EACH: Duration = Duration::from_millis(200);
-/// A replica that takes longer is not seen this time.
+/// A slower replica is skipped in this round.
 const TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(super) struct Watcher {

@@ -1,4 +1,4 @@
-//! The witnesses: probes, broadcasts, and the stranger who must not be heard.
+//! The laboratory's measuring tools: probes, broadcasts and the intruder.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ fn star() -> Result<Lab> {
 }
 
 #[test]
-fn probes_see_a_pulled_cable_on_the_pairs_that_use_it_and_on_no_other() {
+fn exclusive_probes_see_a_pulled_cable_only_on_the_pairs_that_use_it() {
     in_sandbox!(
         || {
             let mut lab = star()?;
@@ -80,7 +80,7 @@ fn until_lost(probe: &asterism_lab::probe::Probe, since: asterism_lab::probe::Ma
 }
 
 #[test]
-fn a_vm_that_is_not_found_costs_the_others_no_probe() {
+fn exclusive_an_unreachable_vm_costs_the_others_no_probe() {
     in_sandbox!(
         || {
             let lab = star()?;
@@ -118,7 +118,7 @@ fn a_star_delivers_a_broadcast_once_and_a_loop_is_reported_as_a_storm() {
                 assert!(copies.iter().all(|copies| *copies == 1), "{vm}: {heard:?}");
                 assert!(heard[vm].len() >= 2, "{vm}: {heard:?}");
             }
-            // Close a loop between the leaves: the witness must see it.
+            // Close a loop between the leaves: the probe must detect it.
             let (b, c) = (lab.host(HostName::new(1, 2))?, lab.host(HostName::new(1, 3))?);
             b.vsctl().add_tunnel("net", "ring", "vxlan", c, VNI)?;
             c.vsctl().add_tunnel("net", "ring", "vxlan", b, VNI)?;
@@ -147,7 +147,7 @@ fn an_intruder_with_the_right_vni_reaches_nobody() {
             broadcast_probe.broadcast(v1, b"control")?;
             let heard = broadcast_probe.listen(Duration::from_millis(300), SOON)?;
             assert!(heard.values().all(|frames| !frames.contains_key(b"let me in".as_slice())), "{heard:?}");
-            assert_eq!(heard["v2"].get(b"control".as_slice()), Some(&1), "the ears do hear");
+            assert_eq!(heard["v2"].get(b"control".as_slice()), Some(&1), "the control frame arrives");
 
             // The same frames from the address of a host do get in: the test would see them.
             let (inside, center) = (lab.netns("p1/h2")?, lab.host(HostName::new(1, 1))?.name());

@@ -1,6 +1,5 @@
-//! Every scenario once, in its short form: that all heals, that no loop is closed, and that no needless row
-//! is written. Figures are printed and not judged here: `make bench` repeats the scenarios and holds them to
-//! their promises.
+//! Runs each scenario once in its short form, and checks that traffic recovers, no loop forms and no
+//! unnecessary row is written. Only `make bench` checks the times.
 
 #![allow(clippy::unwrap_used)]
 
@@ -12,8 +11,8 @@ use asterism_lab::sandbox::cannot_run;
 use asterism_lab::scenario::{self, RunOptions, Scenario};
 use asterism_lab::{LabError, Result, find_program, in_sandbox};
 
-/// Copies of frames that are no slip of a switch that turns to another uplink any more. A loop makes
-/// thousands in a second.
+/// Number of duplicate frames that indicates a loop. An uplink change causes a few, a loop thousands per
+/// second.
 const STORM: u64 = 1000;
 
 const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
@@ -40,19 +39,19 @@ scenarios! {
     the_root_dies_without_controllers: "root-dies",
     root_and_star_center_die_without_controllers: "root-and-center-die",
     standbys_die: "standby-dies",
-    a_leaf_goes_by_the_standby_when_its_path_is_cut: "leaf-path",
+    a_leaf_uses_the_standby_when_its_path_is_cut: "leaf-path",
     a_dead_star_center_is_replaced_and_returns: "center-replaced",
     a_dead_root_is_replaced_and_returns: "root-replaced",
     root_and_star_center_are_replaced_and_return: "both-replaced",
-    offices_are_drained_and_let_back_in: "drain",
+    centers_are_drained_and_undrained: "drain",
     star_centers_are_moved: "move-center",
     the_pool_center_is_moved: "move-pool-center",
-    offices_are_moved_among_few_hosts: "few-hosts",
+    centers_are_moved_among_few_hosts: "few-hosts",
     resilience_is_switched: "resilience",
-    single_stars_are_mended_by_controllers: "single-dies",
+    single_stars_are_repaired_by_controllers: "single-dies",
     a_management_outage_moves_nothing: "management-cut",
-    gre_heals_as_well: "gre",
-    geneve_heals_as_well: "geneve",
+    a_gre_network_recovers: "gre",
+    a_geneve_network_recovers: "geneve",
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn ask(lab: &Lab, host: HostName, method: &str, params: &Value) -> Result<Value>
     serde_json::from_str(&text).map_err(problem)
 }
 
-/// The same, of a call that is to succeed.
+/// Like [`ask`], for a call that must succeed.
 fn call(lab: &Lab, method: &str, params: &Value) -> Result<Value> {
     let answer = ask(lab, A, method, params)?;
     assert_eq!(answer.get("error"), None, "{method}: {answer}");
@@ -63,7 +63,7 @@ fn make_network(lab: &Lab, session: &Value) -> Result<()> {
 }
 
 #[test]
-fn hosts_do_what_their_pool_has_them_do() {
+fn xapi_calls_take_effect_on_the_hosts() {
     in_sandbox!(
         || {
             let mut lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).build()?;

@@ -1,5 +1,4 @@
-//! A private network that Xen Orchestra's plugin made, over two pools with a XAPI, comes to Asterism and goes
-//! back, and its VMs notice nothing.
+//! Asterism adopts and releases a cross-pool network of Xen Orchestra's plugin without an outage.
 
 use std::{
     collections::BTreeSet,
@@ -7,23 +6,23 @@ use std::{
     time::Duration,
 };
 
-use asterism_lab::probe::{Mark, Probe, ProbePlan};
+use asterism_lab::probe::{Mark, Probe};
 use asterism_lab::{BridgeRef, HostName, Lab, Result, TRANSPORT_BRIDGE, VmSpec, wait};
 use asterism_xapi_sim::Value;
 
 use crate::stage::{self, PATIENCE, end_to_end};
 
 const POOLS: [u8; 2] = [1, 2];
-/// What XAPI calls the first bridge that it names itself.
+/// The first bridge name that XAPI allocates.
 const BRIDGE: &str = "xapi0";
 const LABEL: &str = "blue";
 const UUID: &str = "7f5c3b1e-0000-4000-8000-000000000001";
 const VNI: &str = "23";
-/// To which all others of both pools lead.
+/// The center for all hosts of both pools.
 const CENTER: HostName = HostName::new(1, 2);
 const CONTROLLER: &str = "xo:sdn-controller:private-network-uuid";
 
-/// What the plugin does when a user makes a network.
+/// Creates a network as the plugin does.
 fn make_as_plugin(lab: &Lab) -> Result<()> {
     for pool in POOLS {
         let xapi = lab.xapi(pool)?.simulator().clone();
@@ -60,7 +59,7 @@ fn make_as_plugin(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// What the plugin does when a PIF of its networks changes, once.
+/// Reacts once to a changed PIF, as the plugin does.
 fn answer_as_plugin(lab: &Lab, pool: u8) -> Result<JoinHandle<()>> {
     let xapi = lab.xapi(pool)?.simulator().clone();
     xapi.clear_calls();
@@ -106,7 +105,7 @@ fn rows(lab: &Lab) -> Result<BTreeSet<(HostName, String, String)>> {
     Ok(rows)
 }
 
-/// How many rows of a table on a host carry this, as `ovs-vsctl find` has it.
+/// Counts the rows that match an `ovs-vsctl find` condition.
 fn count(lab: &Lab, host: HostName, table: &str, what: &str) -> Result<usize> {
     let found = lab.host(host)?.vsctl().run(&format!("--bare --columns=_uuid find {table} {what}"))?;
     Ok(found.lines().filter(|line| !line.is_empty()).count())
@@ -119,7 +118,7 @@ fn key(lab: &Lab, pool: u8, key: &str) -> Result<Option<String>> {
     Ok(database.get("network", &network, "other_config").get(key).map(|value| value.as_text().to_owned()))
 }
 
-/// A switch that takes up new settings may drop a frame that is in it at that moment.
+/// A switch may drop a frame while it applies new settings.
 fn assert_no_gap(what: &str, probe: &Probe, since: Mark) {
     let report = probe.report(since);
     eprintln!("ADOPTION {what}: {} lost of {}", report.lost(), report.sent());
@@ -133,8 +132,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         make_as_plugin(&lab)?;
         add_vms(&mut lab)?;
         lab.bootstrap_cluster()?;
-        let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), stage::TICK))?;
-        probe.wait_until_calm(probe.mark(), stage::CALM, PATIENCE, |_| true)?;
+        let probe = stage::probe(&lab)?;
 
         // The pools get our CA, since their hosts listen for controllers: then all hosts can be seen.
         let adopt = ["adopt", "--pool", "p1", "--pool", "p2"];
@@ -151,14 +149,14 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         assert!(checked.contains("1 network of Xen Orchestra"), "{checked}");
         let alone = lab.asterctl(&["adopt", "--pool", "p1", "--yes"])?;
         assert!(alone.stderr.contains("add --pool p2"), "{}", alone.stderr);
-        // Xen Orchestra is connected, which is no reason against it; its plugin is.
+        // A connected Xen Orchestra does not block adoption, but an active plugin does.
         lab.xapi(2)?.simulator().set_pool_key("xo:clientInfo:abc", Some("{}"));
         let yes = [adopt.as_slice(), &["--yes"]].concat();
         lab.asterctl_ok(&adopt)?;
         let plugin = answer_as_plugin(&lab, 2)?;
         let refused = lab.asterctl(&yes)?;
         assert!(refused.stderr.contains("looks active"), "{}", refused.stderr);
-        plugin.join().expect("the plugin writes what it writes");
+        plugin.join().expect("the plugin's write succeeds");
 
         let (start, before) = (probe.mark(), rows(&lab)?);
         let taken = [yes.as_slice(), &["--wait", "verified"]].concat();
@@ -181,7 +179,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
             })?;
         }
         for pool in POOLS {
-            wait::until("the plugin passes the pool's network over", PATIENCE, || {
+            wait::until("the plugin's key is removed", PATIENCE, || {
                 let theirs = key(&lab, pool, CONTROLLER).map_err(|error| error.chain())?;
                 theirs.map_or(Ok(()), |_| Err(format!("p{pool} has its key")))
             })?;
@@ -193,7 +191,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         lab.asterctl_ok(&["network", "update", LABEL, "--resilience", "dual", "--wait", "verified"])?;
         probe.wait_until_calm(probe.mark(), stage::CALM, PATIENCE, |_| true)?;
         assert_no_gap("dual", &probe, mark);
-        assert!(rows(&lab)?.is_superset(&before), "tunnels that were there are");
+        assert!(rows(&lab)?.is_superset(&before), "existing tunnels are kept");
         let refused = lab.asterctl(&["release", LABEL])?;
         assert!(refused.stderr.contains("--resilience single"), "{}", refused.stderr);
 

@@ -1,5 +1,5 @@
-//! The CA that hosts of pools believe controllers by is changed while VMs talk, as OPERATIONS says: by the
-//! operator, and by others.
+//! The CA with which XAPI hosts verify controllers is replaced under traffic: first by the operator, then by
+//! another client.
 
 use std::fs;
 
@@ -14,14 +14,14 @@ use crate::{
 const FILE: &str = "sdn-controller-ca.pem";
 const POOLS: [u8; 2] = [1, 2];
 
-/// Waits until every host of both pools believes this authority, and no other.
+/// Waits until every host of both pools trusts this authority, and no other.
 fn wait_for_trust(lab: &Lab, what: &str, authority: &str) -> Result<()> {
     wait::until(what, PATIENCE, || {
         for host in stage::hosts(lab).into_iter().filter(|host| POOLS.contains(&host.pool)) {
             let xapi = lab.xapi(host.pool).map_err(|error| error.chain())?.simulator().clone();
             let known = xapi.certificates(&format!("h{}", host.host));
             if known.get(FILE).is_none_or(|found| found.trim() != authority.trim()) {
-                return Err(format!("{host} believes another"));
+                return Err(format!("{host} trusts another"));
             }
         }
         Ok(())
@@ -36,16 +36,8 @@ fn write(path: &std::path::Path, text: &str) -> Result<()> {
     fs::write(path, text).map_err(|source| LabError::io(format!("writing {}", path.display()), source))
 }
 
-/// A leader that has just begun connects to every host again.
-fn follow_the_leader(lab: &mut Lab) -> Result<()> {
-    let (before, leader) = (lab.fences()?, lab.wait_for_leader(PATIENCE)?);
-    lab.controller_mut(leader)?.kill()?;
-    lab.wait_for_new_epoch(&before, PATIENCE)?;
-    lab.controller_mut(leader)?.start()
-}
-
 #[test]
-fn hosts_of_pools_stay_while_the_ca_of_controllers_is_changed() {
+fn exclusive_xapi_hosts_stay_connected_while_the_controllers_ca_changes() {
     end_to_end!(|| {
         let mut lab = cluster()?;
         let probe = stage::probe(&lab)?;
@@ -64,7 +56,7 @@ fn hosts_of_pools_stay_while_the_ca_of_controllers_is_changed() {
         wait_for_trust(&lab, "the new CA", &new)?;
         assert_eq!(lab.fences()?, fences, "the same leader goes on");
         lab.asterctl_ok(&["verify"])?;
-        follow_the_leader(&mut lab)?;
+        stage::replace_leader(&mut lab)?;
 
         // Xen Orchestra's plugin starts with `override-certs`.
         let theirs = Authority::create(&lab.dir().join("their-pki"), "another", Keys::Rsa)?;
@@ -78,7 +70,7 @@ fn hosts_of_pools_stay_while_the_ca_of_controllers_is_changed() {
             call("pool.certificate_install", vec![Value::text(FILE), Value::text(&theirs)]);
         }
         wait_for_trust(&lab, "ours again", &new)?;
-        follow_the_leader(&mut lab)?;
+        stage::replace_leader(&mut lab)?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         stage::assert_nothing_lost(&probe, calm);
         lab.asterctl_ok(&["verify"])?;

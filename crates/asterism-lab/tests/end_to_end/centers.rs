@@ -1,5 +1,5 @@
-//! A star-center of a single star dies, then the root: the living find one another again, and only what must
-//! change is written.
+//! A star-center of a single star dies, then the root: the remaining hosts reconnect with the fewest possible
+//! writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -14,7 +14,7 @@ use crate::stage::{self, CALM, PATIENCE, end_to_end};
 const NETWORK: &str = "blue";
 
 #[test]
-fn when_a_star_center_and_then_the_root_die_the_living_reach_one_another_and_no_needless_row_changes() {
+fn a_dead_star_center_and_a_dead_root_are_replaced_with_minimal_writes() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
         let id = stage::create(&lab, NETWORK, &[1, 2], &["--resilience", "single", "--wait", "verified"])?;
@@ -25,9 +25,10 @@ fn when_a_star_center_and_then_the_root_die_the_living_reach_one_another_and_no_
         let root = root(&lab)?;
         let other = |center: &HostName| center.pool != root.pool;
         let center = lab.star_centers(NETWORK)?.into_values().find(other).ok_or_else(no_center)?;
-        // Its heir loses one tunnel's direction and gains two tunnels, its leaf and the root change one each.
+        // Its successor loses one tunnel's direction and gains two tunnels, its leaf and the root change one
+        // each.
         kill_and_check(&mut lab, &probe, id, center, 3)?;
-        // Its heir takes over two: a leaf of its own pool, and the other pool's star-center.
+        // Its successor takes over two: a leaf of its own pool, and the other pool's star-center.
         kill_and_check(&mut lab, &probe, id, root, 3)
     });
 }
@@ -44,19 +45,19 @@ fn kill_and_check(lab: &mut Lab, probe: &Probe, network: u32, dead: HostName, to
 
     let diffs = lab.rows_changed_since(&before)?;
     let after = lab.rows()?;
-    let heir = heir_of(lab, dead)?;
+    let successor = successor_of(lab, dead)?;
     for diff in &diffs {
         let (old, new) = (before[&diff.host].tunnels(network), after[&diff.host].tunnels(network));
         let ends = old.symmetric_difference(&new).count();
-        // The heir's uplink to the dead leads down now. Others change ports in place, or have other ports on
-        // the bridge.
-        let turned = usize::from(diff.host == heir);
+        // The successor's uplink to the dead leads down now. Others change ports in place, or have other
+        // ports on the bridge.
+        let turned = usize::from(diff.host == successor);
         let of_table = |table: &str| diff.rows.iter().filter(|row| row.table == table).count();
         assert_eq!(of_table("Interface"), ends, "{diff}");
         assert!(of_table("Port") <= ends + turned && of_table("Bridge") <= 1, "{diff}");
         assert_eq!(diff.len(), of_table("Interface") + of_table("Port") + of_table("Bridge"), "{diff}");
-        assert_eq!(diff.rows.iter().filter(|row| is_turned(row)).count(), turned, "{diff}");
-        assert!(is_nothing_made_anew(diff), "{diff}");
+        assert_eq!(diff.rows.iter().filter(|row| is_reversed(row)).count(), turned, "{diff}");
+        assert!(is_nothing_recreated(diff), "{diff}");
     }
     assert_eq!(diffs.len(), touched, "{diffs:?}");
     let rows: usize = diffs.iter().map(RowDiff::len).sum();
@@ -64,8 +65,7 @@ fn kill_and_check(lab: &mut Lab, probe: &Probe, network: u32, dead: HostName, to
     assert_broadcasts_come_once(lab)
 }
 
-/// Waits until the tunnels of the living are those of a star of stars without the dead, at both ends, as the
-/// hosts hold them, and no host but centers leads to the dead.
+/// Waits until the tunnels between running hosts form a star of stars without the dead host.
 fn wait_for_star_of_stars(lab: &Lab, network: u32, dead: HostName) -> Result<()> {
     wait::until("a star of stars without the dead", PATIENCE, || {
         let centers = lab.star_centers(NETWORK).map_err(|error| error.chain())?;
@@ -99,13 +99,13 @@ fn star_of_stars(
 }
 
 /// The port is the same, and leads the other way.
-fn is_turned(row: &RowChange) -> bool {
+fn is_reversed(row: &RowChange) -> bool {
     let Change::Changed(columns) = &row.change else { return false };
     row.table == "Port" && columns.iter().all(|(column, ..)| column == "protected")
 }
 
 /// No row was deleted and inserted again under its name.
-fn is_nothing_made_anew(diff: &RowDiff) -> bool {
+fn is_nothing_recreated(diff: &RowDiff) -> bool {
     let names = |change: &Change| -> BTreeSet<(&String, &Option<String>)> {
         diff.rows.iter().filter(|row| row.change == *change).map(|row| (&row.table, &row.name)).collect()
     };
@@ -131,8 +131,8 @@ fn assert_broadcasts_come_once(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Who is center of the dead one's pool now.
-fn heir_of(lab: &Lab, dead: HostName) -> Result<HostName> {
+/// The new star-center of the dead host's pool.
+fn successor_of(lab: &Lab, dead: HostName) -> Result<HostName> {
     lab.star_centers(NETWORK)?.get(&dead.pool_name()).copied().ok_or_else(no_center)
 }
 

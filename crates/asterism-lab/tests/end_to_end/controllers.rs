@@ -1,4 +1,4 @@
-//! Whatever becomes of the controllers: no packet is lost and no row is written.
+//! Controller failures cause no packet loss and no writes to hosts.
 
 use asterism_lab::{Controller, Result};
 
@@ -7,7 +7,7 @@ use crate::stage::{self, Before, CALM, PATIENCE, end_to_end};
 const NETWORK: &str = "blue";
 
 #[test]
-fn a_cross_pool_network_outlives_its_leader_with_no_packet_lost_and_no_row_written() {
+fn exclusive_a_leader_failure_loses_no_packet_and_writes_no_row() {
     end_to_end!(|| {
         let mut lab = cross_pool()?;
         let probe = stage::probe(&lab)?;
@@ -25,7 +25,7 @@ fn a_cross_pool_network_outlives_its_leader_with_no_packet_lost_and_no_row_writt
 }
 
 #[test]
-fn three_controllers_killed_and_started_again_lose_no_packet_and_write_no_row() {
+fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
     end_to_end!(|| {
         let mut lab = cross_pool()?;
         let probe = stage::probe(&lab)?;
@@ -42,11 +42,7 @@ fn three_controllers_killed_and_started_again_lose_no_packet_and_write_no_row() 
             lab.controller_mut(*node)?.start()?;
         }
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
-        assert_eq!(
-            lab.wait_for_all_replicas(PATIENCE)?,
-            revision,
-            "nothing was forgotten, nothing decided anew"
-        );
+        assert_eq!(lab.wait_for_all_replicas(PATIENCE)?, revision, "the revision is unchanged");
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         stage::assert_nothing_lost(&probe, killed);
         before.assert_untouched(&lab)

@@ -1,4 +1,4 @@
-//! Leaders that do not know that they were deposed. Nothing that they send moves a row, and hosts say so.
+//! Leaders that do not know that they were deposed. Hosts refuse all their writes.
 
 use asterism_lab::{Lab, Result, controller_address, wait};
 
@@ -6,14 +6,14 @@ use crate::stage::{self, Before, PATIENCE, end_to_end};
 
 const NETWORK: &str = "red";
 const HOSTS: u8 = 3;
-/// Where hosts listen for peers that may be silent.
-const PATIENT_PORT: u16 = 6641;
+/// An OVSDB port without inactivity probes.
+const NO_TIMEOUT_PORT: u16 = 6641;
 
 #[test]
-fn a_leader_that_is_stopped_with_writes_under_way_wakes_up_to_refusals_and_follows() {
+fn a_leader_paused_with_writes_in_flight_is_refused_and_becomes_a_follower() {
     end_to_end!(|| {
-        let mut lab = patient_cluster()?;
-        let (old, first) = writes_under_way(&mut lab)?;
+        let mut lab = cluster_without_timeouts()?;
+        let (old, first) = writes_in_flight(&mut lab)?;
         lab.controller_mut(old)?.pause()?;
         let claimed = another_has_programmed(&lab, &first)?;
         // The old leader's kernel repeats what it sent.
@@ -30,8 +30,8 @@ fn a_leader_that_is_stopped_with_writes_under_way_wakes_up_to_refusals_and_follo
 #[test]
 fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() {
     end_to_end!(|| {
-        let mut lab = patient_cluster()?;
-        let (old, first) = writes_under_way(&mut lab)?;
+        let mut lab = cluster_without_timeouts()?;
+        let (old, first) = writes_in_flight(&mut lab)?;
         lab.partition_controller(old)?;
         let claimed = another_has_programmed(&lab, &first)?;
         lab.release_writes(old)?;
@@ -40,8 +40,8 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
         let refused = wait_for_refusals(&lab, old, 1)?;
         wait::until("the old leader steps down", PATIENCE, || {
             let log = log_of(&lab, old).map_err(|error| error.chain())?;
-            let told = ["transaction fenced", "stepping down"].map(|words| log.matches(words).count());
-            if told.into_iter().all(|count| count > 0) { Ok(()) } else { Err(format!("{told:?}")) }
+            let output = ["transaction fenced", "stepping down"].map(|words| log.matches(words).count());
+            if output.into_iter().all(|count| count > 0) { Ok(()) } else { Err(format!("{output:?}")) }
         })?;
         claimed.assert_untouched(&lab)?;
         lab.rejoin_controller(old)?;
@@ -51,26 +51,25 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
     });
 }
 
-/// A cluster in which neither controllers nor hosts give a silent peer up, so that a write stays in progress
-/// until the test lets it arrive, however slow the machine.
-fn patient_cluster() -> Result<Lab> {
+/// A cluster in which neither controllers nor hosts disconnect a silent peer, so that a write stays in
+/// progress until the test lets it arrive, however slow the machine.
+fn cluster_without_timeouts() -> Result<Lab> {
     let lab = Lab::builder().hosts(HOSTS).controllers(3).ovsdb_timeout(PATIENCE).build()?;
     lab.init_cluster()?;
     lab.asterctl_ok(&["pool", "add", "p1"])?;
     for host in lab.hosts() {
         let address = host.name().management();
         host.vsctl().run(&format!(
-            "-- --id=@m create Manager target=\"ptcp:{PATIENT_PORT}:{address}\" inactivity_probe=0 \
+            "-- --id=@m create Manager target=\"ptcp:{NO_TIMEOUT_PORT}:{address}\" inactivity_probe=0 \
              -- set Open_vSwitch . manager_options=@m"
         ))?;
-        lab.register_host_at(host.name(), &format!("tcp:{address}:{PATIENT_PORT}"))?;
+        lab.register_host_at(host.name(), &format!("tcp:{address}:{NO_TIMEOUT_PORT}"))?;
     }
     Ok(lab)
 }
 
-/// Brings the leader to where it has sent a transaction to every host and none has arrived. Gives its number
-/// and how things stood.
-fn writes_under_way(lab: &mut Lab) -> Result<(u8, Before)> {
+/// Holds back one transaction of the leader to each host. Returns the leader and the hosts' earlier state.
+fn writes_in_flight(lab: &mut Lab) -> Result<(u8, Before)> {
     let leader = lab.wait_for_leader(PATIENCE)?;
     wait_for_phase(lab, "settled")?;
     let before = Before::look(lab)?;
@@ -92,8 +91,8 @@ fn wait_for_phase(lab: &Lab, phase: &str) -> Result<()> {
     })
 }
 
-/// Waits until a later leader has claimed all hosts and made the network's star on them; gives how things
-/// stand then.
+/// Waits until a later leader has claimed all hosts and made the network's star on them; returns the hosts'
+/// state.
 fn another_has_programmed(lab: &Lab, first: &Before) -> Result<Before> {
     lab.wait_for_new_epoch(&first.fences, PATIENCE)?;
     // A center, its standby and a leaf: each has a tunnel to each other.
@@ -107,7 +106,7 @@ fn another_has_programmed(lab: &Lab, first: &Before) -> Result<Before> {
     Before::look(lab)
 }
 
-/// Waits until so many hosts have refused a write of the old leader; gives how many writes all hosts refused.
+/// Waits until `hosts` hosts have refused a write of the old leader. Returns the total number of refusals.
 fn wait_for_refusals(lab: &Lab, old: u8, hosts: u8) -> Result<usize> {
     wait::until(format!("{hosts} hosts refuse the old leader"), PATIENCE, || {
         let refused = lab.hosts().map(|host| host.refused_writes_of(controller_address(old)));

@@ -1,4 +1,4 @@
-//! What is not the controllers': rows that others made, other networks' frames, and frames from outside.
+//! Isolation from foreign rows, other networks' frames, and frames from outside.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use asterism_lab::{BROADCAST_PORT, HostName, Lab, LabError, Result, broadcast_fr
 
 use crate::stage::{self, PATIENCE, end_to_end};
 
-/// How long nothing must come before all that was sent counts as heard.
+/// Idle time after which no more frames are expected.
 const QUIET: Duration = Duration::from_millis(300);
 
 #[test]
@@ -16,7 +16,7 @@ fn rows_of_others_are_untouched_while_networks_come_are_rewired_and_go() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 2)?;
         let hosts = stage::hosts(&lab);
-        hosts.iter().try_for_each(|host| furnish(&lab, *host))?;
+        hosts.iter().try_for_each(|host| add_foreign_rows(&lab, *host))?;
         let before = foreign_rows(&lab)?;
 
         let id = stage::create(&lab, "blue", &[1, 2], &["--wait", "verified"])?;
@@ -74,13 +74,12 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_th
         for host in lab.hosts() {
             lab.intruder().send_vxlan(host.name().transport(), vni, &frame(b"from a stranger"), 3)?;
         }
-        // The same frame from where a tunnel does lead to: it is the sender's address that keeps the stranger
-        // out.
+        // Control: the same frame is accepted from a tunnel peer's address.
         let root = root(&lab)?;
         let leaf = stage::hosts(&lab).into_iter().find(|host| *host != root).ok_or_else(missing)?;
         let inside = lab.netns(&leaf.to_string())?;
-        let witness = frame(b"from a host");
-        send_vxlan_from(&inside, leaf.transport(), root.transport(), vni, &witness, 1)?;
+        let control = frame(b"from a host");
+        send_vxlan_from(&inside, leaf.transport(), root.transport(), vni, &control, 1)?;
 
         let heard = broadcast_probe.listen(QUIET, PATIENCE)?;
         for (to, network) in &vms {
@@ -95,14 +94,14 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_th
             assert_eq!(copies(b"from a stranger"), 0, "{to}: {heard:?}");
         }
         let at_root = &heard[&format!("blue-{}", root.flat())];
-        assert_eq!(at_root.get(b"from a host".as_slice()), Some(&1), "the witness is heard: {heard:?}");
+        assert_eq!(at_root.get(b"from a host".as_slice()), Some(&1), "the control frame arrives: {heard:?}");
         Ok(())
     });
 }
 
 /// Gives a host what an administrator or another program may keep there: a bridge with a port, tunnels that
 /// look much like ours, and keys of their own.
-fn furnish(lab: &Lab, name: HostName) -> Result<()> {
+fn add_foreign_rows(lab: &Lab, name: HostName) -> Result<()> {
     let host = lab.host(name)?;
     let peer = stage::hosts(lab).into_iter().find(|peer| *peer != name).ok_or_else(missing)?;
     let vsctl = host.vsctl();

@@ -1,4 +1,4 @@
-//! Hosts that hang: one that accepts connections and never says a word, one that is stopped where it stands.
+//! Hosts that hang: one that accepts connections and never answers, and one whose daemons are paused.
 
 use asterism_lab::{BridgeRef, Daemons, HostName, TRANSPORT, wait};
 
@@ -34,7 +34,7 @@ fn silent_and_frozen_hosts_block_no_other_and_the_frozen_one_catches_up() {
             let status = lab.host_status(frozen).map_err(|error| error.chain())?;
             if status.target == "reached" { Ok(status) } else { Err(format!("{status:?}")) }
         })?;
-        assert_ne!(status.ovs_version, "", "its switch is told by its version");
+        assert_ne!(status.ovs_version, "", "the switch's version is reported");
         probe.wait_until_calm(thawed, CALM, PATIENCE, |_| true)?;
         Ok(())
     });

@@ -1,4 +1,4 @@
-//! What XAPI pools keep of networks that have left them, and what their VMs keep.
+//! XAPI objects and VM interfaces after a pool has left a network.
 
 use std::time::Duration;
 
@@ -30,10 +30,10 @@ fn halted_vms_keep_their_interfaces_and_are_joined_again_when_their_pool_comes_b
         let had = interfaces();
         assert_eq!(had.len(), 2);
 
-        let told = lab.asterctl_ok(&["network", "update", BLUE, "--remove-pool", "p1"])?;
+        let output = lab.asterctl_ok(&["network", "update", BLUE, "--remove-pool", "p1"])?;
         assert!(
-            told.contains("pool p1 keeps it while VM ") && told.contains("have interfaces on it"),
-            "{told}"
+            output.contains("pool p1 keeps it while VM ") && output.contains("have interfaces on it"),
+            "{output}"
         );
         let status = lab.asterctl_ok(&["status"])?;
         assert!(status.contains("asterctl network update blue --pool p1:"), "{status}");
@@ -90,7 +90,7 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
     });
 }
 
-/// The pool takes its time, as real ones do.
+/// The pool is slow to delete tunnels, like a real one.
 #[test]
 fn a_pool_that_is_removed_right_after_its_networks_keeps_nothing_of_them() {
     end_to_end!(|| {

@@ -1,4 +1,4 @@
-//! All controllers' disks go back in time: the hosts prove it, and an operator decides.
+//! All controllers' disks are reverted. The hosts' fences reveal the data loss, and an operator accepts it.
 
 use std::process::Command;
 
@@ -7,7 +7,7 @@ use asterism_lab::{Lab, LabError, Result, wait};
 use crate::stage::{self, Before, CALM, PATIENCE, end_to_end};
 
 #[test]
-fn changes_that_all_controllers_lost_are_named_and_nothing_is_written_until_the_loss_is_accepted() {
+fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
         stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
@@ -22,10 +22,10 @@ fn changes_that_all_controllers_lost_are_named_and_nothing_is_written_until_the_
         let (before, reverted) = (Before::look(&lab)?, probe.mark());
         on_all_disks(&mut lab, "saved", "data")?;
 
-        wait::until("the loss is told", PATIENCE, || {
+        wait::until("the loss is reported", PATIENCE, || {
             let status = lab.asterctl(&["status"]).map_err(|error| error.to_string())?;
-            let is_told = status.stdout.contains("acknowledged changes are lost");
-            if is_told { Ok(()) } else { Err(status.stdout) }
+            let is_reported = status.stdout.contains("acknowledged changes are lost");
+            if is_reported { Ok(()) } else { Err(status.stdout) }
         })?;
         let refused = lab.asterctl(&["pool", "add", "p9"])?;
         assert_ne!(refused.status.code(), Some(0), "{}", refused.stdout);

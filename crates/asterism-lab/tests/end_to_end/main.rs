@@ -1,7 +1,7 @@
 //! End to end: three real controllers, real Open vSwitch, real `asterctl`, and probes that never stop.
 //!
-//! Each test is one laboratory and one promise. What is measured is what hosts hold, VMs receive and
-//! operators read; nothing here knows the controllers' inside.
+//! Each test has its own laboratory. It observes only the hosts' databases, the VMs' traffic and the output
+//! for operators.
 
 mod adoption;
 mod attach;

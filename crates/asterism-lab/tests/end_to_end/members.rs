@@ -1,5 +1,4 @@
-//! The controllers' own cluster changes, is put back to an earlier state, and is recovered from one survivor;
-//! hosts and VMs notice nothing but the fence.
+//! Membership changes, restore, and recovery from one survivor. On hosts, only the fence changes.
 
 use asterism_lab::{Lab, Result, wait};
 
@@ -9,10 +8,9 @@ const NETWORK: &str = "blue";
 /// The first epoch of the second timeline.
 const TIMELINE: u64 = 1 << 40;
 
-/// One controller becomes three and five, each verb of an operator's is tried on them, and one is left in the
-/// end.
+/// The cluster grows from one controller to five, goes through each membership command, and shrinks to one.
 #[test]
-fn a_cluster_grows_and_shrinks_and_is_restored_with_no_packet_lost_and_no_row_written() {
+fn exclusive_membership_changes_and_a_restore_lose_no_packet_and_write_no_row() {
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(2).hosts(2).controllers(6).build()?;
         lab.bootstrap_cluster_of(&[1])?;
@@ -44,7 +42,7 @@ fn a_cluster_grows_and_shrinks_and_is_restored_with_no_packet_lost_and_no_row_wr
         assert_eq!(refused.status.code(), Some(3), "{}", refused.stderr);
         assert!(refused.stderr.contains("its id is used up"), "{}", refused.stderr);
 
-        // As for a new version: leaders hand over, and none is missed.
+        // A rolling restart, as in an upgrade.
         for node in voters(&lab)? {
             lab.controller_mut(node)?.stop()?;
             lab.controller_mut(node)?.start()?;
@@ -60,7 +58,7 @@ fn a_cluster_grows_and_shrinks_and_is_restored_with_no_packet_lost_and_no_row_wr
             voters(&lab)?.split_last().map(|(last, others)| (*last, others.to_vec())).unwrap();
         for node in others {
             lab.asterctl_ok(&["member", "remove", &node.to_string()])?;
-            // As it is said there: left running, it would go on to answer with what it knew.
+            // A removed controller that keeps running would answer with stale data.
             lab.controller_mut(node)?.stop()?;
         }
         assert_eq!(voters(&lab)?, [last]);
@@ -85,16 +83,15 @@ fn a_survivor_of_three_is_recovered_and_the_old_leader_that_wakes_up_leaves_the_
         lab.controller_mut(lost)?.kill()?;
         lab.controller_mut(survivor)?.kill()?;
 
-        let told = lab.controller_mut(survivor)?.recover(false)?;
-        assert!(told.contains("May be lost:") && told.contains("Nothing was changed"), "{told}");
+        let output = lab.controller_mut(survivor)?.recover(false)?;
+        assert!(output.contains("May be lost:") && output.contains("Nothing was changed"), "{output}");
         lab.controller_mut(survivor)?.recover(true)?;
         lab.controller_mut(survivor)?.start()?;
         wait_for_timeline(&lab)?;
         before.assert_untouched(&lab)?;
 
         let recovered = Before::look(&lab)?;
-        // With the other lost one it has a majority of the old members, and leads again as far as those two
-        // know.
+        // The two lost controllers are a majority of the old members, so they elect a leader.
         lab.controller_mut(lost)?.start()?;
         lab.controller_mut(old)?.resume()?;
         wait::until(
@@ -114,10 +111,10 @@ fn a_survivor_of_three_is_recovered_and_the_old_leader_that_wakes_up_leaves_the_
     });
 }
 
-/// Every controller shows another certificate from some moment on, and goes on running.
+/// Renews all controllers' certificates without a restart.
 fn renew_certificates(lab: &Lab) -> Result<()> {
     lab.controllers().try_for_each(|controller| controller.renew_certificate(lab.authority()))?;
-    wait::until("all controllers take their new certificates up", PATIENCE, || {
+    wait::until("all controllers reload their certificates", PATIENCE, || {
         let waited_for: Vec<u8> = lab
             .controllers()
             .map(asterism_lab::Controller::node)

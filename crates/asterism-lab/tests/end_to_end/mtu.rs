@@ -1,4 +1,4 @@
-//! What a tunnel costs: the largest IP packet that passes is the one that the product says.
+//! The largest IP packet that passes a tunnel has the size of the network's MTU.
 
 use asterism_lab::{Lab, Result, Tool, VmSpec};
 
@@ -25,9 +25,9 @@ fn the_largest_packet_over_each_encapsulation_is_the_mtu_that_the_network_is_giv
             assert_eq!(given, expected, "{encapsulation}");
             assert!(is_answered(&lab, &a, &b, given)?, "{given} bytes pass over {encapsulation}");
             assert!(!is_answered(&lab, &a, &b, given + 1)?, "{} bytes don't over {encapsulation}", given + 1);
-            let told = lab.asterctl(&["verify", encapsulation])?;
+            let output = lab.asterctl(&["verify", encapsulation])?;
             let lost = format!("on p1/h1 has MTU {VM_MTU}, its network {given}: larger packets are lost");
-            assert!(told.code() == 9 && told.stdout.contains(&lost), "{told:?}");
+            assert!(output.code() == 9 && output.stdout.contains(&lost), "{output:?}");
         }
         Ok(())
     });

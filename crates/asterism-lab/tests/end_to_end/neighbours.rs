@@ -32,12 +32,12 @@ fn a_network_takes_no_key_that_another_controllers_tunnel_has() {
         lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE)?;
         drop(stage::probe(&lab)?);
         lab.asterctl_ok(&["verify"])?;
-        assert_named_when_in_the_way(&lab, hosts[0], hosts[1])
+        assert_conflict_is_reported(&lab, hosts[0], hosts[1])
     });
 }
 
-/// One that has the same key, peer and address keeps ours from being made.
-fn assert_named_when_in_the_way(lab: &Lab, host: HostName, peer: HostName) -> Result<()> {
+/// A foreign tunnel with the same key, peer and address blocks ours.
+fn assert_conflict_is_reported(lab: &Lab, host: HostName, peer: HostName) -> Result<()> {
     let id = lab.network("blue")?.id;
     let vsctl = lab.host(host)?.vsctl();
     let ends = format!("options:remote_ip={} options:local_ip={}", peer.transport(), host.transport());
@@ -54,8 +54,8 @@ fn assert_named_when_in_the_way(lab: &Lab, host: HostName, peer: HostName) -> Re
     lab.asterctl_ok(&["cluster", "settings", "--mode", "active"])?;
     let says = |command: &str, what: &str| {
         wait::until(format!("`{command}` says {what}"), PATIENCE, || {
-            let told = lab.asterctl(&[command]).map_err(|error| error.chain())?;
-            if told.stdout.contains(what) { Ok(()) } else { Err(told.stdout) }
+            let output = lab.asterctl(&[command]).map_err(|error| error.chain())?;
+            if output.stdout.contains(what) { Ok(()) } else { Err(output.stdout) }
         })
     };
     says("verify", "tunnel t9, which is not Asterism's")?;
@@ -87,7 +87,7 @@ fn networks_of_two_other_controllers_lose_nothing_while_ours_comes_changes_and_g
         assert!(key >= Some(0x70_0000), "what flows choose is not known, and counted from 1: {key:?}");
         stage::add_vms(&mut lab, "blue", &hosts)?;
         lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE)?;
-        assert_apart(&lab)?;
+        assert_isolated(&lab)?;
         lab.asterctl_ok(&["network", "update", "blue", "--detection", "fast", "--wait", "verified"])?;
         lab.asterctl_ok(&["host", "drain", "p1/h1", "--wait", "verified"])?;
         lab.asterctl_ok(&["network", "delete", "blue", "--wait", "verified"])?;
@@ -127,8 +127,8 @@ fn add_bridge_with_flows(host: &Host, peer: HostName) -> Result<()> {
     Ok(())
 }
 
-/// What a VM broadcasts comes to each other VM of its network once, and to nobody else.
-fn assert_apart(lab: &Lab) -> Result<()> {
+/// Asserts that a broadcast reaches each other VM of its network once, and no VM of another network.
+fn assert_isolated(lab: &Lab) -> Result<()> {
     let vms: Vec<&str> = lab.vms().map(|vm| vm.name()).collect();
     let mut broadcast_probe = lab.broadcast_probe(&vms)?;
     for name in &vms {
@@ -143,7 +143,8 @@ fn assert_apart(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Routers in VMs begin so: state Down, no word yet from the peer, once a second, with the greatest TTL.
+/// The first BFD packets of a router VM: state Down, no remote discriminator, once a second, with the
+/// greatest TTL.
 const BFD_OF_A_GUEST: &str = "
 import socket, struct, sys, time
 guest = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)

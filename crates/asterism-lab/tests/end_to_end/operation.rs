@@ -2,7 +2,7 @@
 //! and a static one, two networks, VMs under probing, and Xen Orchestra connected to both pools.
 //!
 //! After each step no VM has lost an interface and no host a network, `asterctl verify` finds nothing, and
-//! nobody was cut off but those whom the step itself touched.
+//! only the VMs that the step affects had an outage.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ const BOND: &str = "bond 0+2";
 #[test]
 fn pools_are_operated_as_usual_without_losing_interfaces_or_networks() {
     end_to_end!(|| {
-        let mut site = Site::found()?;
+        let mut site = Site::build()?;
         site.check()?;
 
         edit(&mut site)?;
@@ -42,14 +42,14 @@ struct Site {
     lab: Lab,
     probe: Probe,
     clients: Vec<Client>,
-    /// Those of the networks, on each host.
+    /// The networks' bridges, which each host must have.
     bridges: Vec<String>,
     /// VMs that are off.
     halted: BTreeSet<String>,
 }
 
 impl Site {
-    fn found() -> Result<Self> {
+    fn build() -> Result<Self> {
         let mut lab = cluster()?;
         let attached = [1, 2, 3].map(|pool| lab.attachment(pool));
         let attached = attached.iter().flat_map(|pool| ["--pool", pool]);
@@ -69,7 +69,7 @@ impl Site {
         Ok(self.lab.xapi(pool)?.simulator().clone())
     }
 
-    /// Does something, which cuts off those pairs for a while that `touched` chooses, and no others.
+    /// Runs an action that may interrupt only the pairs that `touched` selects.
     fn step(
         &mut self,
         what: &str,
@@ -90,7 +90,7 @@ impl Site {
         self.check()
     }
 
-    /// All that should be there is there.
+    /// Checks that no XAPI object, bridge or interface is missing.
     fn check(&self) -> Result<()> {
         for pool in POOLS {
             let whole = Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 };
@@ -163,13 +163,13 @@ fn of(vm: &str) -> impl Fn(&Flow) -> bool {
     move |flow| flow.from == vm || flow.to == vm
 }
 
-/// A call of Xen Orchestra's or `xe`, which is to succeed.
+/// Calls XAPI as Xen Orchestra or `xe` would. The call must succeed.
 fn call(xapi: &Simulator, method: &str, arguments: Vec<Value>) -> Value {
     xapi.call(method, arguments).unwrap_or_else(|failure| panic!("{method}: {failure}"))
 }
 
-/// What belongs to Asterism goes back, what does not stays. For another MTU, Xen Orchestra unplugs the whole
-/// network in the pool.
+/// Asterism reverts changes of its own fields and keeps the others. For another MTU, Xen Orchestra unplugs
+/// the whole network in the pool.
 fn edit(site: &mut Site) -> Result<()> {
     let xapi = site.pool(1)?;
     let network = xapi.network(BLUE);
@@ -286,7 +286,7 @@ fn update_hosts(site: &mut Site) -> Result<()> {
     Ok(())
 }
 
-/// To evacuate a host takes longer in a real pool than a center needs to move.
+/// In a real pool, evacuating a host takes longer than moving a center.
 fn wait_until_idle(lab: &Lab, host: HostName) -> Result<()> {
     wait::until(format!("nothing goes over {host}"), PATIENCE, || {
         for network in [BLUE, RED] {
@@ -300,7 +300,7 @@ fn wait_until_idle(lab: &Lab, host: HostName) -> Result<()> {
     })
 }
 
-/// XAPI moves tunnels to the bond. `asterctl` says how to have that permanently.
+/// XAPI moves tunnels to the bond. `asterctl` prints the command that makes this permanent.
 fn bond(site: &mut Site) -> Result<()> {
     for pool in POOLS {
         site.step(&format!("the NICs of p{pool} are bonded"), nobody, |site| {
@@ -314,10 +314,10 @@ fn bond(site: &mut Site) -> Result<()> {
         let bridge = xapi.database().text("network", &xapi.network(BOND), "bridge").to_owned();
         let advice =
             [BLUE, RED].map(|network| format!("asterctl network update {network} --pool p{pool}:{bridge}"));
-        wait::until("the move is told", PATIENCE, || {
+        wait::until("the move is reported", PATIENCE, || {
             let found = site.lab.asterctl(&["check", "pools"]).map_err(|error| error.chain())?;
-            let is_told = advice.iter().all(|advice| found.stdout.contains(advice));
-            if is_told { Ok(()) } else { Err(found.stdout) }
+            let is_reported = advice.iter().all(|advice| found.stdout.contains(advice));
+            if is_reported { Ok(()) } else { Err(found.stdout) }
         })?;
         site.step("as advised", nobody, |site| {
             advice.iter().try_for_each(|advice| {
@@ -351,7 +351,7 @@ fn restart_toolstacks(site: &mut Site) -> Result<()> {
     Ok(())
 }
 
-/// What XAPI does not allow, or would do harm, is told before and after: one pool has high availability
+/// Obstacles to a deletion are reported before and after it: one pool has high availability
 /// enabled, in the other one a halted VM has an interface on the network.
 fn delete_with_a_halted_vm(site: &mut Site) -> Result<()> {
     let (kept, protected) = (site.pool(1)?, site.pool(2)?);
@@ -373,26 +373,26 @@ fn delete_with_a_halted_vm(site: &mut Site) -> Result<()> {
     let has_vif = || kept.database().texts("VM", &kept.vm(&name), "VIFs").len();
     let mark = site.probe.mark();
 
-    let told = site.lab.asterctl(&["network", "delete", BLUE])?;
-    eprintln!("{}{}", told.stderr, told.stdout);
-    assert_eq!(told.code(), 0, "{told:?}");
-    assert!(told.stderr.contains(&name), "the VM is named before: {told:?}");
-    assert!(told.stdout.contains(&format!("p1 keeps it while VM {name}")), "{told:?}");
-    assert!(told.stdout.contains("p2 keeps it while high availability"), "{told:?}");
+    let output = site.lab.asterctl(&["network", "delete", BLUE])?;
+    eprintln!("{}{}", output.stderr, output.stdout);
+    assert_eq!(output.code(), 0, "{output:?}");
+    assert!(output.stderr.contains(&name), "the VM is named before: {output:?}");
+    assert!(output.stdout.contains(&format!("p1 keeps it while VM {name}")), "{output:?}");
+    assert!(output.stdout.contains("p2 keeps it while high availability"), "{output:?}");
     let found = site.lab.asterctl(&["check", "pools"])?.stdout;
     assert!(found.contains(&name) && found.contains("HA_IS_ENABLED"), "{found}");
     let left = |pool| Objects::of(&site.lab, pool);
     assert_eq!((left(1)?.networks, left(1)?.tunnels, has_vif()), (2, 4, 1));
     assert_eq!((left(2)?.networks, left(2)?.tunnels), (2, 4));
 
-    // Each goes when nothing is in its way any more.
+    // Each pool deletes the network once its obstacle is gone.
     protected.set_high_availability(false);
     let red = Value::text(kept.network(RED));
     let vif = kept.database().texts("VM", &kept.vm(&name), "VIFs").remove(0);
     call(&kept, "VIF.move", vec![Value::text(vif), red]);
     for pool in POOLS {
         Objects::whole(2).wait(&site.lab, pool)?;
-        eprintln!("OPERATION p{pool} has let go of the network");
+        eprintln!("OPERATION p{pool} has deleted the network");
     }
     assert_eq!(has_vif(), 1);
     kept.start_vm(&name, "h2").expect("its network is there");

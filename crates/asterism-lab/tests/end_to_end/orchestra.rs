@@ -1,5 +1,5 @@
 //! A client that follows a pool as Xen Orchestra does: it reads all records once, then waits for events, and
-//! begins again whenever its session ends. It tells which private networks it saw go.
+//! begins again whenever its session ends. It records deleted private networks.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,12 +48,12 @@ impl Client {
         Ok(Self { seen, ending, thread: Some(thread) })
     }
 
-    /// The private networks that went, by label, in that order, since this was asked last.
+    /// Labels of the private networks deleted since the last call, in order.
     pub(crate) fn take_gone(&self) -> Vec<String> {
         std::mem::take(&mut self.seen.lock().unwrap_or_else(PoisonError::into_inner).gone)
     }
 
-    /// How often it logged in, and how many events it was told.
+    /// The numbers of logins and of received events.
     pub(crate) fn counts(&self) -> (usize, usize) {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
         (seen.sessions, seen.events)
@@ -93,7 +93,7 @@ impl Follower {
         let session = call("session.login_with_password", login)?;
         let pools = call("pool.get_all_records", json!([session]))?;
         let pool = pools.as_object().and_then(|pools| pools.keys().next().cloned()).ok_or(None)?;
-        // Xen Orchestra leaves word of itself in each pool.
+        // Xen Orchestra registers itself in each pool.
         let key = "xo:clientInfo:laboratory";
         call("pool.remove_from_other_config", json!([session, pool, key]))?;
         call("pool.add_to_other_config", json!([session, pool, key, "{}"]))?;
@@ -132,7 +132,7 @@ impl Follower {
 }
 
 impl Seen {
-    /// What was there before, and is not any more, went in the meantime.
+    /// A known network that is missing now counts as deleted.
     fn begin(&mut self, records: &Value) {
         let before = std::mem::take(&mut self.networks);
         self.references.clear();

@@ -1,5 +1,5 @@
-//! Each host of a running network gets another transport address, and one another way to its OVSDB, while VMs
-//! talk.
+//! Each host of a running network gets another transport address, and one host a new OVSDB endpoint, under
+//! traffic.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -9,12 +9,11 @@ use asterism_lab::{HostName, Lab, Result, TRANSPORT};
 use crate::stage::{self, end_to_end};
 
 const NETWORK: &str = "blue";
-/// Between the moment in which the first end of a tunnel has its new address and that in which the last has:
-/// twice what a machine took that built other things meanwhile.
+/// Limit on the time between the updates of a tunnel's two ends: twice the time measured on a busy machine.
 const LONGEST: Duration = Duration::from_millis(500);
 
 #[test]
-fn hosts_get_other_addresses_one_after_another_and_their_vms_stay_connected() {
+fn exclusive_vms_stay_connected_while_each_host_changes_its_address() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
         let id = stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
@@ -75,7 +74,7 @@ fn update(lab: &Lab, host: HostName, options: &[&str]) -> Result<String> {
     lab.asterctl_ok(&words)
 }
 
-/// Where no host of the laboratory is.
+/// An unused address.
 fn moved(host: HostName) -> Ipv4Addr {
     Ipv4Addr::new(10, 20, 100 + host.pool, host.host)
 }

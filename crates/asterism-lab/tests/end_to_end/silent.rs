@@ -1,4 +1,5 @@
-//! A VM that only answers: nobody learns from it where it is while nobody finds it.
+//! A VM that only answers stays reachable, although it sends nothing from which switches could learn its
+//! location.
 
 use asterism_lab::probe::ProbePlan;
 use asterism_lab::{Host, HostName, Lab, Loss, Result, Tool, Underlay, Vm, wait};
@@ -7,9 +8,9 @@ use crate::stage::{self, CALM, PATIENCE, TICK, end_to_end};
 
 const NETWORK: &str = "blue";
 
-/// Both others knew it behind the tunnel between center and leaf, by which the leaf does not send any more.
+/// The other hosts have learned its MAC on a tunnel that the leaf no longer uses.
 #[test]
-fn it_is_reached_after_its_hosts_switch_has_started_again_and_sends_by_another_uplink() {
+fn a_silent_vm_is_reached_after_its_switch_restarts_with_another_uplink() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         let id = stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
@@ -24,7 +25,7 @@ fn it_is_reached_after_its_hosts_switch_has_started_again_and_sends_by_another_u
         lab.end_losses(|_| true)?;
         wait_for_uplink(&lab, id, leaf, standby, "up")?;
         let [asking, silent] = [center, leaf].map(|host| format!("{NETWORK}-{}", host.flat()));
-        know_one_another(&[lab.vm(&asking)?, lab.vm(&silent)?])?;
+        silence(&[lab.vm(&asking)?, lab.vm(&silent)?])?;
 
         lose_between(&mut lab, center, leaf)?;
         lab.restart_vswitchd(leaf)?;
@@ -38,10 +39,9 @@ fn it_is_reached_after_its_hosts_switch_has_started_again_and_sends_by_another_u
     });
 }
 
-/// Frames that had come by the old way are counted when the others have heard of the new one already, and
-/// teach them the old one again.
+/// Late flow statistics of the old uplink can make other switches learn the old path again.
 #[test]
-fn it_is_reached_after_its_hosts_bond_has_turned_though_the_old_way_works() {
+fn a_silent_vm_is_reached_after_its_bond_switches_between_working_uplinks() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         let id = stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
@@ -49,7 +49,7 @@ fn it_is_reached_after_its_hosts_bond_has_turned_though_the_old_way_works() {
         stage::add_vms(&mut lab, NETWORK, &hosts)?;
         let [center, standby, leaf] = roles(&lab)?;
         drop(stage::probe(&lab)?);
-        know_one_another(&lab.vms().collect::<Vec<&Vm>>())?;
+        silence(&lab.vms().collect::<Vec<&Vm>>())?;
 
         let probe = stage::probe(&lab)?;
         for uplink in [center, standby, center, standby, center, standby, center] {
@@ -105,8 +105,8 @@ fn wait_for_uplink(lab: &Lab, network: u32, host: HostName, peer: HostName, stat
     })
 }
 
-/// None of them ever asks for another by ARP, nor for routers by IPv6, which all would hear.
-fn know_one_another(vms: &[&Vm]) -> Result<()> {
+/// Prevents ARP requests and IPv6 router solicitations, which all switches would learn from.
+fn silence(vms: &[&Vm]) -> Result<()> {
     vms.iter().try_for_each(|vm| {
         let neighbour = |peer: &&Vm| {
             format!("neigh replace {} lladdr {} dev eth0 nud permanent\n", peer.address(), peer.mac())

@@ -1,5 +1,5 @@
-//! What every test of this directory begins with: a founded cluster, networks through `asterctl`, a VM on
-//! each host.
+//! Shared setup and assertions: a cluster, networks created through `asterctl`, a VM on each host, and
+//! probes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,16 +13,16 @@ use asterism_lab::{
 };
 
 pub(crate) const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
-/// Longest that anything may take before it counts as not coming at all.
+/// Timeout of every wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
-/// How long nothing may be lost before a network counts as healed.
+/// Loss-free time after which a network counts as recovered.
 pub(crate) const CALM: Duration = Duration::from_secs(1);
 /// Time between two probes of a pair.
 pub(crate) const TICK: Duration = Duration::from_millis(10);
 /// Fits into every encapsulation.
 const MTU: u16 = 1400;
 
-/// The body of a test, in a sandbox of its own; says loudly where it cannot run.
+/// Runs a test's body in its own sandbox, or reports why it cannot run.
 macro_rules! end_to_end {
     ($body:expr) => {
         if $crate::stage::programs_are_built() {
@@ -74,14 +74,22 @@ pub(crate) fn shell(host: &Host, script: &str) -> Tool {
     host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value))
 }
 
-/// Three controllers that know all of these hosts.
+/// Three controllers, with all hosts registered.
 pub(crate) fn cluster(pools: u8, hosts: u8) -> Result<Lab> {
     let lab = Lab::builder().pools(pools).hosts(hosts).controllers(3).build()?;
     lab.bootstrap_cluster()?;
     Ok(lab)
 }
 
-/// Creates a network over these pools, with further options, and gives its id.
+/// Forces a new leader, which has to connect to every host.
+pub(crate) fn replace_leader(lab: &mut Lab) -> Result<()> {
+    let (before, leader) = (lab.fences()?, lab.wait_for_leader(PATIENCE)?);
+    lab.controller_mut(leader)?.kill()?;
+    lab.wait_for_new_epoch(&before, PATIENCE)?;
+    lab.controller_mut(leader)?.start()
+}
+
+/// Creates a network over these pools, with further options, and returns its id.
 pub(crate) fn create(lab: &Lab, name: &str, pools: &[u8], options: &[&str]) -> Result<u32> {
     let pools: Vec<String> = pools.iter().map(|pool| format!("p{pool}:{TRANSPORT}")).collect();
     let pools = pools.iter().flat_map(|pool| ["--pool", pool]);
@@ -113,9 +121,15 @@ pub(crate) fn hosts(lab: &Lab) -> Vec<HostName> {
     lab.hosts().map(Host::name).collect()
 }
 
+/// Whether the running test has the machine to itself. In the sandbox, its name is the first argument.
+fn is_exclusive() -> bool {
+    std::env::args().nth(1).is_some_and(|test| test.contains("exclusive_"))
+}
+
 /// Probes all pairs, and waits until all answer.
 pub(crate) fn probe(lab: &Lab) -> Result<Probe> {
-    let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), TICK))?;
+    let plan = ProbePlan::new().all_pairs(lab.vms(), TICK);
+    let probe = lab.probe(&if is_exclusive() { plan } else { plan.batched() })?;
     probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
     Ok(probe)
 }
@@ -127,7 +141,7 @@ pub(crate) fn living(lab: &Lab) -> impl Fn(&Flow) -> bool + use<> {
     move |flow| !dead.contains(&flow.from) && !dead.contains(&flow.to)
 }
 
-/// How things stood before an event.
+/// The hosts' state before an event.
 pub(crate) struct Before {
     pub(crate) rows: AllRows,
     pub(crate) fences: BTreeMap<HostName, Fence>,
@@ -139,7 +153,8 @@ impl Before {
         Ok(Self { rows: lab.rows()?, fences: lab.fences()?, journals: lab.journals()? })
     }
 
-    /// Nobody wrote anything but fences since, not even what was there already, and no fence went back.
+    /// Asserts that only fences were written, and that no fence decreased. Rewriting a value counts as a
+    /// write.
     pub(crate) fn assert_untouched(&self, lab: &Lab) -> Result<()> {
         assert_eq!(lab.rows_changed_since(&self.rows)?, []);
         assert_eq!(lab.writes_since(&self.journals)?, []);
@@ -161,6 +176,7 @@ impl Before {
 /// Not for periods in which a host gains or loses a bridge or a VM: see
 /// [`DEVICE_CHANGE_GAP`](asterism_lab::probe::DEVICE_CHANGE_GAP).
 pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) {
+    assert!(is_exclusive(), "the name of a test that asserts zero loss must start with `exclusive_`");
     let report = probe.report(since);
     let totals = report.totals();
     if totals.skipped == 0 {
@@ -171,11 +187,10 @@ pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) {
     }
 }
 
-/// No pair of these was cut since, and none went round in a loop. See [`OUTAGE`] for what a busy machine
-/// loses.
+/// Asserts that the selected pairs had no [`OUTAGE`] and saw no forwarding loop.
 pub(crate) fn assert_no_outage(probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) {
-    const SLIPS: u64 = 10;
+    const DUPLICATES_MAX: u64 = 10;
     let report = probe.report(since).only(which);
     assert!(report.longest_gap() < OUTAGE, "{report}");
-    assert!(report.duplicates() < SLIPS, "{report}");
+    assert!(report.duplicates() < DUPLICATES_MAX, "{report}");
 }

@@ -1,8 +1,7 @@
-//! XAPI pools, with real hosts: what befalls such a pool, one event at a time, under constant
-//! probing.
+//! Events in XAPI pools with real hosts, one at a time, under constant probing.
 //!
-//! In each case the network is right afterwards, nobody loses more than the event itself explains, and
-//! nothing is made again that was right before. docs/BENCHMARKS.md has figures of these tests' own output.
+//! After each event the network is correct, only the affected VMs have lost packets, and no correct object
+//! was recreated.
 
 use std::time::Duration;
 
@@ -29,7 +28,7 @@ pub(crate) fn cluster() -> Result<Lab> {
     Ok(lab)
 }
 
-/// What a pool's XAPI has for our network.
+/// Counts of a pool's XAPI objects for our networks.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Objects {
     pub(crate) networks: usize,
@@ -68,7 +67,7 @@ impl Objects {
         })
     }
 
-    /// Of one network that reaches so many hosts.
+    /// The counts for one network on this number of hosts.
     pub(crate) fn whole(hosts: usize) -> Self {
         Self { networks: 1, tunnels: hosts, active: hosts, plugged: hosts, controllers: 1 }
     }
@@ -82,7 +81,7 @@ impl Objects {
     }
 }
 
-/// Methods that change something, as far as controllers called them since the calls were last forgotten.
+/// The modifying methods that controllers have called since `clear_calls`.
 fn writes(lab: &Lab, pool: u8) -> Result<Vec<String>> {
     const READS: &[&str] =
         &["session.", "event.", "system.", "host.get_", "pool.certificate_list", "pool.sync_database"];
@@ -95,13 +94,12 @@ fn writes(lab: &Lab, pool: u8) -> Result<Vec<String>> {
     Ok(calls.into_iter().map(|call| call.method).filter(|method| !is_read(method)).collect())
 }
 
-/// Says the worst that pairs saw, for the table.
-fn tell(event: &str, probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) -> u64 {
+/// Prints the longest gap and the greatest loss of the selected pairs.
+fn print_losses(event: &str, probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) {
     let report = probe.report(since).only(which);
     let lost = report.flows.iter().map(|flow| flow.lost()).max().unwrap_or(0);
     let gap = report.longest_gap();
     eprintln!("XAPI EVENT {event}: longest gap {} ms, {lost} lost of a pair at most", gap.as_millis());
-    lost
 }
 
 fn not_of(host: HostName) -> impl Fn(&Flow) -> bool {
@@ -110,7 +108,7 @@ fn not_of(host: HostName) -> impl Fn(&Flow) -> bool {
 }
 
 #[test]
-fn a_network_spans_pools_behind_a_xapi_and_static_ones_and_goes_without_a_trace() {
+fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_xapi_object() {
     end_to_end!(|| {
         let mut lab = cluster()?;
         for pool in [1, 2] {
@@ -118,7 +116,7 @@ fn a_network_spans_pools_behind_a_xapi_and_static_ones_and_goes_without_a_trace(
         }
         let probe = stage::probe(&lab)?;
 
-        // A leader that dies is followed by one that finds all as it should be.
+        // A new leader finds nothing to change.
         let before = Before::look(&lab)?;
         let calm = probe.mark();
         for pool in [1, 2] {
@@ -133,20 +131,28 @@ fn a_network_spans_pools_behind_a_xapi_and_static_ones_and_goes_without_a_trace(
         for pool in [1, 2] {
             assert_eq!(writes(&lab, pool)?, Vec::<String>::new(), "p{pool}");
         }
-        lab.controller_mut(leader)?.start()?;
+        Ok(())
+    });
+}
+
+#[test]
+fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
+    end_to_end!(|| {
+        let mut lab = cluster()?;
+        stage::replace_leader(&mut lab)?;
 
         // A pool keeps a network in which VMs run; it goes when they do.
         let idle: Vec<HostName> =
             POOLS.iter().flat_map(|pool| [1, 2].map(|host| HostName::new(*pool, host))).collect();
         idle.iter().filter(|host| host.pool != 1).try_for_each(|host| lab.unplug_vms(*host))?;
-        let told = lab.asterctl_ok(&["network", "delete", BLUE])?;
+        let output = lab.asterctl_ok(&["network", "delete", BLUE])?;
         assert!(
-            told.contains("pool p1 keeps it while VM ")
-                && told.contains("have interfaces on it")
-                && !told.contains("p2"),
-            "{told}"
+            output.contains("pool p1 keeps it while VM ")
+                && output.contains("have interfaces on it")
+                && !output.contains("p2"),
+            "{output}"
         );
-        // That is in no other network's way.
+        // The pending deletion blocks no other network.
         lab.asterctl_ok(&["network", "create", "green", "--pool", &lab.attachment(1), "--wait", "verified"])?;
         lab.asterctl_ok(&["verify", "green"])?;
         lab.asterctl_ok(&["network", "delete", "green"])?;
@@ -174,7 +180,7 @@ fn a_host_that_reboots_is_plugged_and_joined_again() {
             // Its VMs are started at once, which plugs the network: before or after the controllers do.
             lab.replug_vms(host)?;
             probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-            tell(&format!("{what}, others"), &probe, mark, not_of(host));
+            print_losses(&format!("{what}, others"), &probe, mark, not_of(host));
             Objects::whole(2).wait(&lab, host.pool)?;
         }
         Ok(())
@@ -182,7 +188,7 @@ fn a_host_that_reboots_is_plugged_and_joined_again() {
 }
 
 #[test]
-fn toolstacks_masters_and_old_databases_cost_no_packet() {
+fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
     end_to_end!(|| {
         let lab = cluster()?;
         let probe = stage::probe(&lab)?;
@@ -193,7 +199,7 @@ fn toolstacks_masters_and_old_databases_cost_no_packet() {
         let quiet = |lab: &Lab, event: &str, mark: Mark| -> Result<()> {
             Objects::whole(2).wait(lab, 1)?;
             probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-            tell(event, &probe, mark, |_| true);
+            print_losses(event, &probe, mark, |_| true);
             Ok(())
         };
         let xapi = lab.xapi(1)?.simulator().clone();
@@ -205,7 +211,7 @@ fn toolstacks_masters_and_old_databases_cost_no_packet() {
         quiet(&lab, "sessions expire", mark)?;
         let mark = probe.mark();
         xapi.hand_over_mastership("h2");
-        quiet(&lab, "another master, in good order", mark)?;
+        quiet(&lab, "planned change of master", mark)?;
         before.assert_untouched(&lab)?;
         stage::assert_nothing_lost(&probe, start);
 
@@ -218,7 +224,7 @@ fn toolstacks_masters_and_old_databases_cost_no_packet() {
         xapi.seize_mastership("h1");
         xapi.recover_slaves();
         Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 }.wait(&lab, 1)?;
-        tell("a slave seizes the mastership with an old database", &probe, mark, |_| true);
+        print_losses("a slave seizes the mastership with an old database", &probe, mark, |_| true);
         stage::assert_no_outage(&probe, mark, |_| true);
         lab.asterctl_ok(&["network", "delete", "green"])?;
         Ok(())
@@ -226,7 +232,7 @@ fn toolstacks_masters_and_old_databases_cost_no_packet() {
 }
 
 #[test]
-fn a_xapi_that_is_away_or_hangs_holds_up_its_own_pool_alone() {
+fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
     end_to_end!(|| {
         let mut lab = cluster()?;
         let probe = stage::probe(&lab)?;
@@ -258,7 +264,7 @@ fn a_xapi_that_is_away_or_hangs_holds_up_its_own_pool_alone() {
         lab.kill_host(center)?;
         let living = stage::living(&lab);
         probe.wait_until_calm(mark, CALM, PATIENCE, |flow| living(flow))?;
-        tell("the center dies while XAPI is away", &probe, mark, stage::living(&lab));
+        print_losses("the center dies while XAPI is away", &probe, mark, stage::living(&lab));
         Ok(())
     });
 }
@@ -277,12 +283,14 @@ fn a_transport_that_gets_another_address_is_followed() {
         netns.ip("changing the transport's address", lines)?;
         let xapi = lab.xapi(1)?.simulator();
         let (label, network) = (format!("h{}", leaf.host), "Pool-wide network associated with eth0");
-        // As DHCP has it: none for a moment, then another.
+        // As with DHCP: no address for a moment, then a new one.
         xapi.set_address(&label, network, None);
         xapi.set_address(&label, network, Some((new.into(), 16)));
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-        tell("a transport gets another address, others", &probe, mark, not_of(leaf));
-        tell("a transport gets another address, its own VM", &probe, mark, |flow| !not_of(leaf)(flow));
+        print_losses("a transport gets another address, others", &probe, mark, not_of(leaf));
+        print_losses("a transport gets another address, its own VM", &probe, mark, |flow| {
+            !not_of(leaf)(flow)
+        });
         Objects::whole(2).wait(&lab, 1)?;
         Ok(())
     });
@@ -302,10 +310,10 @@ fn a_vm_moves_within_its_pool_and_to_others() {
             let mark = probe.mark();
             lab.move_vm(&vm, to)?;
             probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-            tell(&format!("a VM moves {what}, its own pairs"), &probe, mark, |flow| {
+            print_losses(&format!("a VM moves {what}, its own pairs"), &probe, mark, |flow| {
                 flow.from == vm || flow.to == vm
             });
-            tell(&format!("a VM moves {what}, others"), &probe, mark, |flow| {
+            print_losses(&format!("a VM moves {what}, others"), &probe, mark, |flow| {
                 flow.from != vm && flow.to != vm
             });
         }
@@ -332,7 +340,7 @@ fn external_changes_are_repaired() {
         })?;
         lab.replug_vms(leaf)?;
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-        tell("a PIF is unplugged, others", &probe, mark, not_of(leaf));
+        print_losses("a PIF is unplugged, others", &probe, mark, not_of(leaf));
         Objects::whole(2).wait(&lab, 1)?;
 
         let mark = probe.mark();
@@ -346,7 +354,7 @@ fn external_changes_are_repaired() {
             lab.replug_vms(host)?;
         }
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-        tell("the network is destroyed in XAPI, pair of other pools", &probe, mark, |flow| {
+        print_losses("the network is destroyed in XAPI, pair of other pools", &probe, mark, |flow| {
             !flow.from.contains("p1h") && !flow.to.contains("p1h")
         });
         Ok(())
@@ -363,18 +371,18 @@ fn hosts_join_and_are_ejected() {
         Objects::whole(3).wait(&lab, 1)?;
         stage::add_vms(&mut lab, BLUE, &[joined])?;
         lab.wait_for_ping(&format!("{BLUE}-{}", joined.flat()), &format!("{BLUE}-p3h1"), PATIENCE)?;
-        tell("a host joins", &probe, mark, |_| true);
+        print_losses("a host joins", &probe, mark, |_| true);
         stage::assert_no_outage(&probe, mark, |_| true);
 
         let mark = probe.mark();
         lab.eject_host(joined)?;
-        wait::until("the ejected host is said to be unlisted", PATIENCE, || {
+        wait::until("the ejected host is reported as unlisted", PATIENCE, || {
             let events = lab.asterctl_ok(&["events"]).map_err(|error| error.chain())?;
             if events.contains("no longer listed") { Ok(()) } else { Err(events) }
         })?;
         Objects::whole(2).wait(&lab, 1)?;
         probe.wait_until_calm(mark, Duration::from_secs(2), PATIENCE, |_| true)?;
-        tell("a host is ejected", &probe, mark, |_| true);
+        print_losses("a host is ejected", &probe, mark, |_| true);
         Ok(())
     });
 }
@@ -407,7 +415,7 @@ fn a_pool_leaves_a_network_and_the_cluster_and_comes_back() {
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
         Objects::whole(2).wait(&lab, 1)?;
 
-        // A smaller MTU is written to the pool's network, and nothing is made again for it.
+        // A smaller MTU is written to the pool's network, and nothing is recreated.
         lab.xapi(1)?.simulator().clear_calls();
         lab.asterctl_ok(&["network", "update", BLUE, "--mtu", "1300"])?;
         wait::until("the network's MTU is written", PATIENCE, || {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What can be said of the code without running it. A warning is an error.
+# Static checks. A warning is an error.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

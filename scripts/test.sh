@@ -1,46 +1,103 @@
 #!/usr/bin/env bash
 # Runs everything that CI runs. A test that can't run names what is missing, and fails if CI is set.
 # With --quick: only lint and the tests that need no laboratory.
+#
+# Tests with real timers run in the foreground. Pure computation runs beside them at idle priority.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-step() {
-    echo "== $* (after ${SECONDS} s)"
-    "$@"
+target=${CARGO_TARGET_DIR:-target}
+nextest=(cargo nextest run --workspace --locked --profile)
+cargo_test=(cargo test --workspace --locked --no-fail-fast)
+simulation=(cargo test --release --package asterism-simulation --test fresh --locked)
+failed=()
+# The commands of background steps, by process id.
+declare -A running=()
+
+main() {
+    logs=$(mktemp -d)
+    trap 'kill "${!running[@]}" 2>/dev/null || true; rm -r "$logs"' EXIT
+    case "$*" in
+        "") all ;;
+        --quick) quick ;;
+        *) echo "test.sh: unknown argument \`$*\`; expected --quick or none" >&2; exit 2 ;;
+    esac
+    echo "== done in $SECONDS s"
+    [ ${#failed[@]} -eq 0 ] || { printf '== FAILED: %s\n' "${failed[@]}" >&2; exit 1; }
 }
 
-# The official client that the XAPI simulator is driven with.
-step scripts/xenapi-client.sh "${CARGO_TARGET_DIR:-target}/tmp"
-step scripts/lint.sh
-# The laboratory's tests start the real programs. Built together with the tests: alone they would have their dependencies
-# without what tests need of them, and everything would be compiled twice.
-step cargo build --workspace --bins --tests --locked
-if [ "${1:-}" = --quick ]; then
-    cargo nextest --version >/dev/null 2>&1 || {
+quick() {
+    has_nextest || {
         echo "test.sh: cargo nextest is missing; install it with: cargo install --locked cargo-nextest" >&2
         exit 1
     }
-    # Half of these tests' time is spent waiting for timers.
-    step cargo nextest run --workspace --locked --profile quick --test-threads $((3 * $(nproc)))
-    echo "== done in ${SECONDS} s"
-    exit
-fi
-step scripts/http-clients.sh "${CARGO_TARGET_DIR:-target}/tmp" python
-step cargo test --workspace --doc --locked
-if cargo nextest --version >/dev/null 2>&1; then
-    step cargo nextest run --workspace --locked
-else
-    echo "cargo-nextest is not there: cargo's own runner does, slower"
-    # The laboratory's tests want the machine for themselves (.config/nextest.toml says so to nextest).
-    step cargo test --workspace --exclude asterism-lab --exclude asterism-chaos --lib --bins --tests --locked
-    step cargo test --package asterism-lab --package asterism-chaos --lib --bins --tests --locked -- --test-threads 1
-fi
-# With an older and a newer Open vSwitch than Debian 12 has: some 25 s each, and as long again where it is yet to be unpacked.
-for release in bullseye trixie; do
-    step scripts/open-vswitch.sh "$release" centers
-done
-# So many fresh seeds show what fails once in a thousand with 95 %. Optimised, which few crates need.
-SIMULATION_SEEDS=3000 step cargo test --release --package asterism-simulation --test fresh --locked -- --nocapture
-# On the kernel's datapath, with real IPsec: alone, since an emulated machine takes all processors.
-ASTERISM_BIN_DIR=${CARGO_TARGET_DIR:-target}/debug step e2e-kernel/run.sh short
-echo "== all of it in ${SECONDS} s"
+    prepare
+    background "${nextest[@]}" compute
+    check "${nextest[@]}" components
+    finish_background
+}
+
+all() {
+    prepare
+    step scripts/http-clients.sh "$target/tmp" python
+    step "${simulation[@]}" --no-run
+    check "${cargo_test[@]}" --doc
+    # 3,000 new seeds find a failure that occurs once in 1,000 with a probability of 95 %.
+    background env SIMULATION_SEEDS=3000 "${simulation[@]}" -- --nocapture
+    if has_nextest; then
+        background "${nextest[@]}" compute
+        check "${nextest[@]}" laboratory
+        check "${nextest[@]}" components
+    else
+        echo "cargo-nextest is not installed; using cargo test, which is slower"
+        check "${cargo_test[@]}" --tests -- --test-threads 1 exclusive_
+        check "${cargo_test[@]}" --tests -- --test-threads 2 --skip exclusive_
+    fi
+    # An older and a newer Open vSwitch than that of Debian 12.
+    check scripts/open-vswitch.sh bullseye centers
+    check scripts/open-vswitch.sh trixie centers
+    # The kernel datapath with real IPsec, in an emulated machine.
+    check env ASTERISM_BIN_DIR="$target/debug" e2e-kernel/run.sh short
+    finish_background
+}
+
+prepare() {
+    # The official client, for the tests of the XAPI simulator.
+    step scripts/xenapi-client.sh "$target/tmp"
+    step scripts/lint.sh
+    # Building programs and tests separately would select different features and compile dependencies twice.
+    step cargo build --workspace --bins --tests --locked
+}
+
+has_nextest() {
+    cargo nextest --version >/dev/null 2>&1
+}
+
+# Runs a command whose failure ends the script.
+step() {
+    echo "== $* (after $SECONDS s)"
+    "$@"
+}
+
+# Runs a command whose failure is reported at the end.
+check() {
+    step "$@" || failed+=("$*")
+}
+
+# Starts a command that gets only unused CPU time. `timeout` also forwards signals to the command's children.
+background() {
+    (exec timeout 2h chrt --idle 0 "$@" >"$logs/$BASHPID" 2>&1) &
+    running[$!]=$*
+}
+
+finish_background() {
+    local pid
+    for pid in "${!running[@]}"; do
+        echo "== in the background: ${running[$pid]} (after $SECONDS s)"
+        wait "$pid" || failed+=("${running[$pid]}")
+        unset "running[$pid]"
+        cat "$logs/$pid"
+    done
+}
+
+main "$@"

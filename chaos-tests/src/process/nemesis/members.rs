@@ -9,7 +9,7 @@ use super::{super::world::World, Injected, Installed, Nemesis, target};
 use crate::sim::Rng;
 
 /// Number of attempts, of a few seconds each, to learn whether a replacement was accepted.
-const ASKED_MOST: usize = 5;
+const ASKED_MAX: usize = 5;
 
 pub(super) const REPLACE: Nemesis = Nemesis {
     name: "replace",
@@ -72,7 +72,7 @@ pub(in super::super) fn replace(
 
 /// Resolves an unknown outcome of a replacement from the leader's member list.
 fn find_out(world: &mut World, old: u8, new: u8) -> Result<()> {
-    for _ in 0..ASKED_MOST {
+    for _ in 0..ASKED_MAX {
         if let Ok(status) = world.ask(GetClusterStatusRequest { local: false }) {
             let listed = status.replicas.iter().map(|replica| replica.node);
             let invited = status.invited.iter().map(|invited| invited.node);

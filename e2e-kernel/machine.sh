@@ -58,13 +58,14 @@ unpack_emulator() {
     rm -rf "$tree" && mkdir "$tree"
     mmdebstrap --quiet --variant=extract --format=tar --aptopt='Acquire::Retries "5"' --include=qemu-system-x86,qemu-utils bookworm - |
         tar -x -C "$tree" --exclude='./dev/*'
-    # Run the programs with their own loader and libraries.
+    # Run the programs with their own loader and libraries. The link in lib64 is absolute: it names the host's loader.
     for program in qemu-img qemu-system-x86_64; do
         cat >"$tree/$program" <<'PROGRAM'
 #!/bin/sh
 tree=$(dirname "$0")
 export QEMU_MODULE_DIR="$tree/usr/lib/x86_64-linux-gnu/qemu"
-exec "$tree/lib64/ld-linux-x86-64.so.2" --library-path "$tree/lib/x86_64-linux-gnu:$tree/usr/lib/x86_64-linux-gnu" \
+libraries=$tree/lib/x86_64-linux-gnu
+exec "$libraries/ld-linux-x86-64.so.2" --library-path "$libraries:$tree/usr/lib/x86_64-linux-gnu" \
     "$tree/usr/bin/$(basename "$0")" "$@"
 PROGRAM
         chmod +x "$tree/$program"

@@ -51,8 +51,9 @@ install_named_packages() {
 
 # enter USER COMMAND: with the PATH of that user's login. CI makes a test fail if it cannot run.
 enter() {
-    local home=/home/$1 path=/opt/rust/bin:/usr/local/bin:/usr/bin:/bin
-    [ "$1" != root ] || home=/root path+=:/usr/sbin:/sbin
+    local home path=/opt/rust/bin:/usr/local/bin:/usr/bin:/bin
+    home=$(grep "^$1:" "$root/etc/passwd" | cut -d: -f6)
+    [ "$1" != root ] || path+=:/usr/sbin:/sbin
     unshare --mount --ipc --pid --kill-child bash -ec "$(declare -f switch_root)"'; switch_root "$@"' - \
         "$root" "$(rustc --print sysroot)" setpriv --reuid "$1" --regid "$1" --init-groups \
         env --ignore-environment --chdir $clone HOME="$home" USER="$1" PATH="$path" CI=true \

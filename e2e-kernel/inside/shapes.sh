@@ -1,7 +1,9 @@
 #!/bin/bash
 # Measures the traffic between two leaves on the kernel datapath: over two plain tunnels, in a mesh and in stars.
 set -euo pipefail
-trap '[ $? = 0 ] || trouble' EXIT
+trap '[ $? = 0 ] || { cat /tmp/errors; trouble; }' EXIT
+# Only the table is printed.
+exec 2>/tmp/errors
 . /share/networks.sh
 
 networks=(
@@ -15,14 +17,15 @@ main() {
     vms
     every_pair_reaches_one_another
 
-    local from to vni
+    local from to name vni
     from=$(leaf_of a b) to=$(leaf_of c d)
+    # The controller and frequent BFD packets would use most of the emulated CPUs, whichever network is measured.
+    kill -KILL "${controller_pids[@]}"
+    for name in "${hosts[@]}"; do slow_down_bfd "$name"; done
     for vni in 103 104; do
         add_plain_tunnel $vni "$from" "$to"
         add_plain_tunnel $vni "$to" "$from"
     done
-    # The controller takes no part in forwarding, and would compete for the emulated CPUs.
-    kill -KILL "${controller_pids[@]}"
     asterism-lab internal kernel-traffic --rounds "$(cat /share/times)" "$from" "$to" \
         192.168.{103,104,101,102}."$(cat "/tmp/hosts/$to/number")"
 }
@@ -30,6 +33,11 @@ main() {
 # leaf_of HOST HOST: the one of a pool's two hosts that is not its star-center.
 leaf_of() {
     if [[ $(asterctl explain stars) == *": star-center ${pool[$1]}/$1,"* ]]; then echo "$2"; else echo "$1"; fi
+}
+
+slow_down_bfd() {
+    at "$1" 'ovs-vsctl $(printf " -- set interface %s bfd:min_tx=5000 bfd:min_rx=5000" \
+        $(ovs-vsctl --bare --columns=name find interface type=vxlan))'
 }
 
 # add_plain_tunnel VNI HOST PEER: a bridge with one tunnel and one VM.

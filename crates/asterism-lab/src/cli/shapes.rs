@@ -1,6 +1,6 @@
 //! `asterism-lab shapes`.
 
-use std::{net::Ipv4Addr, process::ExitCode};
+use std::{net::Ipv4Addr, process::ExitCode, time::Duration};
 
 use anyhow::Result;
 use asterism_lab::{Netns, sandbox};
@@ -10,6 +10,9 @@ use crate::shapes::{
     HOSTS, cost, interruptions,
     traffic::{self, Case, Pair},
 };
+
+/// An emulated CPU can need 100 ms just to start a transfer.
+const EMULATED_TRANSFER_TIME: Duration = Duration::from_millis(400);
 
 #[derive(Debug, Args)]
 pub(crate) struct Shapes {
@@ -74,7 +77,7 @@ impl KernelTraffic {
         let pair = |address| vec![Pair { from: from.clone(), to: to.clone(), address }];
         let case =
             Case { name: "leaves of two pools", pairs: self.addresses.into_iter().map(pair).collect() };
-        traffic::compare("kernel datapath, emulated", &[case], self.rounds).map(print)
+        traffic::compare("kernel datapath, emulated", &[case], self.rounds, EMULATED_TRANSFER_TIME).map(print)
     }
 }
 

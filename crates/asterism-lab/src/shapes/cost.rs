@@ -28,7 +28,7 @@ pub(crate) fn measure_idle(hosts: u8, networks: u8, rounds: u16) -> Result<Strin
         // BFD sessions start with a long interval.
         wait::pause(Duration::from_secs(1));
         let load = Load::idle(&lab, Duration::from_secs(1))?;
-        samples.add("average switch, % of a core", shape, 100.0 * load.total() / f64::from(hosts));
+        samples.add("all switches, % of a core", shape, 100.0 * load.total());
         samples.add("busiest switch, % of a core", shape, 100.0 * load.highest());
         for number in 0..networks {
             lab.ctl(&format!("network delete n{number} --wait committed"))?;
@@ -39,10 +39,10 @@ pub(crate) fn measure_idle(hosts: u8, networks: u8, rounds: u16) -> Result<Strin
 
 pub(crate) fn measure_broadcasts(hosts: u8, rounds: u16) -> Result<String> {
     let mut lab = build_lab(hosts)?;
-    // BFD would otherwise cost more than the broadcasts.
     lab.ctl("cluster settings --bfd-budget 100")?;
     create_both(&mut lab)?;
     let sender = lab.leaves("stars")?[0];
+    slow_down_bfd(&mut lab)?;
     let mut samples = Samples::default();
     for shape in (0..rounds).flat_map(|_| SHAPES) {
         let idle = Load::idle(&lab, BROADCAST_INTERVAL * BROADCASTS)?;
@@ -53,6 +53,17 @@ pub(crate) fn measure_broadcasts(hosts: u8, rounds: u16) -> Result<String> {
         samples.add("all switches, µs of CPU", shape, load.total() * period_us);
     }
     Ok(samples.ratios(&format!("one broadcast, {hosts} hosts, {rounds} rounds"), &SHAPES))
+}
+
+/// Even the smallest BFD budget costs more than the broadcasts. The controller would undo this change.
+fn slow_down_bfd(lab: &mut Lab) -> Result<()> {
+    lab.controller_mut(1)?.kill()?;
+    for host in lab.hosts() {
+        let tunnels = host.vsctl().run("--bare --columns=name find Interface type=vxlan")?;
+        let set = |name: &str| format!("-- set Interface {name} bfd:min_tx=60000 bfd:min_rx=60000 ");
+        host.vsctl().run(&tunnels.split_whitespace().map(set).collect::<String>())?;
+    }
+    Ok(())
 }
 
 fn broadcast(lab: &Lab, network: &str, sender: HostName) -> Result<Load> {

@@ -59,10 +59,10 @@ pub(crate) fn measure(rounds: u16) -> Result<String> {
     lab.steer("stars")?;
     // The controller takes no part in forwarding, and would compete for the CPUs.
     lab.controller_mut(1)?.kill()?;
-    compare("userspace datapath", &cases, rounds)
+    compare("userspace datapath", &cases, rounds, TRANSFER_TIME)
 }
 
-pub(crate) fn compare(title: &str, cases: &[Case], rounds: u16) -> Result<String> {
+pub(crate) fn compare(title: &str, cases: &[Case], rounds: u16, transfer_time: Duration) -> Result<String> {
     // A balanced Latin square: each network follows each other one equally often.
     const ORDERS: [[usize; 4]; 4] = [[0, 1, 3, 2], [1, 2, 0, 3], [2, 3, 1, 0], [3, 0, 2, 1]];
     let mut samples = Samples::default();
@@ -75,7 +75,7 @@ pub(crate) fn compare(title: &str, cases: &[Case], rounds: u16) -> Result<String
             if let [connection] = &connections[..] {
                 samples.add(format!("{name}: round trip, µs"), network, connection.round_trip_us()?);
             }
-            samples.add(format!("{name}: Mbit/s"), network, total_mbit_per_s(&connections)?);
+            samples.add(format!("{name}: Mbit/s"), network, total_mbit_per_s(&connections, transfer_time)?);
         }
     }
     Ok(samples.ratios(&format!("{title}, {rounds} rounds"), &NETWORKS))
@@ -103,14 +103,14 @@ fn case(lab: &Lab, name: &'static str, [plain, control]: [&str; 2], hosts: &[[Ho
 }
 
 /// The rate at which all receivers together get data.
-fn total_mbit_per_s(connections: &[Connection]) -> io::Result<f64> {
-    let end = Instant::now() + TRANSFER_TIME;
+fn total_mbit_per_s(connections: &[Connection], time: Duration) -> io::Result<f64> {
+    let end = Instant::now() + time;
     let bytes = thread::scope(|scope| {
         let transfers =
             Vec::from_iter(connections.iter().map(|it| scope.spawn(move || it.transfer_until(end))));
         transfers.into_iter().map(|it| it.join().expect("transfers do not panic")).sum::<io::Result<usize>>()
     })?;
-    Ok(bytes as f64 * 8e-6 / TRANSFER_TIME.as_secs_f64())
+    Ok(bytes as f64 * 8e-6 / time.as_secs_f64())
 }
 
 /// Both ends of a TCP connection.

@@ -2,7 +2,7 @@
 //! location.
 
 use asterism_lab::probe::ProbePlan;
-use asterism_lab::{Host, HostName, Lab, Loss, Result, Tool, Underlay, Vm, wait};
+use asterism_lab::{Host, HostName, Lab, Result, Tool, Vm, wait};
 
 use crate::stage::{self, CALM, PATIENCE, TICK, end_to_end};
 
@@ -19,7 +19,7 @@ fn a_silent_vm_is_reached_after_its_switch_restarts_with_another_uplink() {
         let [center, standby, leaf] = roles(&lab)?;
 
         // The leaf sends by its center, and everybody has heard from its VM.
-        lose_between(&mut lab, standby, leaf)?;
+        lab.cut_path(standby, leaf)?;
         wait_for_uplink(&lab, id, leaf, standby, "down")?;
         drop(stage::probe(&lab)?);
         lab.end_losses(|_| true)?;
@@ -27,7 +27,7 @@ fn a_silent_vm_is_reached_after_its_switch_restarts_with_another_uplink() {
         let [asking, silent] = [center, leaf].map(|host| format!("{NETWORK}-{}", host.flat()));
         silence(&[lab.vm(&asking)?, lab.vm(&silent)?])?;
 
-        lose_between(&mut lab, center, leaf)?;
+        lab.cut_path(center, leaf)?;
         lab.restart_vswitchd(leaf)?;
         wait_for_uplink(&lab, id, leaf, standby, "up")?;
         lab.end_losses(|_| true)?;
@@ -80,15 +80,6 @@ fn turn(lab: &Lab, network: u32, host: HostName, peer: HostName) -> Result<()> {
     let bond = format!("au{network}");
     let turning = Tool::new("ovs-appctl").args([&target, "bond/set-active-member", &bond, member.trim()]);
     turning.run("turning a bond").map(drop)
-}
-
-fn lose_between(lab: &mut Lab, one: HostName, other: HostName) -> Result<()> {
-    let loss = |from: HostName, to: HostName| Loss::Between {
-        node: from.flat(),
-        underlay: Underlay::Transport,
-        to: to.transport(),
-    };
-    [loss(one, other), loss(other, one)].into_iter().try_for_each(|loss| lab.lose(loss))
 }
 
 /// Waits until BFD on a host's tunnel to a peer is in that state.

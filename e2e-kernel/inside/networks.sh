@@ -125,6 +125,13 @@ every_pair_reaches_one_another() {
     return $status
 }
 
+others_reach_one_another() {
+    local name others=()
+    for name in "${hosts[@]}"; do [ "$name" = "$1" ] || others+=("$name"); done
+    local hosts=("${others[@]}")
+    every_pair_reaches_one_another
+}
+
 # within SECONDS COMMAND...
 within() {
     local until=$((SECONDS + $1))

@@ -53,11 +53,4 @@ another_is_root() {
     [ -n "$root" ] && [ "$root" != "$1" ]
 }
 
-others_reach_one_another() {
-    local name others=()
-    for name in "${hosts[@]}"; do [ "$name" = "$1" ] || others+=("$name"); done
-    local hosts=("${others[@]}")
-    every_pair_reaches_one_another
-}
-
 main

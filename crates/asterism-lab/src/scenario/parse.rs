@@ -150,7 +150,7 @@ fn verb(words: &mut Cursor<'_>, names: &Names) -> Parsed<Verb> {
         "undrain" => Verb::Undrain(who(words, names)?),
         "move-center" => Verb::MoveCenter(who(words, names)?),
         "move-pool-center" => Verb::MovePoolCenter(pool(&words.next("a pool")?)?),
-        "set" => Verb::Set(options(words, &["resilience", "detection", "mtu"])?),
+        "set" => Verb::Set(options(words, &["resilience", "detection", "mtu", "shape"])?),
         "grow" => grow(words)?,
         "steer" => Verb::Steer,
         "sleep" => sleep(words)?,
@@ -165,7 +165,7 @@ fn verb(words: &mut Cursor<'_>, names: &Names) -> Parsed<Verb> {
 
 fn network(words: &mut Cursor<'_>) -> Parsed<Verb> {
     let name = words.next("a name for the network")?;
-    let known = ["pools", "count", "resilience", "encapsulation", "detection", "mtu"];
+    let known = ["pools", "count", "resilience", "encapsulation", "detection", "mtu", "shape"];
     let (mut pools, mut count, mut rest) = (Vec::new(), 1, Vec::new());
     for (key, value) in options(words, &known)? {
         match key.as_str() {

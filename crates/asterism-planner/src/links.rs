@@ -164,7 +164,13 @@ impl<'a> Fabric<'a> {
                 let heads = stars.flat_map(|(_, star)| [Some(star.center.holder), star.standby]).flatten();
                 let heads: Vec<&Host> = heads.filter_map(|head| self.takes_part(head)).collect();
                 let own = self.members.of_star(self.network, host.pool).iter();
-                own.chain(&heads).filter(leads_up).map(|below| below.id).collect()
+                // Outside of moves, all of them with bonds do. This saves deriving their uplinks.
+                let is_at_rest = self.topology.next_pool.is_none()
+                    && self.star(host.pool).is_some_and(|star| star.drained.is_none());
+                let heads = heads
+                    .iter()
+                    .filter(|head| is_at_rest && head.uplinks == Uplinks::Several || leads_up(head));
+                own.filter(leads_up).chain(heads).map(|below| below.id).collect()
             }
             Some(Rank::StarCenter | Rank::Standby) => self
                 .members

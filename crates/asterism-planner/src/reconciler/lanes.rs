@@ -6,7 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{Encapsulation, HostId, NetworkId, target::carrier_network};
+use asterism_model::{
+    Encapsulation, HostId, NetworkId,
+    target::{carrier_network, is_carrier_network},
+};
 
 use super::{Phase, lane::Lane};
 use crate::{Picture, evidence::View, scope::Scope};
@@ -22,6 +25,8 @@ pub(super) enum Stale<'a> {
     Carriers(HostId),
     /// Those that withheld a tunnel in these networks.
     Withheld(&'a Scope),
+    /// Those that withheld a tunnel at this host, or a carrier at any host.
+    WithheldAt(HostId),
     /// Those that kept an old tunnel or address at this host, or to it.
     KeptFor(HostId),
 }
@@ -43,6 +48,15 @@ impl Lanes {
             Stale::Withheld(scope) => {
                 for lane in self.0.values_mut() {
                     for network in lane.withheld.keys().filter(|network| scope.contains(**network)) {
+                        lane.agenda.add(*network);
+                    }
+                }
+            }
+            Stale::WithheldAt(host) => {
+                for (holder, lane) in &mut self.0 {
+                    for network in
+                        lane.withheld.keys().filter(|it| *holder == host || is_carrier_network(**it))
+                    {
                         lane.agenda.add(*network);
                     }
                 }

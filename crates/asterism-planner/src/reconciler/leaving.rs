@@ -9,7 +9,7 @@
 
 use asterism_model::{HostId, HostTarget, NetworkId, PortRole, TargetPort};
 
-use super::{holding::layout, lanes::Lanes, readdressing::leads_elsewhere};
+use super::{lanes::Lanes, readdressing::leads_elsewhere};
 use crate::{Picture, evidence::View, links::UplinkPeers, loop_guard::Peers, target::Targets};
 
 /// Puts tunnels that are still used back into a host's target. Returns their peers.
@@ -22,9 +22,11 @@ pub(super) fn keep_used(
     let (host, mut kept) = (target.host, Peers::new());
     for bridge in target.bridges.values_mut() {
         let network = bridge.network;
-        let wanted = layout(bridge);
+        let mut wanted: Vec<HostId> =
+            bridge.ports.values().flat_map(|port| &port.tunnels).map(|it| it.peer).collect();
+        wanted.sort_unstable();
         let unwanted: Vec<HostId> =
-            View { picture, network }.peers().filter(|peer| !wanted.contains(*peer)).collect();
+            View { picture, network }.peers().filter(|peer| wanted.binary_search(peer).is_err()).collect();
         for peer in unwanted {
             let is_above = is_to_be_left(lanes, targets, network, host, peer);
             // If both ends use it as their uplink, it leads to no root, and neither end would drain it.

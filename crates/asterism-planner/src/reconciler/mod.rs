@@ -243,7 +243,7 @@ impl Reconciler {
     fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
         let Self { context, lanes, withholding, ipsec, pools, planning, outbox, .. } = self;
         let Some(lane) = lanes.get_mut(host) else { return };
-        let before = lane.picture.clone();
+        let (before, has_connected) = (lane.picture.clone(), !lane.evidence.answers());
         let is_news = lane.observe(picture, context.leadership, now);
         if let Some(picture) = &lane.picture {
             withholding.observe(picture, &context.state);
@@ -252,8 +252,10 @@ impl Reconciler {
         if is_news || planning.waits_for_links() {
             planning.schedule(now + context.settings.plan_delay);
         }
-        if is_news {
+        if has_connected {
             withholding.reconsider(lanes);
+        } else if is_news {
+            withholding.reconsider_at(lanes, host);
         }
         mac_flush::follow_outages(lanes, &context.state, host);
         mac_flush::resume(lanes, host);

@@ -107,6 +107,16 @@ impl Withholding {
         }
     }
 
+    /// The same when only a host's tunnels have come up or gone down, which changes no other host's
+    /// priorities.
+    pub fn reconsider_at(&self, lanes: &mut Lanes, host: HostId) {
+        if self.contested.is_empty() {
+            lanes.invalidate(Stale::WithheldAt(host))
+        } else {
+            self.reconsider(lanes)
+        }
+    }
+
     fn invalidate_holders(&self, lanes: &mut Lanes, network: NetworkId) {
         for holder in self.ledger.holders(network) {
             lanes.invalidate(Stale::Networks(holder, Scope::of(network)));

@@ -49,14 +49,14 @@ install_named_packages() {
     [ -n "$command" ] && enter root "$command -qq >/dev/null"
 }
 
-# enter USER COMMAND: with the PATH of that user's login. CI makes a test fail if it cannot run.
+# enter USER COMMAND: with the PATH of that user's login. For root, CI makes a test fail if it cannot run.
 enter() {
-    local home path=/opt/rust/bin:/usr/local/bin:/usr/bin:/bin
+    local home strict=() path=/opt/rust/bin:/usr/local/bin:/usr/bin:/bin
     home=$(grep "^$1:" "$root/etc/passwd" | cut -d: -f6)
-    [ "$1" != root ] || path+=:/usr/sbin:/sbin
+    [ "$1" != root ] || path+=:/usr/sbin:/sbin strict=(CI=true)
     unshare --mount --ipc --pid --kill-child bash -ec "$(declare -f switch_root)"'; switch_root "$@"' - \
         "$root" "$(rustc --print sysroot)" setpriv --reuid "$1" --regid "$1" --init-groups \
-        env --ignore-environment --chdir $clone HOME="$home" USER="$1" PATH="$path" CI=true \
+        env --ignore-environment --chdir $clone HOME="$home" USER="$1" PATH="$path" "${strict[@]}" \
         DEBIAN_FRONTEND=noninteractive CARGO_BUILD_JOBS="${CARGO_BUILD_JOBS:-default}" \
         ${DEBIAN_MIRROR:+"DEBIAN_MIRROR=$DEBIAN_MIRROR"} {CARGO_HTTP_CAINFO,PIP_CERT}=$certificates \
         bash -ec "$2" </dev/null

@@ -70,6 +70,6 @@ mod tests {
         let seen = before.until(&names);
         assert_eq!(seen.settle(&there(&["a"])), Ok(()), "b is being removed, and d came later");
         assert!(seen.settle(&there(&["b"])).unwrap_err().contains("lost: [\"a\"]"));
-        assert!(seen.settle(&there(&["a", "c"])).unwrap_err().contains("there: [\"c\"]"));
+        assert!(seen.settle(&there(&["a", "c"])).unwrap_err().contains("applied: [\"c\"]"));
     }
 }

@@ -66,8 +66,10 @@ fn doctor(world: &mut World, label: &str, change: impl Fn(&mut ObservedHost)) {
 #[test]
 fn a_new_ovsdb_endpoint_is_not_a_failed_connection() {
     let mut world = world();
+    world.operate("level 3");
     world.operate("change-host p1/a ovsdb=tcp:10.0.0.9");
-    world.handle(0, Event::State(Arc::clone(world.state())));
+    let state = Arc::clone(world.state());
+    world.leaders[0].reconciler.handle(Event::State(state), world.now);
     let lane = &world.leader().reconciler.lanes()[0];
     assert!(!lane.evidence.answers());
     assert_eq!(lane.last_error, None);

@@ -46,7 +46,8 @@ all() {
     background env SIMULATION_SEEDS=3000 "${simulation[@]}" -- --nocapture
     if has_nextest; then
         background "${nextest[@]}" compute
-        check "${nextest[@]}" laboratory
+        # CI has the time, and its machines may be slower.
+        check "${nextest[@]}" laboratory ${CI:+--test-threads 1}
         check "${nextest[@]}" components
     else
         echo "cargo-nextest is not installed; using cargo test, which is slower"

@@ -1,8 +1,8 @@
 //! A VM that only answers stays reachable, although it sends nothing from which switches could learn its
 //! location.
 
-use asterism_lab::probe::ProbePlan;
-use asterism_lab::{Host, HostName, Lab, Result, Tool, Vm, wait};
+use asterism_lab::probe::{OUTAGE, ProbePlan};
+use asterism_lab::{Cidr, Host, HostName, Lab, Result, Tool, VmSpec, wait};
 
 use crate::stage::{self, CALM, PATIENCE, TICK, end_to_end};
 
@@ -25,7 +25,7 @@ fn a_silent_vm_is_reached_after_its_switch_restarts_with_another_uplink() {
         lab.end_losses(|_| true)?;
         wait_for_uplink(&lab, id, leaf, standby, "up")?;
         let [asking, silent] = [center, leaf].map(|host| format!("{NETWORK}-{}", host.flat()));
-        silence(&[lab.vm(&asking)?, lab.vm(&silent)?])?;
+        lab.pin_neighbours(NETWORK)?;
 
         lab.cut_path(center, leaf)?;
         lab.restart_vswitchd(leaf)?;
@@ -49,13 +49,45 @@ fn a_silent_vm_is_reached_after_its_bond_switches_between_working_uplinks() {
         stage::add_vms(&mut lab, NETWORK, &hosts)?;
         let [center, standby, leaf] = roles(&lab)?;
         drop(stage::probe(&lab)?);
-        silence(&lab.vms().collect::<Vec<&Vm>>())?;
+        lab.pin_neighbours(NETWORK)?;
 
         let probe = stage::probe(&lab)?;
         for uplink in [center, standby, center, standby, center, standby, center] {
             turn(&lab, id, leaf, uplink)?;
             probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         }
+        Ok(())
+    });
+}
+
+/// The same happens when a planned move removes the old uplink. Without a flush, about one drain in six cuts
+/// off one of these VMs until the next step of the move.
+#[test]
+fn silent_vms_are_reached_while_their_star_center_is_drained() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 2)?;
+        let id = stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
+        let mut plan = ProbePlan::new();
+        for pair in 0..8 {
+            let ends = [("ask", HostName::new(1, 1 + pair % 2)), ("silent", HostName::new(2, 1 + pair / 4))];
+            for (role, host) in ends {
+                let cidr = Cidr::new([192, 168, 7, host.pool * 16 + pair].into(), 24);
+                lab.add_vm(VmSpec { name: format!("{role}{pair}"), cidr, ..stage::vm(NETWORK, id, host) })?;
+            }
+            plan = plan.pair(&format!("ask{pair}"), &format!("silent{pair}"), TICK);
+        }
+        lab.pin_neighbours(NETWORK)?;
+        let probe = lab.probe(&plan.batched())?;
+        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
+
+        let mark = probe.mark();
+        for _ in 0..3 {
+            let center = lab.star_centers(NETWORK)?["p2"];
+            lab.ctl(&format!("host drain {center}"))?;
+            lab.ctl(&format!("host undrain {center} --wait verified"))?;
+        }
+        let report = probe.report(mark);
+        assert!(report.longest_gap() < 2 * OUTAGE, "{report}");
         Ok(())
     });
 }
@@ -93,17 +125,5 @@ fn wait_for_uplink(lab: &Lab, network: u32, host: HostName, peer: HostName, stat
             lab.host(host).and_then(|host: &Host| host.vsctl().run(&find)).map_err(|error| error.chain())?;
         let is_there = status.split_whitespace().any(|pair| pair == format!("state={state}"));
         if is_there { Ok(()) } else { Err(status) }
-    })
-}
-
-/// Prevents ARP requests and IPv6 router solicitations, which all switches would learn from.
-fn silence(vms: &[&Vm]) -> Result<()> {
-    vms.iter().try_for_each(|vm| {
-        let neighbour = |peer: &&Vm| {
-            format!("neigh replace {} lladdr {} dev eth0 nud permanent\n", peer.address(), peer.mac())
-        };
-        let peers = vms.iter().filter(|peer| peer.name() != vm.name()).map(neighbour).collect::<String>();
-        let lines = format!("link set eth0 down\nlink set eth0 addrgenmode none\nlink set eth0 up\n{peers}");
-        vm.netns().ip("silencing a VM", lines)
     })
 }

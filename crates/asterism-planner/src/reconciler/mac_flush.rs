@@ -58,7 +58,10 @@ impl MacFlushes {
             if known.is_none_or(|uplink| uplink.by != peer) {
                 let before = known.map(|uplink| uplink.by);
                 self.uplinks.insert(network, ActiveUplink { by: peer, since: now, before });
-                self.switchovers.extend(before.map(|_| (network, Switchover::new(now))));
+                if let Some(before) = before {
+                    let was_alive = View { picture, network }.lives(before);
+                    self.switchovers.insert(network, Switchover::new(was_alive, now));
+                }
             }
         }
         for (network, peer, _) in picture.tunnels().filter(|(_, _, state)| *state == BfdState::Down) {

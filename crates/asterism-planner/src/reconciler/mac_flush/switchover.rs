@@ -1,5 +1,5 @@
-//! Clears learned addresses after a bond has changed its uplink although the old path works, for example
-//! because BFD failed briefly on a busy switch.
+//! Clears learned addresses after a bond has changed its uplink although the old path works: in a planned
+//! move, or because BFD failed briefly on a busy switch.
 //!
 //! All switches between the two uplinks receive the new path of the host's VMs. Then their revalidators count
 //! the packets that arrived over the old path before the change, and learn that path once more. If a path is
@@ -29,11 +29,13 @@ pub(super) struct Switchover {
     look_at: Tick,
     /// After this time, the change does not count as a false alarm.
     until: Tick,
+    /// The old tunnel was alive when the bond left it, as in a planned move. It may be removed by now.
+    was_alive: bool,
 }
 
 impl Switchover {
-    pub fn new(now: Tick) -> Self {
-        Self { look_at: now + COUNTED, until: now + NOTICE }
+    pub fn new(was_alive: bool, now: Tick) -> Self {
+        Self { look_at: now + COUNTED, until: now + NOTICE, was_alive }
     }
 }
 
@@ -41,7 +43,7 @@ impl Switchover {
 enum OldPath {
     /// It works, or at least its upper end is alive.
     Alive,
-    /// It is down, or was left on purpose.
+    /// It was down, and has been removed or drained since.
     Settled,
     /// The hosts at its ends report different states, or one does not answer and may be dead.
     Unclear,
@@ -55,7 +57,7 @@ pub fn follow(lanes: &mut Lanes, state: &NetworkState, now: Tick) {
     let due: Vec<_> = switchovers.filter(|(_, _, switchover)| switchover.look_at <= now).collect();
     let targets = LazyCell::new(|| Targets::of(state));
     for (below, network, switchover) in due {
-        let path = old_path(lanes, network, below);
+        let path = if switchover.was_alive { OldPath::Alive } else { old_path(lanes, network, below) };
         let Some(lane) = lanes.get_mut(below) else { continue };
         if matches!(path, OldPath::Unclear) && now < switchover.until {
             // Or as soon as one of the two hosts shows something.
@@ -112,13 +114,12 @@ pub(super) fn outdated_ports(
     network: NetworkId,
     below: HostId,
 ) -> Vec<(HostId, HostId)> {
-    let uplinks = targets.uplinks(below, network);
     let uplink = lanes.get(below).and_then(|lane| lane.flushes.uplinks.get(&network));
     let Some((old, new)) = uplink.and_then(|uplink| Some((uplink.before?, uplink.by))) else {
         return Vec::new();
     };
-    if ![old, new].iter().all(|uplink| uplinks.contains(uplink)) {
-        // Its role has changed, and the planned move handles learned addresses.
+    if !targets.uplinks(below, network).contains(&new) {
+        // The bond is about to change again.
         return Vec::new();
     }
     let to_root = |from| {

@@ -8,16 +8,16 @@
 #   run.sh shapes [strongswan|libreswan] [ROUNDS]       the benchmark of a mesh, stars and plain tunnels
 set -euo pipefail
 cd "$(dirname "$0")/.."
-story=${1:-} ike=${2:-strongswan} times=${3:-1}
-case $story in
+test=${1:-} ike=${2:-strongswan} times=${3:-1}
+case $test in
     short | plain | encrypted | mesh | shapes) ;;
-    *) echo "run.sh: \`$story\` is no story; expected short, plain, encrypted, mesh or shapes" >&2; exit 2 ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, plain, encrypted, mesh or shapes" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
     # Before Open vSwitch 3.5 the IPsec monitor makes both ends initiate at once, which libreswan cannot handle.
     libreswan) suite=trixie packages=(libreswan) ;;
-    *) echo "run.sh: \`$ike\` is no IPsec daemon that is known here; expected strongswan or libreswan" >&2; exit 2 ;;
+    *) echo "run.sh: \`$ike\` is not a supported IPsec daemon; expected strongswan or libreswan" >&2; exit 2 ;;
 esac
 
 binaries=${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}
@@ -34,7 +34,7 @@ cp e2e-kernel/inside/setting.sh "$work/setting/main"
 
 # The programs with their libraries and loader: the machine's own may be older.
 programs=(asterismd asterctl)
-[ "$story" != shapes ] || programs+=(asterism-lab)
+[ "$test" != shapes ] || programs+=(asterism-lab)
 for program in "${programs[@]}"; do
     objcopy --strip-debug "$binaries/$program" "$work/share/lib/$program"
     ldd "$binaries/$program" | grep -o '/[^ ]*' | xargs -I{} cp -nL {} "$work/share/lib/"
@@ -44,7 +44,7 @@ for program in "${programs[@]}"; do
     chmod +x "$work/share/bin/$program"
 done
 cp e2e-kernel/inside/{networks,capture,ipv6}.sh "$work/share/"
-cp "e2e-kernel/inside/$story.sh" "$work/share/main"
+cp "e2e-kernel/inside/$test.sh" "$work/share/main"
 echo "$times" >"$work/share/times"
 "$binaries/asterctl" pki init --dir "$work/share/certificates" --node 1=10.0.0.100 --node 2=10.0.0.100 --node 3=10.0.0.100 >/dev/null
 for host in a b c d; do "$binaries/asterctl" pki issue --host $host --dir "$work/share/certificates" >/dev/null; done

@@ -10,7 +10,7 @@ seen() {
 }
 
 # Plain networks use Geneve in these tests, so no VXLAN or GRE may be visible.
-nothing_left_in_clear() {
+assert_no_clear_text() {
     local clear
     clear=$(seen "udp port 4789 or proto gre")
     [ "$clear" = 0 ] || { tcpdump -n -r underlay.pcap "udp port 4789 or proto gre" 2>/dev/null | head; echo "$clear packets in clear"; exit 1; }

@@ -2,7 +2,7 @@
 # Tests encrypted networks over two pools of two hosts. A capture of the underlay checks that no host sends their
 # traffic in clear text, from creation to deletion and under faults.
 set -euo pipefail
-trap '[ $? = 0 ] || trouble' EXIT
+trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
 . /share/capture.sh
 
@@ -21,13 +21,13 @@ main() {
     capture_underlay
     controllers 1
     leave_processors_to_ipsec
-    told "four hosts, one controller"
+    report "four hosts, one controller"
     create_networks
     vms
-    every_pair_reaches_one_another
-    told "every pair reaches one another in each network"
+    wait_for_all_pairs
+    report "all pairs are connected in each network"
     asterctl host show p1/a | grep -i "ipsec daemon.*$ike" >/dev/null
-    nothing_left_in_clear
+    assert_no_clear_text
     [ "$(seen 'esp')" -gt 0 ]
     [ "$(seen 'udp port 6081')" -gt 0 ]
 
@@ -35,35 +35,35 @@ main() {
     sleep 2
     # `set -e` ignores commands negated with `!`.
     reaches b a 101 && { echo "b reaches a without its IPsec daemon"; exit 1; }
-    told "without its IPsec daemon a host sends nothing: $(dropped b) packets dropped by its guard"
-    nothing_left_in_clear
+    report "without its IPsec daemon a host sends nothing: $(dropped b) packets dropped by its guard"
+    assert_no_clear_text
     at b "ipsec start" >/dev/null 2>&1
-    every_pair_reaches_one_another
-    told "its daemon is back, and so is the network"
+    wait_for_all_pairs
+    report "the IPsec daemon is back, and the network works"
 
     off c
     host c 3
     vms
-    every_pair_reaches_one_another
-    told "a host rebooted, and every pair reaches one another"
-    nothing_left_in_clear
+    wait_for_all_pairs
+    report "a host rebooted, and all pairs are connected"
+    assert_no_clear_text
 
-    local gaps=() apart=0 name
+    local gaps=() failures=0 name
     for _ in $(seq "$times"); do
         gaps+=("$(gap_during 40 101 a d asterctl network rotate-keys --wait committed)")
-        told "keys turned: a gap of ${gaps[-1]} ms"
-        every_pair_reaches_one_another && continue
-        apart=$((apart + 1))
+        report "keys rotated: a gap of ${gaps[-1]} ms"
+        wait_for_all_pairs && continue
+        failures=$((failures + 1))
         for name in "${hosts[@]}"; do at "$name" "ipsec restart" >/dev/null 2>&1; done
-        every_pair_reaches_one_another
+        wait_for_all_pairs
     done
-    [ "$times" = 1 ] || told "keys turned: $(in_short "${gaps[@]}")"
-    [ $apart = 0 ] || told "FAILED: $apart times some hosts stayed apart until their IPsec daemons were started anew"
-    local turned
-    turned=$(asterctl network rotate-keys --wait verified --wait-timeout 10m 2>/dev/null)
-    told "$turned"
-    every_pair_reaches_one_another
-    nothing_left_in_clear
+    [ "$times" = 1 ] || report "keys rotated: $(summarise "${gaps[@]}")"
+    [ $failures = 0 ] || report "FAILED: $failures times some hosts stayed disconnected until their IPsec daemons were restarted"
+    local rotated
+    rotated=$(asterctl network rotate-keys --wait verified --wait-timeout 10m 2>/dev/null)
+    report "$rotated"
+    wait_for_all_pairs
+    assert_no_clear_text
 
     local root others
     gaps=()
@@ -73,38 +73,38 @@ main() {
         root=$(root_of red) others=()
         for name in "${hosts[@]}"; do [ "$name" = "$root" ] || others+=("$name"); done
         gaps+=("$(gap_during 15 101 "${others[0]}" "${others[2]}" ip link set "to-$root" down)")
-        told "the root cut off: a gap of ${gaps[-1]} ms for others"
+        report "the root cut off: a gap of ${gaps[-1]} ms for others"
         ip link set "to-$root" up
-        every_pair_reaches_one_another
+        wait_for_all_pairs
     done
-    [ "$times" = 1 ] || told "the root cut off: $(in_short "${gaps[@]}")"
-    nothing_left_in_clear
+    [ "$times" = 1 ] || report "the root cut off: $(summarise "${gaps[@]}")"
+    assert_no_clear_text
 
     for network in red blue teal green; do asterctl network delete "$network" --wait committed >/dev/null; done
     within 120 no_secret_is_left
-    told "the encrypted networks are deleted, and their secrets with them"
-    nothing_left_in_clear
+    report "the encrypted networks are deleted, and their secrets with them"
+    assert_no_clear_text
 
     # Fewer networks from here on leave more CPU to the IPsec daemons.
     for network in plain bare; do asterctl network delete "$network" --wait committed >/dev/null; done
     networks=("rose 107 --encrypted --resilience single" "lime 108 --encrypted --encapsulation gre --resilience single")
     create_networks
     vms
-    every_pair_reaches_one_another
+    wait_for_all_pairs
     for name in a d; do change_address $name 107; done
     delete_networks
     within 120 no_secret_is_left
-    nothing_left_in_clear
+    assert_no_clear_text
 
     for name in "${hosts[@]}"; do certify "$name"; done
     networks=("gold 109 --encrypted --authentication certificates --resilience single")
     create_networks
     vms
-    every_pair_reaches_one_another
-    told "every pair reaches one another in a network whose hosts have certificates"
-    nothing_left_in_clear
+    wait_for_all_pairs
+    report "all pairs are connected in a network whose hosts have certificates"
+    assert_no_clear_text
     within 120 no_secret_is_left
-    [ $apart = 0 ]
+    [ $failures = 0 ]
 }
 
 # change_address HOST VNI: moves a host from 10.0.0.N to 10.0.0.1N as docs/OPERATIONS.md says.
@@ -120,10 +120,10 @@ change_address() {
         --transport "vm=$new" --ovsdb "tcp:$new" --wait verified --wait-unreachable --wait-timeout 10m 2>progress) ||
         { tail -n 3 progress; exit 1; }
     at "$1" "ip addr del $old/24 dev eth0"
-    every_pair_reaches_one_another
+    wait_for_all_pairs
     [ "$(seen "esp and src $new")" -gt 0 ]
-    nothing_left_in_clear
-    told "$1 has the address $new: a gap of $gap ms"
+    assert_no_clear_text
+    report "$1 has the address $new: a gap of $gap ms"
 }
 
 # Gives a host a certificate, as an operator does (cluster-config/host/README.md).

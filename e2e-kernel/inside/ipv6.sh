@@ -10,7 +10,7 @@ test_networks_over_ipv6() {
     done
     create_networks
     vms
-    every_pair_reaches_one_another
+    wait_for_all_pairs
     for network in "${networks[@]}"; do
         read -r name vni _ <<<"$network"
         within 300 asterctl verify "$name" >/dev/null 2>&1
@@ -26,5 +26,5 @@ largest_packet_passes() {
     fragments=$(at a "grep Ip6FragCreates /proc/net/snmp6")
     within 60 at a "ping -c 1 -W 1 -M do -s $((mtu - 28)) 192.168.$2.4 >/dev/null"
     [ "$(at a "grep Ip6FragCreates /proc/net/snmp6")" = "$fragments" ] || { echo "$1: packets are fragmented"; exit 1; }
-    told "$1 is verified over IPv6, and carries packets of $mtu bytes"
+    report "$1 is verified over IPv6, and carries packets of $mtu bytes"
 }

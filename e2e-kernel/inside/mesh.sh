@@ -2,7 +2,7 @@
 # Tests an encrypted mesh and a plain one, and their conversion in both directions. A capture of the underlay checks that
 # the encrypted network sends nothing in clear text, whatever its tunnels and their VNI are.
 set -euo pipefail
-trap '[ $? = 0 ] || trouble' EXIT
+trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
 . /share/capture.sh
 
@@ -17,15 +17,15 @@ main() {
     leave_processors_to_ipsec
     create_networks
     vms
-    every_pair_reaches_one_another
+    wait_for_all_pairs
     every_pair_has_sent_esp
-    nothing_left_in_clear
-    told "an encrypted mesh and a plain one connect all pairs directly"
+    assert_no_clear_text
+    report "an encrypted mesh and a plain one connect all pairs directly"
 
-    told "a host disconnected: a gap of $(gap_during 5 101 a d ip link set to-b down) ms for others"
-    others_reach_one_another b
+    report "a host disconnected: a gap of $(gap_during 5 101 a d ip link set to-b down) ms for others"
+    wait_for_other_pairs b
     ip link set to-b up
-    every_pair_reaches_one_another
+    wait_for_all_pairs
 
     convert plain 102 --shape stars
     convert plain 102 --shape mesh
@@ -35,8 +35,8 @@ main() {
 
     asterctl network delete red --wait committed >/dev/null
     within 120 no_secret_is_left
-    nothing_left_in_clear
-    told "the encrypted mesh and its secrets are deleted"
+    assert_no_clear_text
+    report "the encrypted mesh and its secrets are deleted"
 }
 
 # convert NETWORK VNI OPTIONS...
@@ -44,9 +44,9 @@ convert() {
     local network=$1 vni=$2 gap
     shift 2
     gap=$(gap_during 30 "$vni" a d asterctl network update "$network" "$@" --wait verified --wait-timeout 10m)
-    every_pair_reaches_one_another
-    nothing_left_in_clear
-    told "$network $*: a gap of $gap ms"
+    wait_for_all_pairs
+    assert_no_clear_text
+    report "$network $*: a gap of $gap ms"
 }
 
 every_pair_has_sent_esp() {

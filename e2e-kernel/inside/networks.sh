@@ -98,7 +98,7 @@ vms() {
 }
 
 # Covers `hosts`, which a caller may override locally.
-every_pair_reaches_one_another() {
+wait_for_all_pairs() {
     local network vni from pings=() vnis=() numbers=()
     for network in "${networks[@]}"; do
         read -r _ vni _ <<<"$network"
@@ -112,7 +112,7 @@ every_pair_reaches_one_another() {
                     until ping -c 1 -W 1 192.168.\$vni.\$to >/dev/null; do
                         # Two IPsec daemons that fail to connect are restarted after 90 s, and again three minutes
                         # later.
-                        [ \$SECONDS -lt 600 ] || { echo \"no way from $from to host \$to in the network of VNI \$vni\"; exit 1; }
+                        [ \$SECONDS -lt 600 ] || { echo \"no path from $from to host \$to in the network of VNI \$vni\"; exit 1; }
                         # Polling must leave the CPU to the daemons.
                         sleep 1
                     done
@@ -125,11 +125,11 @@ every_pair_reaches_one_another() {
     return $status
 }
 
-others_reach_one_another() {
+wait_for_other_pairs() {
     local name others=()
     for name in "${hosts[@]}"; do [ "$name" = "$1" ] || others+=("$name"); done
     local hosts=("${others[@]}")
-    every_pair_reaches_one_another
+    wait_for_all_pairs
 }
 
 # within SECONDS COMMAND...
@@ -137,7 +137,7 @@ within() {
     local until=$((SECONDS + $1))
     shift
     until "$@"; do
-        [ $SECONDS -lt $until ] || { echo "not within its time: $*" >&3; exit 1; }
+        [ $SECONDS -lt $until ] || { echo "timed out: $*" >&3; exit 1; }
         sleep 0.2
     done
 }
@@ -159,8 +159,8 @@ gap_during() {
         END { if (first + seconds - last > gap) gap = first + seconds - last; printf "%d", gap * 1000 }'
 }
 
-# in_short MS...: median and worst.
-in_short() {
+# summarise MS...: median and worst.
+summarise() {
     printf '%s\n' "$@" | sort -n | awk '
         { all[NR] = $1 }
         END { print all[int((NR + 1) / 2)] " ms at the median, " all[NR] " at worst, of " NR }'
@@ -172,11 +172,11 @@ root_of() {
         awk 'NF == 1 { center = $1 } NF == 2 && $1 == center { print $2 }'
 }
 
-told() {
+report() {
     printf '%4d s  %s\n' "$SECONDS" "$1"
 }
 
-trouble() {
+print_diagnostics() {
     set +e
     tail -n 20 /share/node*.log
     asterctl verify

@@ -15,7 +15,7 @@ main() {
     controllers 1
     create_networks
     vms
-    every_pair_reaches_one_another
+    wait_for_all_pairs
 
     local from to name vni
     from=$(leaf_of a b) to=$(leaf_of c d)

@@ -2,7 +2,7 @@
 # The short test of the kernel datapath: encrypted VXLAN and GRE networks and a plain one, over two pools of two hosts.
 # Covers creation, key rotation, a disconnected root and deletion, and checks a capture of the underlay.
 set -euo pipefail
-trap '[ $? = 0 ] || trouble' EXIT
+trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
 . /share/capture.sh
 
@@ -16,35 +16,35 @@ main() {
     capture_underlay
     controllers 1
     leave_processors_to_ipsec
-    told "four hosts, one controller"
+    report "four hosts, one controller"
     create_networks
     vms
-    every_pair_reaches_one_another
+    wait_for_all_pairs
     [ "$(seen esp)" -gt 0 ]
     [ "$(seen 'udp port 6081')" -gt 0 ]
-    nothing_left_in_clear
-    told "every pair reaches one another in each network, and what is to be encrypted is"
+    assert_no_clear_text
+    report "all pairs are connected in each network, and no encrypted network sends clear text"
 
     asterctl network rotate-keys --wait committed >/dev/null
-    every_pair_reaches_one_another
-    nothing_left_in_clear
-    told "keys turned, and every pair reaches one another"
+    wait_for_all_pairs
+    assert_no_clear_text
+    report "keys rotated, and all pairs are connected"
 
     local root
     root=$(root_of red)
     ip link set "to-$root" down
-    others_reach_one_another "$root"
+    wait_for_other_pairs "$root"
     within 120 another_is_root "$root"
-    told "the root cut off: another is elected, and others reach one another"
+    report "the root was cut off: a new root is elected, and the other hosts are connected"
     ip link set "to-$root" up
-    every_pair_reaches_one_another
-    nothing_left_in_clear
-    told "it is back, and every pair reaches one another"
+    wait_for_all_pairs
+    assert_no_clear_text
+    report "the old root is back, and all pairs are connected"
 
     for network in red green; do asterctl network delete "$network" --wait committed >/dev/null; done
     within 120 no_secret_is_left
-    nothing_left_in_clear
-    told "the encrypted networks are deleted, and their secrets with them"
+    assert_no_clear_text
+    report "the encrypted networks are deleted, and their secrets with them"
 }
 
 another_is_root() {

@@ -155,7 +155,7 @@ fn vm(network: &str, pool: u8, host: u8) -> String {
     format!("{network}-{}", HostName::new(pool, host).flat())
 }
 
-fn nobody(_: &Flow) -> bool {
+fn no_pair(_: &Flow) -> bool {
     false
 }
 
@@ -174,7 +174,7 @@ fn edit(site: &mut Site) -> Result<()> {
     let xapi = site.pool(1)?;
     let network = xapi.network(BLUE);
     let text = |field: &str| xapi.database().text("network", &network, field).to_owned();
-    site.step("a network is renamed and described in Xen Orchestra", nobody, |_| {
+    site.step("a network is renamed and described in Xen Orchestra", no_pair, |_| {
         call(&xapi, "network.set_name_label", vec![Value::text(&network), Value::text("office")]);
         call(&xapi, "network.set_name_description", vec![Value::text(&network), Value::text("first floor")]);
         wait::until("the network has its name again", PATIENCE, || {
@@ -209,7 +209,7 @@ fn edit(site: &mut Site) -> Result<()> {
 fn back_up_and_restore(site: &mut Site) -> Result<()> {
     let (xapi, name) = (site.pool(1)?, vm(BLUE, 1, 2));
     let mut backup = None;
-    site.step("a VM is backed up", nobody, |_| {
+    site.step("a VM is backed up", no_pair, |_| {
         let snapshot = call(&xapi, "VM.snapshot", vec![Value::text(xapi.vm(&name)), Value::text("backup")]);
         backup = Some(xapi.export_vm("backup"));
         call(&xapi, "VM.destroy", vec![snapshot]);
@@ -229,7 +229,7 @@ fn back_up_and_restore(site: &mut Site) -> Result<()> {
 fn copy_to_the_other_pool(site: &mut Site) -> Result<()> {
     let (from, to) = (site.pool(1)?, site.pool(2)?);
     let (original, copy, host) = (vm(RED, 1, 1), "red-copy", HostName::new(2, 2));
-    site.step("a VM is copied to the other pool", nobody, |site| {
+    site.step("a VM is copied to the other pool", no_pair, |site| {
         let copied = to.import_vm(&from.export_vm(&original), ImportOptions::default());
         let copied = Value::text(copied.expect("its network is there"));
         call(&to, "VM.set_name_label", vec![copied, Value::text(copy)]);
@@ -254,7 +254,7 @@ fn migrate(site: &mut Site) -> Result<()> {
 fn stop_and_start(site: &mut Site) -> Result<()> {
     let (xapi, name) = (site.pool(2)?, vm(BLUE, 2, 2));
     site.halted.insert(name.clone());
-    site.step("a VM is stopped", nobody, |_| {
+    site.step("a VM is stopped", no_pair, |_| {
         xapi.stop_vm(&name).expect("it runs");
         Ok(())
     })?;
@@ -303,7 +303,7 @@ fn wait_until_idle(lab: &Lab, host: HostName) -> Result<()> {
 /// XAPI moves tunnels to the bond. `asterctl` prints the command that makes this permanent.
 fn bond(site: &mut Site) -> Result<()> {
     for pool in POOLS {
-        site.step(&format!("the NICs of p{pool} are bonded"), nobody, |site| {
+        site.step(&format!("the NICs of p{pool} are bonded"), no_pair, |site| {
             let xapi = site.pool(pool)?;
             for host in ["h1", "h2"] {
                 xapi.bond(host, ["eth0", "eth2"], BOND).expect("VMs don't mind");
@@ -319,7 +319,7 @@ fn bond(site: &mut Site) -> Result<()> {
             let is_reported = advice.iter().all(|advice| found.stdout.contains(advice));
             if is_reported { Ok(()) } else { Err(found.stdout) }
         })?;
-        site.step("as advised", nobody, |site| {
+        site.step("as advised", no_pair, |site| {
             advice.iter().try_for_each(|advice| {
                 let words: Vec<&str> = advice.split(' ').skip(1).chain(["--wait", "verified"]).collect();
                 site.lab.asterctl_ok(&words).map(drop)
@@ -333,7 +333,7 @@ fn bond(site: &mut Site) -> Result<()> {
 
 fn restart_toolstacks(site: &mut Site) -> Result<()> {
     for pool in POOLS {
-        site.step(&format!("the toolstacks of p{pool} restart"), nobody, |site| {
+        site.step(&format!("the toolstacks of p{pool} restart"), no_pair, |site| {
             let xapi = site.pool(pool)?;
             ["h2", "h1"].into_iter().for_each(|host| xapi.restart_toolstack(host));
             // The master has all hosts disabled for some seconds.

@@ -193,7 +193,7 @@ async fn another_authority_takes_over_without_a_restart() {
     // A key that does not match the certificate is not loaded, and is reported.
     copy("node1.key");
     let mut admin = client(&both, &new_admin, &cluster.addresses[..1]);
-    until("what does not fit is told", async || {
+    until("what does not fit is reported", async || {
         let status = admin.call(v1::GetClusterStatusRequest { local: true }).await?;
         let reported = format!("{:?}", status.replicas);
         require(reported.contains("tls.key") && reported.contains("not in use"), reported)

@@ -110,7 +110,8 @@ async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
     nodes.call(add_pool("later")).await.unwrap();
     nodes.call(RestoreSnapshot(Arc::from(file.clone()))).await.unwrap();
     assert_eq!(nodes.pools().await, ["kept"]);
-    let status = nodes.status_where("it leads anew", |status| epoch(status) > EPOCHS_PER_TIMELINE).await;
+    let status =
+        nodes.status_where("the node leads again", |status| epoch(status) > EPOCHS_PER_TIMELINE).await;
     assert_eq!(status.leader, Some(1));
 
     let mut damaged = file.clone();

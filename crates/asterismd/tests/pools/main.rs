@@ -415,7 +415,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
         waits.into_iter().any(|text| text.contains("moved the tunnels of 2 of 2 hosts from"))
     };
-    replica.pool_where("xcp", "the move is told", is_moved).await;
+    replica.pool_where("xcp", "the move is reported", is_moved).await;
     until("all hosts have the network on the bond", is_whole).await;
 
     // The suggested command makes the move permanent.
@@ -433,7 +433,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
     for bond in bonds {
         pool.call("Bond.destroy", vec![bond]).unwrap();
     }
-    replica.pool_where("xcp", "the move back is told", is_moved).await;
+    replica.pool_where("xcp", "the move back is reported", is_moved).await;
     until("all hosts have the network on the NIC", is_whole).await;
 
     pool.migrate_vm("web", "h2").unwrap();
@@ -465,7 +465,7 @@ async fn deletions_blocked_by_ha_complete_when_ha_is_disabled() {
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
         waits.into_iter().any(|text| text.contains("HA_IS_ENABLED") && text.contains("xe pool-ha-disable"))
     };
-    replica.pool_where("xcp", "HA is told", is_reported).await;
+    replica.pool_where("xcp", "HA is reported", is_reported).await;
     // The calls may have been made before the pool reported HA, but not afterwards.
     let refused = pool.calls().iter().filter(|call| call.method == "tunnel.destroy").count();
     assert!(refused <= 2, "{refused} calls for 2 tunnels");

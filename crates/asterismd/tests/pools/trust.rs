@@ -57,7 +57,7 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
         let waits = xapi.status.iter().flat_map(|status| &status.waiting_for);
         waits.into_iter().any(|text| text.contains("keeps replacing") && text.contains("override-certs"))
     };
-    replica.pool_where("xcp", "the way out is told", is_reported).await;
+    replica.pool_where("xcp", "the way out is reported", is_reported).await;
     assert_ne!(trusted(&pool), Some(ours));
     let check = v1::CheckPoolRequest { subject: Some(Subject::Pool("xcp".into())) };
     let items = replica.call(check).await.unwrap().items;
@@ -83,11 +83,11 @@ async fn a_refused_account_is_reported_with_a_fix_and_retried_rarely() {
         let reported = |it: &v1::PoolStatus| it.refuses_account && it.last_error.contains("refuse");
         xapi.status.as_ref().is_some_and(reported)
     };
-    replica.pool_where("xcp", "the refusal is told", refuses).await;
+    replica.pool_where("xcp", "the refusal is reported", refuses).await;
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;
     let logins = pool.calls().iter().filter(|call| call.method == "session.login_with_password").count();
     assert_eq!(logins, 1);
-    replica.pool_where("xcp", "it is told still", refuses).await;
+    replica.pool_where("xcp", "the refusal is still reported", refuses).await;
 }
 
 /// As OPERATIONS says: the new CA is added to the file, then certificates are replaced.

@@ -162,7 +162,7 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     let had = interfaces(&pool, "halted");
     let networks = v1::ListNetworksRequest::default();
     replica
-        .until_answer("the network's VM is told", networks, |answer| {
+        .until_answer("the network's VM is reported", networks, |answer| {
             let blue = answer.networks.iter().find(|network| network.name == "blue");
             blue.is_some_and(|blue| blue.vms.iter().any(|vm| vm.name == "halted"))
         })
@@ -186,6 +186,6 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     // A backup brings its network along.
     let options = ImportOptions { pause: PAUSE, is_restore: true };
     pool.import_vm(&backup, options).unwrap();
-    replica.pool_where("xcp", "the restored VM is told", is_reported).await;
+    replica.pool_where("xcp", "the restored VM is reported", is_reported).await;
     assert_eq!(interfaces(&pool, "halted").len(), 1);
 }

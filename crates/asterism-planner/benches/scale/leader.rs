@@ -20,22 +20,20 @@ use crate::{ms, setup};
 
 /// The benchmark ignores deadlines later than this.
 const HORIZON: Duration = Duration::from_secs(20);
+const RUNS: usize = 9;
 
 pub fn report(sizes: &[(usize, usize)], resilience: Resilience) {
-    println!("\nthe reconciler's own time, {resilience} networks (ms; worst: of one event)");
+    println!(
+        "\nthe reconciler's own time, {resilience} networks (ms, median of {RUNS} runs; worst: of one event)"
+    );
     println!(
         "{:>8} {:>6} | {:>9} {:>7} {:>7} | {:>9} {:>7} {:>7} {:>7} {:>7}",
         "networks", "hosts", "take over", "worst", "events", "one dies", "worst", "events", "trans.", "rows"
     );
     for (networks, hosts) in sizes {
-        let mut play = Play::new(setup::settled(*networks, *hosts, resilience));
-        play.run();
-        assert_eq!(play.tally.transactions, 0, "hosts at their targets are not written to");
-        let taken = std::mem::take(&mut play.tally);
-        play.kill(setup::busiest(&play.state));
-        play.run();
-        assert!(play.tally.transactions > 0, "a death changes something");
-        let died = &play.tally;
+        let state = setup::settled(*networks, *hosts, resilience);
+        let (taken, died): (Vec<_>, Vec<_>) = (0..RUNS).map(|_| take_over_and_kill(state.clone())).unzip();
+        let (taken, died) = (Tally::median(taken), Tally::median(died));
         println!(
             "{networks:>8} {hosts:>6} | {:>9} {:>7} {:>7} | {:>9} {:>7} {:>7} {:>7} {:>7}",
             ms(taken.spent),
@@ -48,6 +46,18 @@ pub fn report(sizes: &[(usize, usize)], resilience: Resilience) {
             died.rows
         );
     }
+}
+
+/// The work for taking over all hosts, and for the death of the one with the most roles.
+fn take_over_and_kill(state: NetworkState) -> (Tally, Tally) {
+    let mut play = Play::new(state);
+    play.run();
+    assert_eq!(play.tally.transactions, 0, "hosts at their targets are not written to");
+    let taken = std::mem::take(&mut play.tally);
+    play.kill(setup::busiest(&play.state));
+    play.run();
+    assert!(play.tally.transactions > 0, "a death changes something");
+    (taken, play.tally)
 }
 
 /// A reconciler that has taken over all hosts, and its time.
@@ -65,6 +75,14 @@ struct Tally {
     events: usize,
     transactions: usize,
     rows: usize,
+}
+
+impl Tally {
+    /// The run with the median time.
+    fn median(mut runs: Vec<Self>) -> Self {
+        runs.sort_by_key(|run| run.spent);
+        runs.swap_remove(runs.len() / 2)
+    }
 }
 
 struct Play {

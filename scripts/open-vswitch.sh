@@ -17,7 +17,7 @@ main() {
     [ -d "$tree" ] || unpack "$1" "$tree"
     shift
     # As scripts/test.sh does, so that nothing is compiled twice.
-    cargo build --workspace --bins --tests --locked
+    cargo build --profile test --workspace --bins --tests --locked
     # A test that can't run here fails.
     export CI=true ASTERISM_LAB_OPENVSWITCH=$tree
     "$target/debug/asterism-lab" internal sandbox -- ovs-vswitchd --version

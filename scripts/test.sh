@@ -67,7 +67,7 @@ prepare() {
     step scripts/xenapi-client.sh "$target/tmp"
     step scripts/lint.sh
     # Building programs and tests separately would select different features and compile dependencies twice.
-    step cargo build --workspace --bins --tests --locked
+    step cargo build --profile test --workspace --bins --tests --locked
 }
 
 has_nextest() {

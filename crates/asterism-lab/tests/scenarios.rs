@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use asterism_lab::sandbox::cannot_run;
 use asterism_lab::scenario::{self, RunOptions, Scenario};
@@ -14,6 +15,9 @@ use asterism_lab::{LabError, Result, find_program, in_sandbox};
 /// Number of duplicate frames that indicates a loop. An uplink change causes a few, a loop thousands per
 /// second.
 const STORM: u64 = 1000;
+
+/// These tests check that traffic recovers, not how fast.
+const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
 
@@ -71,7 +75,8 @@ fn every_scenario_is_run_by_a_test_or_by_the_benchmark_alone() {
 /// Runs a scenario, inside of the sandbox.
 fn holds(name: &str) -> Result<()> {
     let scenario = read(name)?.without_figures();
-    let seen = scenario::run(&scenario, &RunOptions::default(), &mut |text| eprintln!("{text}"))?;
+    let options = RunOptions { probe_interval: Some(PROBE_INTERVAL), ..RunOptions::default() };
+    let seen = scenario::run(&scenario, &options, &mut |text| eprintln!("{text}"))?;
     let broken: Vec<String> = seen
         .iter()
         .flat_map(|seen| seen.broken.iter().map(|broken| format!("{}: {broken}", seen.title)))

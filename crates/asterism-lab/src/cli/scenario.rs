@@ -101,7 +101,7 @@ impl Once {
     pub(super) fn run(self) -> Result<ExitCode> {
         sandbox::enter()?;
         let scenario = read(&self.file)?;
-        let options = RunOptions { is_long: self.long, keep: self.keep };
+        let options = RunOptions { is_long: self.long, keep: self.keep, ..RunOptions::default() };
         let seen = scenario::run(&scenario, &options, &mut |text| eprintln!("   {text}"))?;
         println!("{}", serde_json::to_string(&seen)?);
         Ok(ExitCode::SUCCESS)

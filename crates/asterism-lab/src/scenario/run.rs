@@ -22,7 +22,7 @@ use crate::{
     rows::{Journal, RowDiff},
 };
 
-/// Time between two probes of a pair.
+/// Default time between two probes of a pair.
 const TICK: Duration = Duration::from_millis(10);
 /// Loss-free time after which a network counts as recovered. Far longer than BFD and OVSDB delays.
 const CALM: Duration = Duration::from_secs(1);
@@ -36,6 +36,8 @@ const WORST_SHOWN: usize = 3;
 pub struct RunOptions {
     /// For benchmarks: take the longer of a `sleep`'s two times, and do not batch the probes.
     pub is_long: bool,
+    /// Time between two probes of a pair, if not 10 ms. Probes cause most of the switches' CPU load.
+    pub probe_interval: Option<Duration>,
     /// Destination for logs, configurations and databases, also after a failure.
     pub keep: Option<PathBuf>,
 }
@@ -50,7 +52,7 @@ pub fn run(
     progress: &mut dyn FnMut(&str),
 ) -> Result<Vec<Measured>> {
     let testbed = Testbed::build(scenario, options.is_long)?;
-    let mut run = Run { testbed, is_benchmark: options.is_long, monitors: None, measured: Vec::new() };
+    let mut run = Run { testbed, options, monitors: None, measured: Vec::new() };
     let taken = run.take_all(scenario, progress);
     if let Some(to) = &options.keep {
         run.testbed.lab.keep_files(to)?;
@@ -58,9 +60,9 @@ pub fn run(
     taken.map(|()| run.measured)
 }
 
-struct Run {
+struct Run<'a> {
     testbed: Testbed,
-    is_benchmark: bool,
+    options: &'a RunOptions,
     monitors: Option<Monitors>,
     measured: Vec<Measured>,
 }
@@ -81,7 +83,7 @@ struct Baseline {
     switch_time: Duration,
 }
 
-impl Run {
+impl Run<'_> {
     fn take_all(&mut self, scenario: &Scenario, progress: &mut dyn FnMut(&str)) -> Result<()> {
         for step in &scenario.steps {
             let taken = if let Verb::Measure(measure) = &step.verb {
@@ -110,7 +112,7 @@ impl Run {
     fn measure(&mut self, measure: &Measure, progress: &mut dyn FnMut(&str)) -> Result<()> {
         let mut monitors = match self.monitors.take() {
             Some(monitors) => monitors,
-            None => Monitors::start(&self.testbed.lab, self.is_benchmark)?,
+            None => Monitors::start(&self.testbed.lab, self.options)?,
         };
         let seen = self.observe(measure, &mut monitors)?;
         self.monitors = Some(monitors);
@@ -195,12 +197,13 @@ impl Run {
 }
 
 impl Monitors {
-    fn start(lab: &Lab, is_benchmark: bool) -> Result<Self> {
-        let plan = if is_benchmark { ProbePlan::new() } else { ProbePlan::new().batched() };
+    fn start(lab: &Lab, options: &RunOptions) -> Result<Self> {
+        let interval = options.probe_interval.unwrap_or(TICK);
+        let plan = if options.is_long { ProbePlan::new() } else { ProbePlan::new().batched() };
         let plan = if lab.vms().count() <= PAIRS_UP_TO {
-            plan.all_pairs(lab.vms(), TICK)
+            plan.all_pairs(lab.vms(), interval)
         } else {
-            plan.ring(lab.vms(), TICK)
+            plan.ring(lab.vms(), interval)
         };
         if plan.flows().is_empty() {
             return Err(LabError::Invalid {

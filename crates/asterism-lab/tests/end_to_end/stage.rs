@@ -126,10 +126,12 @@ fn is_exclusive() -> bool {
     std::env::args().nth(1).is_some_and(|test| test.contains("exclusive_"))
 }
 
-/// Probes all pairs, and waits until all answer.
+/// Probes all pairs, and waits until all answer. Tests that share the machine judge only outages, which fewer
+/// probes show too.
 pub(crate) fn probe(lab: &Lab) -> Result<Probe> {
-    let plan = ProbePlan::new().all_pairs(lab.vms(), TICK);
-    let probe = lab.probe(&if is_exclusive() { plan } else { plan.batched() })?;
+    let (plan, interval) =
+        if is_exclusive() { (ProbePlan::new(), TICK) } else { (ProbePlan::new().batched(), 2 * TICK) };
+    let probe = lab.probe(&plan.all_pairs(lab.vms(), interval))?;
     probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
     Ok(probe)
 }

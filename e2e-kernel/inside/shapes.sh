@@ -1,7 +1,7 @@
 #!/bin/bash
 # Measures the traffic between two leaves on the kernel datapath: over two plain tunnels, in a mesh and in stars.
 set -euo pipefail
-trap '[ $? = 0 ] || { cat /tmp/errors; trouble; }' EXIT
+trap '[ $? = 0 ] || { cat /tmp/errors; print_diagnostics; }' EXIT
 # Only the table is printed.
 exec 2>/tmp/errors
 . /share/networks.sh

@@ -60,8 +60,8 @@ fn a_silent_vm_is_reached_after_its_bond_switches_between_working_uplinks() {
     });
 }
 
-/// The same happens when a planned move removes the old uplink. Without a flush, about one drain in six cuts
-/// off one of these VMs until the next step of the move.
+/// The same happens when a planned move removes the old uplink. Without a flush, some drains cut off one of
+/// these VMs for seconds. The planner's scenario `dual_drain_flushes` checks the flush itself.
 #[test]
 fn silent_vms_are_reached_while_their_star_center_is_drained() {
     end_to_end!(|| {

@@ -214,7 +214,7 @@ impl Differ<'_> {
             name: String::new(),
             network,
             is_protected: port.is_protected.filter(|it| *it != is_protected).map(|_| is_protected),
-            is_blocked: Some(target.role == PortRole::Probe).filter(|it| *it != port.is_blocked),
+            is_blocked: Some(self.must_block(port, target, has_new_key)).filter(|it| *it != port.is_blocked),
             // The learned addresses are those of the other shape.
             forgets: has_new_key || was_uplink,
             mode: port.mode.and_then(|mode| next_mode(mode, target)),

@@ -32,6 +32,7 @@ struct Contents {
     tunnels: Vec<TunnelEnd>,
     /// The tunnels that bonds send over, if the switch reports them.
     active: Vec<(NetworkId, HostId)>,
+    blocked_bonds: Vec<NetworkId>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -143,18 +144,24 @@ impl Picture {
     pub fn active(&self) -> impl Iterator<Item = (NetworkId, HostId)> {
         self.contents.iter().flat_map(|contents| &contents.active).copied()
     }
+
+    /// The networks whose bond is blocked.
+    pub fn blocked_bonds(&self) -> impl Iterator<Item = NetworkId> {
+        self.contents.iter().flat_map(|contents| &contents.blocked_bonds).copied()
+    }
 }
 
 impl Contents {
     fn of(bridge: &ObservedBridge, before: Option<(&ObservedBridge, &Self)>) -> Self {
         let mut tunnels = Vec::with_capacity(bridge.ports.len());
-        let mut active = Vec::new();
+        let (mut active, mut blocked_bonds) = (Vec::new(), Vec::new());
         let mut networks = BTreeSet::new();
         for (uuid, port) in &bridge.ports {
             let Some(network) = port.network else { continue };
             networks.insert(network);
             let peer = port.active.as_ref().and_then(|name| tunnel_peer(network, name));
             active.extend(peer.map(|peer| (network, peer)));
+            blocked_bonds.extend((port.is_blocked && port.interfaces.len() > 1).then_some(network));
             let is_same = |it: &ObservedPort| {
                 (it.network, it.is_protected) == (port.network, port.is_protected)
                     && it.interfaces.is_one_with(&port.interfaces)
@@ -184,7 +191,7 @@ impl Contents {
             let ports = ports.map(|port| (port[0].is_protected, port.iter().map(|tunnel| tunnel.peer)));
             (network, Layout::of_ports(ports))
         };
-        Self { layouts: networks.into_iter().map(layout).collect(), tunnels, active }
+        Self { layouts: networks.into_iter().map(layout).collect(), tunnels, active, blocked_bonds }
     }
 }
 

@@ -17,6 +17,18 @@ impl Differ<'_> {
         }
     }
 
+    /// Whether a port must carry no frames of VMs: it is a probe, or a conversion makes it a bond.
+    ///
+    /// A new bond accepts frames on all members for some milliseconds, which duplicates flooded ones. So it
+    /// stays blocked until the switch has applied the change. The new key interrupts its traffic anyway.
+    pub(super) fn must_block(&self, port: &ObservedPort, target: &TargetPort, has_new_key: bool) -> bool {
+        match (port.interfaces.len(), target.tunnels.len()) {
+            (_, ..=1) => target.role == PortRole::Probe,
+            (..=1, _) => has_new_key,
+            _ => port.is_blocked && self.observed.lags,
+        }
+    }
+
     /// Whether a port of a mesh may still be the uplink of a star: it is the only protected one, and others
     /// are being added. This happens without a conversion when an old database or snapshot is restored.
     pub(super) fn may_be_uplink(

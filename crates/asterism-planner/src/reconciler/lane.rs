@@ -167,6 +167,9 @@ impl Lane {
             self.holding.show(picture.layouts(), picture.lags);
         }
         self.agenda.extend(changed);
+        if lagged && !picture.lags {
+            self.agenda.extend(Scope::Networks(picture.blocked_bonds().collect()));
+        }
         let is_same_fence = self.stored_fence() == picture.fence;
         if !is_same_fence {
             self.is_confirmed = false;

@@ -75,6 +75,27 @@ fn a_network_converts_in_both_directions_and_keeps_its_vni() {
 }
 
 #[test]
+fn a_new_bond_is_blocked_until_the_switch_has_created_it() {
+    let mut world = mesh();
+    let leaf = host(&world, "p2/f");
+    let bonds = |world: &World| -> Vec<bool> {
+        let ports = world.hosts[&leaf].rows.bridges.values().flat_map(|bridge| bridge.ports.values());
+        ports.filter(|port| port.interfaces.len() > 1).map(|port| port.is_blocked).collect()
+    };
+    world.hosts.get_mut(&leaf).unwrap().is_stalled = true;
+    convert(&mut world, "stars");
+    assert_eq!(bonds(&world), [true]);
+
+    // This delays the last step, which would change the leaf in any case.
+    world.set_reachable(host(&world, "p1/c"), false);
+    world.settle();
+    world.hosts.get_mut(&leaf).unwrap().is_stalled = false;
+    world.settle();
+    assert!(topology(&world).temporary_vni.is_some());
+    assert_eq!((bonds(&world), reached(&world)), (vec![false], 6));
+}
+
+#[test]
 fn a_host_that_fails_reboots_or_is_drained_changes_no_other_host() {
     let mut world = mesh();
     let (failed, other) = (host(&world, "p2/d"), host(&world, "p1/a"));

@@ -1,4 +1,4 @@
-//! Conversions of a network in use: no broadcast arrives twice, and all VMs are reached afterwards.
+//! Conversions of a network in use: no frame arrives twice, and all VMs are reached afterwards.
 
 use std::time::Duration;
 
@@ -14,9 +14,6 @@ const SILENT: &str = "mute";
 /// A delay after which BFD may report a working tunnel as down. The failover in stars can duplicate a frame.
 const FALSE_ALARM: Duration = Duration::from_millis(200);
 const LOOP_COPIES: u8 = 5;
-/// A busy switch can duplicate a pair's probe in the milliseconds in which it applies the new shape. Two
-/// paths between hosts would duplicate a hundred per second.
-const DUPLICATES_PER_PAIR: u64 = 2;
 
 #[test]
 fn exclusive_dual_stars_become_a_mesh_and_stars_again() {
@@ -150,8 +147,7 @@ impl Traffic {
         eprintln!("after the conversion to {shape}: {}", report.totals());
         let received = count_broadcasts(&self.broadcasters)?;
         if report.totals().round_trip_max < FALSE_ALARM {
-            assert_eq!(received.twice, 0, "{received:?}");
-            assert!(report.flows.iter().all(|pair| pair.duplicates <= DUPLICATES_PER_PAIR), "{report}");
+            assert_eq!((report.duplicates(), received.twice), (0, 0), "{report}\n{received:?}");
         } else {
             eprintln!("THE MACHINE WAS BUSY, only loops count: {received:?}");
             assert!(received.most < LOOP_COPIES, "{received:?}");

@@ -7,10 +7,10 @@ use crate::{args::WriteArgs, wait::moves::Goal};
 
 /// Move traffic away from a host, for maintenance.
 ///
-/// Moves its star-center and standby roles to other hosts. The new paths are up before the old ones go, so
-/// that few packets are lost, and its VMs stay connected. Returns when the host has no role in any network;
-/// then only traffic of its own VMs passes through it. Lasts until `asterctl host undrain`. If a pool has no
-/// other suitable host, the host stays center there, and the command says so.
+/// Moves its star-center and standby roles to other hosts. The new paths are up before the old ones are
+/// removed, so that few packets are lost, and its VMs stay connected. Returns when the host has no role in
+/// any network; then only traffic of its own VMs passes through it. Lasts until `asterctl host undrain`. If a
+/// pool has no other suitable host, the host stays center there, and the command says so.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

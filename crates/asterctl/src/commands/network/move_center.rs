@@ -8,9 +8,9 @@ use crate::{args::WriteArgs, exit::usage, wait::moves::Goal};
 
 /// Move the star-center of a pool to another host.
 ///
-/// The new paths are up before the old ones go. The host stays center until it fails or the center is moved
-/// again. Naming the current center cancels a move in progress. For a lasting preference use `asterctl
-/// network update --prefer-host`.
+/// The new paths are up before the old ones are removed. The host stays center until it fails or the center
+/// is moved again. Naming the current center cancels a move in progress. For a lasting preference use
+/// `asterctl network update --prefer-host`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -7,8 +7,8 @@ use crate::{args::WriteArgs, wait::moves::Goal};
 
 /// Move the pool-center to another pool.
 ///
-/// The star-center of that pool becomes the root of the network. The new paths are up before the old ones go.
-/// The pool stays pool-center until it fails or the pool-center is moved again. Naming the current
+/// The star-center of that pool becomes the root of the network. The new paths are up before the old ones are
+/// removed. The pool stays pool-center until it fails or the pool-center is moved again. Naming the current
 /// pool-center cancels a move in progress. For a lasting preference use `asterctl network update
 /// --prefer-pool`.
 #[derive(Debug, Args)]

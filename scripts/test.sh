@@ -48,18 +48,26 @@ all() {
         background "${nextest[@]}" compute
         # CI has the time, and its machines may be slower.
         check "${nextest[@]}" laboratory ${CI:+--test-threads 1}
+        other_versions
         check "${nextest[@]}" components
     else
         echo "cargo-nextest is not installed; using cargo test, which is slower"
         check "${cargo_test[@]}" --tests -- --test-threads 1 exclusive_
         check "${cargo_test[@]}" --tests -- --test-threads 2 --skip exclusive_
+        other_versions
     fi
-    # An older and a newer Open vSwitch than that of Debian 12.
-    check scripts/open-vswitch.sh bullseye centers
-    check scripts/open-vswitch.sh trixie centers
     # The kernel datapath with real IPsec, in an emulated machine.
     check env ASTERISM_BIN_DIR="$target/debug" e2e-kernel/run.sh short
     finish_background
+}
+
+# An older and a newer Open vSwitch than that of Debian 12. Outside of CI they run beside the next step.
+other_versions() {
+    local run=concurrent release
+    [ -z "${CI:-}" ] || run=check
+    for release in bullseye trixie; do
+        $run scripts/open-vswitch.sh $release centers
+    done
 }
 
 prepare() {
@@ -85,9 +93,14 @@ check() {
     step "$@" || failed+=("$*")
 }
 
-# Starts a command that gets only unused CPU time. `timeout` also forwards signals to the command's children.
+# Starts a command that gets only unused CPU time.
 background() {
-    (exec timeout 2h chrt --idle 0 "$@" >"$logs/$BASHPID" 2>&1) &
+    concurrent chrt --idle 0 "$@"
+}
+
+# Starts a command whose output and failure are reported at the end. `timeout` also forwards signals to its children.
+concurrent() {
+    (exec timeout 2h "$@" >"$logs/$BASHPID" 2>&1) &
     running[$!]=$*
 }
 

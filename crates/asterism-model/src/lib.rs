@@ -64,6 +64,7 @@ pub use command::{
     Command, Effect, HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, Operation,
     PoolAttachmentSpec, Reply, RequestId, TransportChange,
 };
+pub use compact_str::CompactString;
 pub use diff::{
     BridgeChange, BridgeClaim, BridgeRelease, BridgeRemoval, HostDiff, InterfaceChange, PortAddition,
     PortChange, PortClaim, PortRelease, PortRemoval,

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BondMode, BridgeOwner, Guard, IpsecDaemon, Name, NetworkId, RowUuid, Shared, StateVersion, StoredFence,
-    TextMap, Vni, XapiUuid,
+    BondMode, BridgeOwner, CompactString, Guard, IpsecDaemon, Name, NetworkId, RowUuid, Shared, StateVersion,
+    StoredFence, TextMap, Vni, XapiUuid,
 };
 
 /// A host's OVSDB at one moment. Rows that are not ours appear only as names taken and ports counted.
@@ -177,7 +177,7 @@ pub struct ObservedGuest {
 /// Schema: `Port`, one of ours.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedPort {
-    pub name: String,
+    pub name: CompactString,
     pub network: Option<NetworkId>,
     /// `Port.protected`; `None` where the server's schema has no such column.
     pub is_protected: Option<bool>,
@@ -188,16 +188,16 @@ pub struct ObservedPort {
     pub mode: Option<BondMode>,
     /// The interface that a bond forwards over, by name: that whose `Interface.mac_in_use` is
     /// `Port.bond_active_slave`. `None` for a plain port, and where the switch does not say.
-    pub active: Option<String>,
+    pub active: Option<CompactString>,
     pub interfaces: Shared<BTreeMap<RowUuid, ObservedInterface>>,
 }
 
 /// Schema: `Interface`, of a port of ours.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedInterface {
-    pub name: String,
+    pub name: CompactString,
     /// `Interface.type`.
-    pub kind: String,
+    pub kind: CompactString,
     pub options: TextMap,
     /// `Interface.bfd`.
     pub bfd: TextMap,

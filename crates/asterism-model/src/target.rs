@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Datapath, Encapsulation, HostId, NetworkId, Protection, TunnelKind, Vni, XapiUuid,
+    CompactString, Datapath, Encapsulation, HostId, NetworkId, Protection, TunnelKind, Vni, XapiUuid,
     encryption::GUARD_MARK,
     text_map::{ColumnValue, Pair, TextMap},
 };
@@ -36,7 +36,7 @@ pub struct TargetBridge {
     /// In bytes, for the bridge's own port (schema: `Interface.mtu_request`).
     pub mtu: u16,
     /// By name.
-    pub ports: BTreeMap<String, TargetPort>,
+    pub ports: BTreeMap<CompactString, TargetPort>,
 }
 
 /// Who creates and removes a network's bridge on a host. The tunnel ports in it are ours in any case.
@@ -73,7 +73,7 @@ pub const POOL_KEY: &str = "xs-network-uuids";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TargetPort {
     /// The name for a new port. An existing port is identified by its tunnels.
-    pub name: String,
+    pub name: CompactString,
     pub role: PortRole,
     /// Never empty; by preference, the active one first.
     pub tunnels: Vec<Tunnel>,
@@ -142,7 +142,7 @@ impl PortRole {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tunnel {
     /// See [`tunnel_name`].
-    pub name: String,
+    pub name: CompactString,
     pub peer: HostId,
     pub kind: TunnelKind,
     /// `options:local_ip`.
@@ -274,9 +274,8 @@ pub fn bridge_network(name: &str) -> Option<NetworkId> {
 /// The name of a tunnel's port and interface: at most 13 of the 15 bytes that Linux allows, since `apply`
 /// allocates no id above [`MAX_ID`]; 14 for carriers. It depends only on network and peer, so that creating a
 /// tunnel twice fails because of its name.
-pub fn tunnel_name(network: NetworkId, peer: HostId) -> String {
-    let mut name = String::with_capacity(15);
-    name.push_str("at");
+pub fn tunnel_name(network: NetworkId, peer: HostId) -> CompactString {
+    let mut name = CompactString::const_new("at");
     name.extend(base36(network.0));
     name.push('-');
     name.extend(base36(peer.0));
@@ -285,7 +284,7 @@ pub fn tunnel_name(network: NetworkId, peer: HostId) -> String {
 
 /// The name of a new uplink port: `au` and the network's id in base 36. A port that changes direction in
 /// place keeps its name.
-pub fn uplink_name(network: NetworkId) -> String {
+pub fn uplink_name(network: NetworkId) -> CompactString {
     "au".chars().chain(base36(network.0)).collect()
 }
 

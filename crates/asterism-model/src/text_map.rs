@@ -106,13 +106,28 @@ pub(crate) trait ColumnValue: Display {
     }
 }
 
-impl ColumnValue for &str {}
 impl ColumnValue for bool {}
 impl ColumnValue for Name {}
 impl ColumnValue for SecretId {}
-impl ColumnValue for u32 {}
-impl ColumnValue for Vni {}
 impl ColumnValue for Ipv6Addr {}
+
+impl ColumnValue for &str {
+    fn is_written_as(&self, text: &str) -> bool {
+        *self == text
+    }
+}
+
+impl ColumnValue for u32 {
+    fn is_written_as(&self, text: &str) -> bool {
+        (text == "0" || !text.starts_with(['0', '+'])) && text.parse() == Ok(*self)
+    }
+}
+
+impl ColumnValue for Vni {
+    fn is_written_as(&self, text: &str) -> bool {
+        self.get().is_written_as(text)
+    }
+}
 
 impl ColumnValue for IpAddr {
     fn is_written_as(&self, text: &str) -> bool {
@@ -137,6 +152,12 @@ impl fmt::Write for Left<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_number_has_one_spelling() {
+        assert!(0_u32.is_written_as("0") && 100_u32.is_written_as("100"));
+        assert!(["0100", "+100", "100 ", "10", ""].iter().all(|text| !100_u32.is_written_as(text)));
+    }
 
     #[test]
     fn it_is_stored_as_an_ordered_map_and_no_text_adds_a_pair() {

@@ -46,7 +46,7 @@ const OURS: &[(&str, &[&str])] = &[
 const TESTKIT: &str = "asterism-testkit";
 
 /// What the pure crates may use of others' crates: values, their stored form and schema, and errors.
-const PURE: &[&str] = &["schemars", "serde", "serde_json", "sha2", "thiserror"];
+const PURE: &[&str] = &["compact_str", "schemars", "serde", "serde_json", "sha2", "thiserror"];
 /// What their tests may use besides: expectations, generators, scripts, and the manifests that they read.
 const PURE_TESTS: &[&str] = &["datatest-stable", "expect-test", "proptest", "toml"];
 

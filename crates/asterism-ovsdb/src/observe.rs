@@ -241,12 +241,12 @@ impl View<'_> {
 
     fn port(&self, row: &Row) -> ObservedPort {
         ObservedPort {
-            name: row.text("name").to_owned(),
+            name: row.text("name").into(),
             network: network(row),
             is_protected: self.knows_protected.then(|| row.boolean("protected")),
             is_blocked: row.integer("trunks") == Some(BLOCKING_VLAN),
             mode: self.knows_modes.then(|| bond_mode(self.replica, row)),
-            active: self.active(row).map(str::to_owned),
+            active: self.active(row).map(Into::into),
             interfaces: self
                 .interfaces(row)
                 .map(|(uuid, interface)| (uuid, observe_interface(interface)))
@@ -331,8 +331,8 @@ impl View<'_> {
 
 fn observe_interface(row: &Row) -> ObservedInterface {
     ObservedInterface {
-        name: known_name(row).to_owned(),
-        kind: row.text("type").to_owned(),
+        name: known_name(row).into(),
+        kind: row.text("type").into(),
         options: without_secret(row.pairs("options")).collect(),
         bfd: row.pairs("bfd").collect(),
         bfd_state: bfd_state(row),

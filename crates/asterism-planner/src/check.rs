@@ -56,8 +56,8 @@ fn check_rows(target: &HostTarget, found: &mut Vec<Violation>) {
     };
     for bridge in target.bridges.values() {
         let ports = bridge.ports.values();
-        for name in ports.clone().map(|port| &port.name).chain([&bridge.name]) {
-            if name.len() > 15 || !names.insert(name.clone()) {
+        for name in ports.clone().map(|port| port.name.as_str()).chain([bridge.name.as_str()]) {
+            if name.len() > 15 || !names.insert(name.to_owned()) {
                 report(bridge.network, format!("name {name} is too long or used twice"));
             }
         }

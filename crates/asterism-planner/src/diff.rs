@@ -7,9 +7,9 @@
 use std::{borrow::Cow, collections::BTreeSet};
 
 use asterism_model::{
-    BondMode, BridgeChange, BridgeOwner, BridgeRemoval, Datapath, HostDiff, HostTarget, InterfaceChange,
-    NetworkId, ObservedBridge, ObservedHost, ObservedInterface, ObservedPort, PortAddition, PortChange,
-    PortRemoval, PortRole, RowUuid, TargetBridge, TargetPort, Tunnel,
+    BondMode, BridgeChange, BridgeOwner, BridgeRemoval, CompactString, Datapath, HostDiff, HostTarget,
+    InterfaceChange, NetworkId, ObservedBridge, ObservedHost, ObservedInterface, ObservedPort, PortAddition,
+    PortChange, PortRemoval, PortRole, RowUuid, TargetBridge, TargetPort, Tunnel,
 };
 
 use crate::scope::Scope;
@@ -160,12 +160,10 @@ impl Differ<'_> {
 
     fn compare_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let matches = Matches::of(bridge, target, &self.observed.foreign_names);
-        // Existing ports keep their names; new ports get other names if necessary.
-        let mut names = Vec::with_capacity(bridge.ports.len());
-        for (port_uuid, port) in &bridge.ports {
-            match matches.target_of(*port_uuid) {
+        let pairs = || bridge.ports.iter().zip(&matches.targets);
+        for ((port_uuid, port), wanted) in pairs() {
+            match wanted {
                 Some(wanted) => {
-                    names.push(Cow::from(&port.name));
                     let was_uplink =
                         wanted.role == PortRole::Direct && self.may_be_uplink(port, bridge, &matches.missing);
                     self.compare_port(*port_uuid, port, target, wanted, was_uplink);
@@ -179,7 +177,9 @@ impl Differ<'_> {
         if matches.missing.is_empty() {
             return;
         }
-        let mut names = BTreeSet::from_iter(names);
+        // Existing ports keep their names; new ports get other names if necessary.
+        let staying = pairs().filter(|(_, wanted)| wanted.is_some());
+        let mut names = staying.map(|((_, port), _)| port.name.clone()).collect();
         for port in matches.missing {
             if let Some(port) = self.free_port(target.network, port, &mut names) {
                 let addition = PortAddition {
@@ -229,7 +229,7 @@ impl Differ<'_> {
             || !change.remove_interfaces.is_empty()
         {
             self.result.scope.add(network);
-            self.result.diff.change_ports.push(PortChange { name: port.name.clone(), ..change });
+            self.result.diff.change_ports.push(PortChange { name: port.name.to_string(), ..change });
         }
     }
 
@@ -264,7 +264,7 @@ impl Differ<'_> {
             bridge: bridge_uuid,
             bridge_name: bridge.name.clone(),
             port: uuid,
-            name: port.name.clone(),
+            name: port.name.to_string(),
         });
     }
 
@@ -340,16 +340,15 @@ impl Differ<'_> {
         &mut self,
         network: NetworkId,
         port: &TargetPort,
-        names: &mut BTreeSet<Cow<'_, str>>,
+        names: &mut BTreeSet<CompactString>,
     ) -> Option<TargetPort> {
         let tunnels: Vec<Tunnel> =
             port.tunnels.iter().filter(|tunnel| self.is_free(network, &tunnel.name)).cloned().collect();
-        let is_taken =
-            |name: &String| names.contains(name.as_str()) || self.observed.foreign_names.contains(name);
-        let others = (1..).map(|number: u32| format!("{}.{number}", port.name));
+        let is_taken = |name: &str| names.contains(name) || self.observed.foreign_names.contains(name);
+        let others = (1..).map(|number: u32| format!("{}.{number}", port.name).into());
         let name = [port.name.clone()].into_iter().chain(others).find(|name| !is_taken(name))?;
         (!tunnels.is_empty()).then(|| {
-            names.insert(name.clone().into());
+            names.insert(name.clone());
             TargetPort { name, tunnels, ..port.clone() }
         })
     }
@@ -386,9 +385,9 @@ fn next_mode(mode: BondMode, target: &TargetPort) -> Option<BondMode> {
 
 /// The interfaces to remove from a port.
 fn superfluous(port: &ObservedPort, target: &TargetPort) -> Vec<(RowUuid, String)> {
-    let is_wanted = |name: &String| target.tunnels.iter().any(|tunnel| tunnel.name == *name);
+    let is_wanted = |name: &str| target.tunnels.iter().any(|tunnel| tunnel.name == name);
     let unwanted = port.interfaces.iter().filter(|(_, interface)| !is_wanted(&interface.name));
-    unwanted.map(|(uuid, interface)| (*uuid, interface.name.clone())).collect()
+    unwanted.map(|(uuid, interface)| (*uuid, interface.name.to_string())).collect()
 }
 
 /// Whether an interface matches the wanted tunnel.

@@ -380,22 +380,22 @@ fn same_name(is: &str, expected: &str) -> Result<(), String> {
 fn check_names(rows: &ObservedHost) -> Result<(), String> {
     let bridges = rows.bridges.values().filter(|bridge| bridge.network.is_some());
     let ports = || rows.bridges.values().flat_map(|bridge| bridge.ports.values());
-    let own: Vec<&String> = bridges.map(|bridge| &bridge.name).collect();
+    let own: Vec<&str> = bridges.map(|bridge| bridge.name.as_str()).collect();
     let tables = [
         own.clone(),
-        own.iter().copied().chain(ports().map(|port| &port.name)).collect(),
+        own.iter().copied().chain(ports().map(|port| port.name.as_str())).collect(),
         own.into_iter()
-            .chain(ports().flat_map(|port| port.interfaces.values()).map(|interface| &interface.name))
+            .chain(ports().flat_map(|port| port.interfaces.values()).map(|it| it.name.as_str()))
             .collect(),
     ];
     for names in tables {
         let mut sorted = names.clone();
         sorted.sort_unstable();
-        let is_taken = |name: &&String| rows.foreign_names.contains(*name);
+        let is_taken = |name: &&str| rows.foreign_names.contains(*name);
         if !sorted.windows(2).any(|pair| pair[0] == pair[1]) && !sorted.iter().any(is_taken) {
             continue;
         }
-        let mut seen: BTreeSet<&String> = rows.foreign_names.iter().collect();
+        let mut seen: BTreeSet<&str> = rows.foreign_names.iter().map(String::as_str).collect();
         if let Some(twice) = names.into_iter().find(|name| !seen.insert(name)) {
             return Err(format!("constraint violation: the name {twice} is taken"));
         }

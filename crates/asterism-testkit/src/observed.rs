@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
-    BfdState, BondMode, BridgeOwner, HostId, HostTarget, NetworkId, ObservedBridge, ObservedHost,
-    ObservedInterface, ObservedPort, RowUuid, TargetBridge, TargetPort,
+    BfdState, BondMode, BridgeOwner, CompactString, HostId, HostTarget, NetworkId, ObservedBridge,
+    ObservedHost, ObservedInterface, ObservedPort, RowUuid, TargetBridge, TargetPort,
     target::{bridge_name, tunnel_name},
 };
 use proptest::{collection, option, prelude::*, sample::select};
@@ -43,7 +43,7 @@ struct BridgeDraft {
 
 #[derive(Debug, Clone)]
 struct PortDraft {
-    name: String,
+    name: CompactString,
     network: Option<NetworkId>,
     is_protected: Option<bool>,
     mode: Option<BondMode>,
@@ -206,7 +206,7 @@ fn stray_bridge() -> impl Strategy<Value = BridgeDraft> {
 
 fn stray_port() -> impl Strategy<Value = PortDraft> {
     let tunnel = (network_id(), IDS).prop_map(|(network, peer)| tunnel_name(network, HostId(peer)));
-    let name = prop_oneof![4 => tunnel, 1 => Just("stray0".to_owned())];
+    let name = prop_oneof![4 => tunnel, 1 => Just("stray0".into())];
     (name, option::weighted(0.8, network_id()), any::<bool>()).prop_map(|(name, network, has_interface)| {
         let interface = ObservedInterface {
             name: name.clone(),
@@ -230,7 +230,7 @@ fn stray_port() -> impl Strategy<Value = PortDraft> {
 fn name() -> impl Strategy<Value = String> {
     prop_oneof![
         network_id().prop_map(bridge_name),
-        (network_id(), IDS).prop_map(|(network, peer)| tunnel_name(network, HostId(peer))),
+        (network_id(), IDS).prop_map(|(network, peer)| tunnel_name(network, HostId(peer)).into()),
         Just("eth0".to_owned()),
     ]
 }

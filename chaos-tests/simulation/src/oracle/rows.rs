@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use asterism_model::{
-    HostTarget, NetworkId, NetworkState, ObservedHost, OvsdbEndpoint, RowUuid, StoredFence, TargetPort,
-    TextMap, Tunnel,
+    CompactString, HostTarget, NetworkId, NetworkState, ObservedHost, OvsdbEndpoint, RowUuid, StoredFence,
+    TargetPort, TextMap, Tunnel,
 };
 use asterism_planner::Targets;
 
@@ -14,15 +14,15 @@ enum Fact {
     Bridge(NetworkId, String),
     Tunnel {
         network: NetworkId,
-        name: String,
-        kind: String,
+        name: CompactString,
+        kind: CompactString,
         options: TextMap,
     },
     /// Whether a tunnel's port is an uplink. A separate fact, since a late write may change the port of a
     /// tunnel that was edited meanwhile.
     Role {
         network: NetworkId,
-        tunnel: String,
+        tunnel: CompactString,
         is_uplink: bool,
     },
 }

@@ -82,8 +82,10 @@ impl Builder<'_> {
         let row = json!({ "bfd": map_json(claim.tunnel.to_bfd().iter()) });
         let what = format!("interface {}", seen.interface_name);
         self.write(format!("changing {what}"), update(Table::Interface, this(seen.interface), row));
-        let marks =
-            map_json([(NETWORK_KEY, claim.network.0.to_string()), (TUNNEL_KEY, claim.tunnel.name.clone())]);
+        let marks = map_json([
+            (NETWORK_KEY, claim.network.0.to_string()),
+            (TUNNEL_KEY, claim.tunnel.name.to_string()),
+        ]);
         let marking = json!([["external_ids", "insert", marks]]);
         self.write(format!("marking {what}"), mutate(Table::Interface, this(seen.interface), marking));
         Ok(())

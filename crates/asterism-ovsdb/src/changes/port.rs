@@ -265,7 +265,7 @@ impl Builder<'_> {
         let mut options = BTreeMap::from(tunnel.to_options());
         if let Some(id) = options.get_mut(SECRET_OPTION) {
             let secret = self.secrets.get(&tunnel.peer).filter(|secret| secret.id() == *id);
-            let secret = secret.ok_or_else(|| ChangeRefusal::NoSecret { tunnel: tunnel.name.clone() })?;
+            let secret = secret.ok_or_else(|| ChangeRefusal::NoSecret { tunnel: tunnel.name.to_string() })?;
             secret.expose().clone_into(id);
             if self.has_strongswan() && self.hands_lifetimes_on() {
                 options.insert(LIFETIME_OPTION.to_owned(), secret.lifetime());

@@ -35,7 +35,7 @@ pub fn port_named<'a>(seen: &'a ObservedHost, name: &str) -> (RowUuid, &'a Obser
 pub fn member(port: &ObservedPort, peer: u32) -> (RowUuid, String) {
     let name = tunnel(7, peer).name;
     let (uuid, _) = port.interfaces.iter().find(|(_, found)| found.name == name).expect("a member");
-    (*uuid, name)
+    (*uuid, name.into())
 }
 
 /// A port of the picture gains and loses the tunnels to these peers.

@@ -48,8 +48,8 @@ fn first_interface(seen: &ObservedHost) -> &ObservedInterface {
 fn expected(server: &Server, number: u64) -> ObservedHost {
     let text = |pairs: &[(&str, &str)]| pairs.iter().copied().collect();
     let interface = |name: &str| ObservedInterface {
-        name: name.to_owned(),
-        kind: String::new(),
+        name: name.into(),
+        kind: "".into(),
         options: Default::default(),
         bfd: Default::default(),
         bfd_state: BfdState::Unreported,
@@ -59,7 +59,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         let interfaces = BTreeMap::from([(uuid(server, "interface", name), interface)]);
         let port = ObservedPort {
             is_blocked: false,
-            name: name.to_owned(),
+            name: name.into(),
             network: Some(NetworkId(network)),
             is_protected: Some(false),
             mode: Some(BondMode::Backup),
@@ -69,7 +69,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         BTreeMap::from([(uuid(server, "port", name), port)])
     };
     let tunnel = ObservedInterface {
-        kind: "vxlan".to_owned(),
+        kind: "vxlan".into(),
         options: text(&[("key", "1"), ("remote_ip", "10.0.1.2")]),
         bfd: text(&[("enable", "true")]),
         bfd_state: BfdState::Up,
@@ -216,7 +216,7 @@ async fn the_active_member_is_the_one_with_the_bonds_address() {
     edit(&server, EDITS);
     let session = open(server.endpoint(), &config());
     let active = |name: Option<&str>| {
-        let name = name.map(str::to_owned);
+        let name = name.map(Into::into);
         move |seen: &ObservedHost| bridge_of(seen, 1).1.ports.values().next().unwrap().active == name
     };
     // A plain port has none, whatever it was before.

@@ -92,7 +92,7 @@ async fn tunnels_of_the_plugins_become_ours_and_its_own_again() {
     assert_eq!(server.vsctl(&["list-ports", "xapi3"]), "vif1.0\nxapi3_port1\n");
 
     let released =
-        PortRelease { port: *row, name: port.name.clone(), interface: *interface, tunnel: tunnel(7, 2) };
+        PortRelease { port: *row, name: port.name.to_string(), interface: *interface, tunnel: tunnel(7, 2) };
     let release = BridgeRelease {
         bridge,
         name: "xapi3".into(),

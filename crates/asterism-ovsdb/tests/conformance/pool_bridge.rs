@@ -37,7 +37,7 @@ async fn ports_are_put_into_a_bridge_that_the_pool_made_and_taken_off_again() {
     assert_eq!(but_ports(&server.vsctl(&["list", "bridge", "ast7"])), but_ports(&before));
 
     let (row, added) = bridge_of(&seen, 7).1.ports.first_key_value().unwrap();
-    let name = added.name.clone();
+    let name = added.name.to_string();
     let removal = PortRemoval { bridge: uuid, bridge_name: "ast7".into(), port: *row, name };
     let diff = HostDiff { remove_ports: vec![removal], ..no_diff() };
     assert_eq!(session.transact(diff, fence(1, 3)).await.outcome, Outcome::Applied);

@@ -110,7 +110,7 @@ impl Differ<'_> {
             let tunnel = adoption.tunnels.iter().find(|tunnel| tunnel.name == observed.name)?;
             Some(PortRelease {
                 port: *port_uuid,
-                name: port.name.clone(),
+                name: port.name.to_string(),
                 interface: *interface,
                 tunnel: tunnel.clone(),
             })

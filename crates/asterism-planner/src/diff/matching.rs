@@ -5,16 +5,14 @@
 //! is up again, a second later. So the uplink port chooses first, and takes the port with most of its
 //! members. A bond whose members become downlinks keeps the member that it forwards over.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ptr,
-};
+use std::{cmp::Reverse, collections::BTreeSet, ptr};
 
-use asterism_model::{ObservedBridge, ObservedPort, PortRole, RowUuid, TargetBridge, TargetPort};
+use asterism_model::{ObservedBridge, ObservedPort, PortRole, TargetBridge, TargetPort};
 
 /// The ports of a bridge, paired with those of its target.
 pub(super) struct Matches<'a> {
-    pairs: BTreeMap<RowUuid, &'a TargetPort>,
+    /// The target of each port, in the order of the bridge's ports.
+    pub targets: Vec<Option<&'a TargetPort>>,
     /// Ports of the target that are not there.
     pub missing: Vec<&'a TargetPort>,
 }
@@ -22,53 +20,49 @@ pub(super) struct Matches<'a> {
 impl<'a> Matches<'a> {
     /// Names in `foreign` are not available.
     pub fn of(bridge: &ObservedBridge, target: &'a TargetBridge, foreign: &BTreeSet<String>) -> Self {
-        let uplink = target.ports.values().find(|port| port.role == PortRole::Uplink);
-        let ours = || bridge.ports.iter().filter(|(_, port)| port.network == Some(target.network));
-        let mut pairs: BTreeMap<RowUuid, &'a TargetPort> = BTreeMap::new();
-
-        // Most members first; on a tie, the port with the preferred member.
-        let shared = |port: &ObservedPort| {
-            let is_member = |name: &String| port.interfaces.values().any(|it| it.name == *name);
-            let mut found = uplink?.tunnels.iter().enumerate().filter(|(_, tunnel)| is_member(&tunnel.name));
-            let (best, _) = found.next()?;
-            Some((found.count(), std::cmp::Reverse(best)))
-        };
-        let best = ours().filter_map(|(uuid, port)| Some((shared(port)?, *uuid))).max();
-        if let (Some((_, uuid)), Some(uplink)) = (best, uplink) {
-            pairs.insert(uuid, uplink);
+        let ours = || bridge.ports.values().enumerate().filter(|(_, it)| it.network == Some(target.network));
+        let mut targets = vec![None; bridge.ports.len()];
+        for (place, port) in ours() {
+            targets[place] = plain_target(port, target);
         }
-
-        for (uuid, port) in ours() {
-            if pairs.contains_key(uuid) {
-                continue;
-            }
-            let downlinks = port.interfaces.values().filter_map(|it| {
-                // All other ports of a target have one tunnel, and its name.
-                let port = target.ports.get(&it.name)?;
-                (port.role != PortRole::Uplink).then_some((it.name.as_str(), port))
-            });
-            let kept = downlinks.min_by_key(|(name, _)| (Some(*name) != port.active.as_deref(), *name));
-            if let Some((_, wanted)) = kept {
-                pairs.insert(*uuid, wanted);
+        if let Some(uplink) = target.ports.values().find(|port| port.role == PortRole::Uplink) {
+            let best = ours().filter_map(|(place, port)| Some((shared(port, uplink)?, place))).max();
+            // An uplink port that loses all of its members for others changes them in one step too.
+            let spare = || {
+                let mut spare = ours().filter(|(place, _)| targets[*place].is_none());
+                let spare = spare.find(|(_, it)| it.is_protected == Some(true) || it.name == uplink.name);
+                spare.filter(|_| can_be_had(uplink, foreign)).map(|(place, _)| place)
+            };
+            if let Some(place) = best.map(|(_, place)| place).or_else(spare) {
+                targets[place] = Some(uplink);
             }
         }
-        // An uplink port that loses all of its members for others changes them in one step too.
-        if let Some(uplink) = uplink.filter(|uplink| best.is_none() && can_be_had(uplink, foreign)) {
-            let mut spare = ours().filter(|(uuid, _)| !pairs.contains_key(uuid));
-            let spare = spare.find(|(_, port)| port.is_protected == Some(true) || port.name == uplink.name);
-            pairs.extend(spare.map(|(uuid, _)| (*uuid, uplink)));
-        }
-        let found: BTreeSet<*const TargetPort> = pairs.values().map(|port| ptr::from_ref(*port)).collect();
-        let missing = target.ports.values().filter(|port| !found.contains(&ptr::from_ref(*port))).collect();
-        Self { pairs, missing }
+        let mut found = Vec::with_capacity(targets.len());
+        found.extend(targets.iter().flatten().map(|port| ptr::from_ref(*port)));
+        found.sort_unstable();
+        let is_missing = |port: &&TargetPort| found.binary_search(&ptr::from_ref(*port)).is_err();
+        let missing = target.ports.values().filter(is_missing).collect();
+        Self { targets, missing }
     }
+}
 
-    pub fn target_of(&self, port: RowUuid) -> Option<&'a TargetPort> {
-        self.pairs.get(&port).copied()
-    }
+/// The target other than the uplink that has one of the port's tunnels, preferably the active one.
+fn plain_target<'a>(port: &ObservedPort, target: &'a TargetBridge) -> Option<&'a TargetPort> {
+    // Each of these targets has one tunnel, and its name.
+    let targets = port.interfaces.values().filter_map(|it| target.ports.get(&it.name));
+    let targets = targets.filter(|target| target.role != PortRole::Uplink);
+    targets.min_by_key(|target| (Some(target.name.as_str()) != port.active.as_deref(), &target.name))
+}
+
+/// How well a port matches the uplink: by the number of shared members, then by their preference.
+fn shared(port: &ObservedPort, uplink: &TargetPort) -> Option<(usize, Reverse<usize>)> {
+    let is_member = |name: &str| port.interfaces.values().any(|it| it.name == name);
+    let mut found = uplink.tunnels.iter().enumerate().filter(|(_, tunnel)| is_member(&tunnel.name));
+    let (best, _) = found.next()?;
+    Some((found.count(), Reverse(best)))
 }
 
 /// Whether the port can have any member.
 fn can_be_had(port: &TargetPort, foreign: &BTreeSet<String>) -> bool {
-    port.tunnels.iter().any(|tunnel| !foreign.contains(&tunnel.name))
+    port.tunnels.iter().any(|tunnel| !foreign.contains(tunnel.name.as_str()))
 }

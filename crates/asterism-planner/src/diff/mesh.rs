@@ -38,7 +38,7 @@ impl Differ<'_> {
         missing: &[&TargetPort],
     ) -> bool {
         let is_protected = |port: &ObservedPort| port.is_protected == Some(true);
-        missing.iter().any(|port| !self.observed.foreign_names.contains(&port.name))
+        missing.iter().any(|port| !self.observed.foreign_names.contains(port.name.as_str()))
             && is_protected(port)
             && bridge.ports.values().filter(|port| is_protected(port)).nth(1).is_none()
     }

@@ -58,8 +58,8 @@ impl<'a> View<'a> {
     }
 
     fn bond_of(self, active: HostId) -> Option<&'a ObservedPort> {
-        let is_its = |name: &String| tunnel_peer(self.network, name) == Some(active);
-        self.ports().find(|port| port.active.as_ref().is_some_and(is_its))
+        let is_its = |name: &str| tunnel_peer(self.network, name) == Some(active);
+        self.ports().find(|port| port.active.as_deref().is_some_and(is_its))
     }
 
     fn interfaces(self) -> impl Iterator<Item = &'a ObservedInterface> {

@@ -42,8 +42,8 @@ fn exchanged(picture: &Picture, target: &HostTarget, change: &PortChange) -> Opt
     if change.add_tunnels.is_empty() || removed == 0 || port.interfaces.len() != removed + 1 {
         return None;
     }
-    let peer = |name: &String| tunnel_peer(change.network, name);
-    let is_removed = |name: &String| change.remove_interfaces.iter().any(|(_, removed)| removed == name);
+    let peer = |name: &str| tunnel_peer(change.network, name);
+    let is_removed = |name: &str| change.remove_interfaces.iter().any(|(_, removed)| removed == name);
     let member = port.interfaces.values().find(|interface| !is_removed(&interface.name))?;
     let bridge = target.bridges.get(&change.network)?;
     let mut wanted = bridge.ports.values().flat_map(|port| &port.tunnels);

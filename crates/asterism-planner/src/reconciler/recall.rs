@@ -8,7 +8,7 @@
 use std::{sync::Arc, time::Duration};
 
 use asterism_model::{
-    BfdState, ObservedHost, ObservedInterface, ObservedPort,
+    BfdState, CompactString, ObservedHost, ObservedInterface, ObservedPort,
     target::{is_carrier_network, tunnel_peer},
 };
 
@@ -101,9 +101,10 @@ fn complete_port(port: &mut ObservedPort, known: &ObservedPort) {
         interface.bfd_state = earlier.unwrap_or(interface.bfd_state);
     }
     // The member that a bond uses is identified by an address that is also missing.
-    let is_member = |name: &&String| port.interfaces.values().any(|it: &ObservedInterface| it.name == **name);
+    let is_member =
+        |name: &CompactString| port.interfaces.values().any(|it: &ObservedInterface| it.name == name);
     if port.active.is_none() {
-        port.active = known.active.as_ref().filter(is_member).cloned();
+        port.active = known.active.clone().filter(is_member);
     }
 }
 

@@ -49,8 +49,8 @@ proptest! {
         prop_assert!(found.remove_bridges.iter().all(|removal| rows.bridges[&removal.bridge].foreign_ports == 0));
         prop_assert!(found.change_bridges.iter().all(|change| ours(&change.bridge)));
         prop_assert!(found.add_ports.iter().all(|addition| ours(&addition.bridge)));
-        let names: BTreeSet<&String> = added(&found);
-        prop_assert!(names.is_disjoint(&rows.foreign_names.iter().collect()), "{names:?} are taken");
+        let names = added(&found);
+        prop_assert!(names.is_disjoint(&rows.foreign_names.iter().map(String::as_str).collect()), "{names:?} are taken");
         // A foreign bridge loses ports of ours and nothing else.
         let after = carry_out(&rows, &found);
         for (uuid, bridge) in rows.bridges.iter().filter(|(_, bridge)| bridge.network.is_none()) {
@@ -68,7 +68,7 @@ proptest! {
         let after = carry_out(&rows, &diff(&wanted, &rows).diff);
         for (uuid, bridge) in &rows.bridges {
             let Some(kept) = after.bridges.get(uuid) else { continue };
-            let same = |name: &String| bridge.ports.values().any(|port| port.name == *name);
+            let same = |name: &str| bridge.ports.values().any(|port| port.name == name);
             for (port, it) in kept.ports.iter().filter(|(_, it)| same(&it.name)) {
                 let was = bridge.ports.get(port);
                 let is_same_port = bridge.ports.values().any(|old| {
@@ -117,13 +117,13 @@ proptest! {
 }
 
 /// The names of all rows that a diff adds.
-fn added(diff: &HostDiff) -> BTreeSet<&String> {
+fn added(diff: &HostDiff) -> BTreeSet<&str> {
     let bridges = diff.add_bridges.iter();
     let ports = bridges.clone().flat_map(|bridge| bridge.ports.values());
     let ports = ports.chain(diff.add_ports.iter().map(|addition| &addition.port));
     let tunnels = ports.clone().flat_map(|port| &port.tunnels);
-    let names = bridges.map(|bridge| &bridge.name).chain(ports.map(|port| &port.name));
-    names.chain(tunnels.map(|tunnel| &tunnel.name)).collect()
+    let names = bridges.map(|bridge| bridge.name.as_str()).chain(ports.map(|port| port.name.as_str()));
+    names.chain(tunnels.map(|tunnel| tunnel.name.as_str())).collect()
 }
 
 /// Takes each of `parts` out of `all`.

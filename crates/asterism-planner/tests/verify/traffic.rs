@@ -16,7 +16,7 @@ fn a_network_that_blocks_vm_traffic_is_broken_though_every_tunnel_is_up() {
         let key: u32 = ours.options.get("key").unwrap().parse().unwrap();
         rows.foreign_tunnels.insert(ForeignTunnel {
             name: "xapi1_port2".into(),
-            kind: ours.kind,
+            kind: ours.kind.into(),
             remote_ip: ours.options.get("remote_ip").unwrap().to_owned(),
             key: Vni::new(key),
         });
@@ -36,7 +36,7 @@ fn tunnels_whose_flows_may_choose_a_networks_key_are_noted() {
     doctor(&mut world, "p1/c", |rows| {
         let ours = rows.bridges.values().flat_map(|bridge| bridge.ports.values());
         let ours = ours.flat_map(|port| port.interfaces.values()).next().unwrap().clone();
-        let (kind, remote_ip) = (ours.kind, ours.options.get("remote_ip").unwrap().to_owned());
+        let (kind, remote_ip) = (ours.kind.into(), ours.options.get("remote_ip").unwrap().to_owned());
         rows.foreign_tunnels.insert(ForeignTunnel { name: "ovn-1".into(), kind, remote_ip, key: None });
     });
     check(
@@ -57,7 +57,7 @@ fn a_tunnel_that_is_in_the_way_of_ours_is_named_with_the_error() {
         let ours = ours.next().unwrap().interfaces.values_mut().next().unwrap();
         ours.error = Some("could not add network device at1-1 to ofproto (File exists)".into());
         let key = Vni::new(ours.options.get("key").unwrap().parse().unwrap());
-        let (kind, remote_ip) = (ours.kind.clone(), ours.options.get("remote_ip").unwrap().to_owned());
+        let (kind, remote_ip) = (ours.kind.to_string(), ours.options.get("remote_ip").unwrap().to_owned());
         rows.foreign_tunnels.insert(ForeignTunnel { name: "t9".into(), kind, remote_ip, key });
     });
     let found = found(&world, None);

@@ -36,7 +36,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
         let seen = seen.ok_or("a port to claim is gone, or another one")?;
         bridge.foreign_ports -= 1;
         let port = ObservedPort {
-            name: seen.name,
+            name: seen.name.into(),
             network: Some(claim.network),
             is_protected: Some(claim.is_protected),
             is_blocked: false,
@@ -66,10 +66,10 @@ pub fn apply_releases(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), St
             let mut port = bridge.ports.remove(&released.port).ok_or("a port to release is gone")?;
             let interface = port.interfaces.remove(&released.interface).ok_or("an interface is gone")?;
             let seen = PluginPort {
-                name: port.name.clone(),
+                name: port.name.to_string(),
                 is_marked: true,
                 interface: released.interface,
-                interface_name: port.name,
+                interface_name: port.name.into(),
                 kind: released.tunnel.kind.as_str().into(),
                 options: interface.options,
             };

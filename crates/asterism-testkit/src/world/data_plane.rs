@@ -11,7 +11,7 @@ impl World {
             let Some(network) = port.network else { continue };
             let active = self.active.get(&(host, network)).map(|peer| tunnel_name(network, *peer));
             let is_bond = port.interfaces.len() > 1;
-            let has_it = |active: &String| port.interfaces.values().any(|it| it.name == *active);
+            let has_it = |active: &str| port.interfaces.values().any(|it| it.name == active);
             port.active = active.filter(|active| is_reporting && is_bond && has_it(active));
             for (uuid, interface) in port.interfaces.iter_mut() {
                 let peer = tunnel_peer(network, &interface.name);

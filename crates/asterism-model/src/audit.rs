@@ -58,7 +58,7 @@ impl AuditResult {
     pub(crate) fn of(reply: &Reply) -> Self {
         match reply {
             Reply::Applied { revision, .. } => Self::Applied { revision: *revision },
-            Reply::Refused(refusal) => Self::Refused { reason: cut(refusal.to_string()) },
+            Reply::Refused(refusal) => Self::Refused { reason: cut(refusal.audit_text()) },
         }
     }
 }

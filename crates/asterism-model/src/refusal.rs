@@ -1,7 +1,9 @@
 //! Why the state refused a command. Each sentence names what is wrong and what would be valid.
 //!
-//! The audit trail stores these sentences, so they are replicated state. Changing one would make the states
-//! of replicas differ during an upgrade.
+//! The audit trail stores these sentences, so they are replicated state. Before you change one, copy it to
+//! [`Refusal::audit_text`].
+
+mod audit_text;
 
 use std::{fmt, net::IpAddr};
 
@@ -18,21 +20,22 @@ use crate::{
 pub enum Refusal {
     #[error("the cluster is not initialised: run `asterctl cluster init` first")]
     NotInitialised,
-    #[error("the cluster is initialised already, as `{name}`")]
+    #[error("the cluster is already initialised, as `{name}`")]
     AlreadyInitialised { name: Name },
     #[error(
-        "session {session} is unknown or has expired: the outcome of its requests can't be told; look, then open a new session"
+        "session {session} is unknown or has expired, so the outcome of its requests is unknown; check \
+         the state, then open a new session"
     )]
     UnknownSession { session: SessionId },
     #[error("request {sequence} is out of sequence: expected {expected}, or a retry of the one before")]
     OutOfSequence { sequence: u64, expected: u64 },
     #[error("no more than {limit} {what} are supported")]
     TooMany { what: String, limit: usize },
-    #[error("the last {what} number is used up, and none is given out twice")]
+    #[error("all {what} numbers are used, and numbers are never reused")]
     Exhausted { what: String },
     #[error(
-        "{feature} needs feature level {needed}, and the cluster is at level {level}: when every replica runs a version that \
-         knows it, run `asterctl upgrade finalize`"
+        "{feature} needs feature level {needed}, and the cluster is at level {level}: upgrade all \
+         replicas, then run `asterctl upgrade finalize`"
     )]
     FeatureClosed { feature: String, needed: FeatureLevel, level: FeatureLevel },
 
@@ -41,12 +44,11 @@ pub enum Refusal {
     )]
     NodeRetired { node: NodeId },
     #[error(
-        "node {node} is to join already, at {address}; remove it first, and choose another id for the new one"
+        "node {node} is already joining, at {address}; remove it first, and choose another id for the new \
+         node"
     )]
     NodeInvited { node: NodeId, address: String },
-    #[error(
-        "the snapshot is of another cluster, `{found}` ({id}); a cluster's state is restored from its own alone"
-    )]
+    #[error("the snapshot belongs to another cluster, `{found}` ({id}); expected a snapshot of this cluster")]
     OtherClustersBackup { found: Name, id: String },
 
     #[error("pool: there is no pool `{name}`; {}", choices(.known, "pools"))]
@@ -55,13 +57,13 @@ pub enum Refusal {
     PoolNameTaken { name: Name },
     #[error("pool: `{pool}` is leaving; it can be added again once it is gone")]
     PoolIsLeaving { pool: Name },
-    #[error("pool: `{pool}` is the same pool, {uuid}; a pool is added once")]
+    #[error("pool: this pool, {uuid}, was already added as `{pool}`")]
     PoolKnown { pool: Name, uuid: String },
-    #[error("pool: `{pool}` is a static one, without a XAPI")]
+    #[error("pool: `{pool}` is a static pool and has no XAPI")]
     PoolIsStatic { pool: Name },
     #[error("pool `{pool}`: its XAPI lists its hosts; add the host to the pool there, and it appears here")]
     PoolListsHosts { pool: Name },
-    #[error("pool `{pool}`: an inventory of another pool, {uuid}, is not taken for its own")]
+    #[error("pool `{pool}`: the inventory belongs to another pool, {uuid}")]
     OtherPoolsInventory { pool: Name, uuid: String },
     #[error("addresses: a pool's XAPI needs at least one")]
     NoXapiAddress,
@@ -80,17 +82,18 @@ pub enum Refusal {
         can_be_updated: bool,
     },
     #[error(
-        "host `{host}`: its pool's XAPI says where it answers and what its transports are; change them there \
-         (`xe pif-reconfigure-ip`, `xe network-param-set MTU=`), and they follow here"
+        "host `{host}`: its pool's XAPI sets its endpoint and transports; change them there (`xe \
+         pif-reconfigure-ip`, `xe network-param-set MTU=`)"
     )]
     HostOfXapi { host: HostRef },
     #[error(
-        "ovsdb: nobody can answer at {endpoint}; expected tcp:IP[:PORT], ssl:IP[:PORT] or unix:/PATH of a host"
+        "ovsdb: {endpoint} is not the address of a host; expected tcp:IP[:PORT], ssl:IP[:PORT] or \
+         unix:/PATH"
     )]
     EndpointInvalid { endpoint: OvsdbEndpoint },
-    #[error("ovsdb: {endpoint} is the endpoint of host `{host}` already; a host is in one pool only")]
+    #[error("ovsdb: {endpoint} is already the endpoint of host `{host}`; a host can be in one pool only")]
     EndpointTaken { endpoint: OvsdbEndpoint, host: HostRef },
-    #[error("transport `{transport}`: the address {address} is that of host `{host}` already")]
+    #[error("transport `{transport}`: host `{host}` already has the address {address}")]
     TransportAddressTaken { transport: TransportName, address: std::net::IpAddr, host: HostRef },
     #[error(
         "transport `{transport}`: {address} can't carry tunnels; expected the host's own unicast address"
@@ -102,7 +105,7 @@ pub enum Refusal {
         "transport: host `{host}` has no `{transport}`; {}; a new one needs an address", choices(.known, "its transports")
     )]
     TransportNotOnHost { host: HostRef, transport: TransportName, known: Listing<TransportName> },
-    #[error("transport: `{transport}` is to be both changed and removed; name it once")]
+    #[error("transport: `{transport}` can't be both changed and removed; name it once")]
     TransportSetAndRemoved { transport: TransportName },
     #[error("transport `{transport}`: MTU {mtu} is out of range; expected {min} to {max} bytes")]
     TransportMtuInvalid { transport: TransportName, mtu: u16, min: u16, max: u16 },
@@ -123,7 +126,7 @@ pub enum Refusal {
     NoPools,
     #[error("pool `{pool}` is not part of network `{network}`; {}", choices(.known, "its pools"))]
     PoolNotInNetwork { network: Name, pool: Name, known: Listing<Name> },
-    #[error("pools: `{pool}` is to be both set and removed; name it once")]
+    #[error("pools: `{pool}` can't be both set and removed; name it once")]
     PoolSetAndRemoved { pool: Name },
     #[error(
         "transport: network `{network}` needs transport `{transport}`, which host `{host}` does not have; {}",
@@ -135,13 +138,13 @@ pub enum Refusal {
     )]
     TransportAddressShared { network: Name, hosts: Listing<HostRef>, address: IpAddr },
     #[error(
-        "transport: host `{host}` has an IPv{version} address on it and others of network `{network}` have not; \
-         all need the same IP version"
+        "transport: host `{host}` uses IPv{version}, and other hosts of network `{network}` do not; all \
+         need the same IP version"
     )]
     MixedIpVersions { network: Name, host: HostRef, version: u8 },
     #[error(
-        "mtu: the {mtu} of network `{network}` are more than transport `{transport}` of host `{host}` carries: its MTU \
-         of {transport_mtu} less {overhead} bytes of {encapsulation}{} leaves {max}",
+        "mtu: {mtu} is too large for network `{network}`: on transport `{transport}` of host `{host}`, \
+         the MTU of {transport_mtu} less {overhead} bytes of {encapsulation}{} leaves {max}",
         and_ipsec(.is_encrypted)
     )]
     MtuTooLarge {
@@ -156,22 +159,22 @@ pub enum Refusal {
         #[serde(default, skip_serializing_if = "is_default")]
         is_encrypted: bool,
     },
-    #[error("encrypted: the cluster has no secret yet that the keys could come from; ask again")]
+    #[error("encrypted: the cluster has no secret for tunnel keys yet; try again")]
     NoTunnelSecret,
     #[error(
-        "encrypted: network `{network}` was adopted from Xen Orchestra, and stays as that made it; create an encrypted one and \
-         move the VMs there"
+        "encrypted: network `{network}` was adopted from Xen Orchestra and can't be encrypted; create an \
+         encrypted network and move the VMs there"
     )]
     AdoptedNotEncrypted { network: Name },
     #[error(
-        "encrypted: network `{network}` would be GRE over IPv6 on host `{host}`, and hosts' IPsec encrypts GRE over IPv4 alone; \
-         expected vxlan or geneve"
+        "encrypted: network `{network}` would be GRE over IPv6 on host `{host}`, which IPsec can't \
+         encrypt; expected vxlan or geneve"
     )]
     GreOverIpv6NotEncrypted { network: Name, host: HostRef },
-    #[error("host `{host}` can't be in network `{network}`, which is encrypted: {}", stored_text(*.obstacle))]
+    #[error("host `{host}` can't be in network `{network}`, which is encrypted: {obstacle}")]
     HostNotEncrypting { network: Name, host: HostRef, obstacle: EncryptionObstacle },
     #[error(
-        "encapsulation: pool `{pool}` is behind a XAPI, which has no tunnels of {encapsulation}; expected vxlan or gre"
+        "encapsulation: the XAPI of pool `{pool}` does not support {encapsulation}; expected vxlan or gre"
     )]
     EncapsulationUnknownToXapi { pool: Name, encapsulation: Encapsulation },
     #[error(
@@ -184,11 +187,9 @@ pub enum Refusal {
         "vni: {vni} is taken by network `{network}`; choose another, or leave it out to have one allocated"
     )]
     VniTaken { vni: Vni, network: Name },
-    #[error("host `{host}` is disabled in its pool, or not listed there, and so no center")]
+    #[error("host `{host}` can't be a center: its pool has disabled it, or does not list it")]
     HostOutOfService { host: HostRef },
-    #[error(
-        "host `{host}` is disabled, and so no center; `asterctl host undrain {host}` makes it one that may be"
-    )]
+    #[error("host `{host}` can't be a center: it is drained; run `asterctl host undrain {host}` first")]
     HostDisabled { host: HostRef },
     #[error(
         "pool `{pool}` of network `{network}` has no star-center yet; see `asterctl explain {network}` for what it waits for"
@@ -204,16 +205,15 @@ pub enum Refusal {
          `asterctl network update` first"
     )]
     OtherPoolPreferred { network: Name, preferred: Name },
-    #[error("pool `{pool}`: its network {uuid} carries network `{network}` already; each is adopted once")]
+    #[error("pool `{pool}`: its network {uuid} was already adopted as `{network}`")]
     PoolNetworkAdopted { pool: Name, uuid: String, network: Name },
-    #[error(
-        "pool `{pool}`: `{bridge}` is no bridge of a pool's network; expected 1 to 15 letters and digits"
-    )]
+    #[error("pool `{pool}`: `{bridge}` is not a valid bridge name; expected 1 to 15 letters and digits")]
     BridgeInvalid { pool: Name, bridge: String },
     #[error("pool-center: `{pool}` is not one of the pools of network `{network}`; {}", choices(.known, "its pools"))]
     PoolCenterUnknown { network: Name, pool: Name, known: Listing<Name> },
     #[error(
-        "network `{network}` was not adopted from Xen Orchestra, and there is nobody to release it to; see `asterctl network delete`"
+        "network `{network}` was not adopted from Xen Orchestra, so it can't be released; see `asterctl \
+         network delete`"
     )]
     NetworkNotAdopted { network: Name },
     #[error(
@@ -221,18 +221,18 @@ pub enum Refusal {
     )]
     PoolsNotAdopted { network: Name, pools: Listing<Name> },
     #[error(
-        "resilience: network `{network}` has two uplinks on its hosts, and Xen Orchestra knows one; run \
-         `asterctl network update {network} --resilience single` first"
+        "resilience: network `{network}` is dual, and Xen Orchestra supports only single; run `asterctl \
+         network update {network} --resilience single` first"
     )]
     NetworkIsDual { network: Name },
     #[error(
-        "network `{network}` still has standbys, or a center on the move; release it when `asterctl topology {network}` shows \
-         none"
+        "network `{network}` still has standbys, or a center is moving; release it when `asterctl \
+         topology {network}` shows neither"
     )]
     NetworkInMotion { network: Name },
     #[error(
-        "network `{network}` is one star over the hosts of all of its pools; its pool-center moves only when its star has no \
-         host left"
+        "network `{network}` is one star over all of its pools; its pool-center can't move while that \
+         pool has a host"
     )]
     NetworkIsOneStar { network: Name },
     #[error("network `{network}` is a mesh and has no centers")]
@@ -266,7 +266,7 @@ pub enum Refusal {
 
     #[error("epoch {epoch} is not the current one, {current}: another controller leads")]
     StaleEpoch { epoch: u64, current: u64 },
-    #[error("planned upon revision {based_on}, and the state is at {revision}: plan again")]
+    #[error("the plan is based on revision {based_on}, but the state is at {revision}: plan again")]
     StalePlan { based_on: u64, revision: u64 },
     #[error("the plan for network `{network}` breaks an invariant: {what}")]
     InvalidPlan { network: String, what: String },
@@ -317,31 +317,6 @@ impl<T: fmt::Display> fmt::Display for Listing<T> {
 
 fn and_ipsec(is_encrypted: &bool) -> &'static str {
     if *is_encrypted { " and IPsec" } else { "" }
-}
-
-/// The wording that the audit trail stores. Unlike the obstacle's own text, it must not change.
-fn stored_text(obstacle: EncryptionObstacle) -> &'static str {
-    match obstacle {
-        EncryptionObstacle::Datapath => {
-            "its bridges run in userspace, where no IPsec reaches; it needs the datapath `system`"
-        }
-        EncryptionObstacle::Guard => {
-            "it does not say that its guard is in force; install IPsec and the guard there \
-             (`cluster-config/host/README.md`)"
-        }
-        EncryptionObstacle::PartialCertificate => {
-            "it has a part of a certificate for IPsec, which rules keys out too; set all of \
-             `other_config:certificate`, `private_key` and `ca_cert` and `external_ids:system-id` in its \
-             root row, or none of the first three"
-        }
-        EncryptionObstacle::NoCertificate => {
-            "it has no certificate for IPsec; install one there (`cluster-config/host/README.md`)"
-        }
-        EncryptionObstacle::Certificate => {
-            "it has a certificate for IPsec, and takes no keys beside it; when all hosts of the network have \
-             one, `asterctl network update NETWORK --authentication certificates`"
-        }
-    }
 }
 
 fn or_update(host: &HostRef, can_be_updated: bool) -> String {

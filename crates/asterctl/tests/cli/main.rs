@@ -381,7 +381,7 @@ test!(a_cluster_is_made_by_its_first_member, 1, |setup| {
             expect![[r#"
                 exit 3
                 stderr:
-                asterctl: the cluster is initialised already, as `test`; `asterctl member add` adds replicas to it
+                asterctl: the cluster is already initialised, as `test`; `asterctl member add` adds replicas to it
             "#]],
         )
         .await;

@@ -138,11 +138,11 @@ fn what_does_not_fit_is_refused_and_nothing_is_taken() {
             > pool p1
             r6 pool p3
             > take red vni=8 p1:12:xapi0:xenbr1:b
-            refused: pool: `p1` is a static one, without a XAPI
+            refused: pool: `p1` is a static pool and has no XAPI
             > take red vni=8 x1:10:xapi1:xenbr1:b
-            refused: pool `x1`: its network 00000000-0000-0000-0000-00000000000a carries network `blue` already; each is adopted once
+            refused: pool `x1`: its network 00000000-0000-0000-0000-00000000000a was already adopted as `blue`
             > take red vni=8 x1:12:xapi0:xenbr1:b
-            refused: pool `x1`: its network 00000000-0000-0000-0000-00000000000c carries network `blue` already; each is adopted once
+            refused: pool `x1`: its network 00000000-0000-0000-0000-00000000000c was already adopted as `blue`
             > take red vni=77 x1:12:xapi1:xenbr1:b
             refused: vni: 77 is taken by network `blue`; choose another, or leave it out to have one allocated
             > take blue vni=8 x1:12:xapi1:xenbr1:b
@@ -152,11 +152,11 @@ fn what_does_not_fit_is_refused_and_nothing_is_taken() {
             > take red vni=8 x1:12:xapi1:xenbr9:b
             refused: transport: no host of pool `x1` has an address on `xenbr9`; other transports: xenbr1
             > take red vni=8 x1:12:xapi/1:xenbr1:b
-            refused: pool `x1`: `xapi/1` is no bridge of a pool's network; expected 1 to 15 letters and digits
+            refused: pool `x1`: `xapi/1` is not a valid bridge name; expected 1 to 15 letters and digits
             > take red vni=8 center=x2 x1:12:xapi1:xenbr1:b
             refused: pool-center: `x2` is not one of the pools of network `red`; its pools: x1
             > take red vni=8 mtu=1500 x1:12:xapi1:xenbr1:b
-            refused: mtu: the 1500 of network `red` are more than transport `xenbr1` of host `x1/a` carries: its MTU of 1500 less 50 bytes of vxlan leaves 1450
+            refused: mtu: 1500 is too large for network `red`: on transport `xenbr1` of host `x1/a`, the MTU of 1500 less 50 bytes of vxlan leaves 1450
         "#]],
     );
 }
@@ -193,7 +193,7 @@ fn only_what_was_adopted_and_is_at_rest_is_released() {
             > network green x1:xenbr1
             r5 network n1
             > release green
-            refused: network `green` was not adopted from Xen Orchestra, and there is nobody to release it to; see `asterctl network delete`
+            refused: network `green` was not adopted from Xen Orchestra, so it can't be released; see `asterctl network delete`
             > take blue vni=77 x1:10:xapi0:xenbr1:b
             r6
             > update blue set=x2:xenbr1
@@ -205,13 +205,13 @@ fn only_what_was_adopted_and_is_at_rest_is_released() {
             > update blue resilience=dual
             r9
             > release blue
-            refused: resilience: network `blue` has two uplinks on its hosts, and Xen Orchestra knows one; run `asterctl network update blue --resilience single` first
+            refused: resilience: network `blue` is dual, and Xen Orchestra supports only single; run `asterctl network update blue --resilience single` first
             > update blue resilience=single
             r10
             > adopt n2:vni=77:p1=h2+h1:center=p1
             r11
             > release blue
-            refused: network `blue` still has standbys, or a center on the move; release it when `asterctl topology blue` shows none
+            refused: network `blue` still has standbys, or a center is moving; release it when `asterctl topology blue` shows neither
         "#]],
     );
 }
@@ -244,9 +244,9 @@ fn an_attachment_that_is_replaced_keeps_the_pools_own_network() {
             > update blue set=x1:xenbr1:a
             r6
             > update blue prefer=x2
-            refused: network `blue` is one star over the hosts of all of its pools; its pool-center moves only when its star has no host left
+            refused: network `blue` is one star over all of its pools; its pool-center can't move while that pool has a host
             > move-pool blue x2
-            refused: network `blue` is one star over the hosts of all of its pools; its pool-center moves only when its star has no host left
+            refused: network `blue` is one star over all of its pools; its pool-center can't move while that pool has a host
             > show state
             cluster lab, epoch 1 of c1, revision 6
             pool p1 x1 lists 2 hosts, trusts []

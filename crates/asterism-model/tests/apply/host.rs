@@ -249,13 +249,13 @@ fn a_host_is_in_one_pool_only_however_its_endpoint_is_written() {
             > host p1/a 10.0.0.1
             r3 host h1
             > host p2/a 10.0.0.2 ovsdb=ssl:10.0.0.1
-            refused: ovsdb: ssl:10.0.0.1:6640 is the endpoint of host `p1/a` already; a host is in one pool only
+            refused: ovsdb: ssl:10.0.0.1:6640 is already the endpoint of host `p1/a`; a host can be in one pool only
             > host p2/a 10.0.0.2 ovsdb=tcp:[::ffff:10.0.0.1]
-            refused: ovsdb: tcp:[::ffff:10.0.0.1]:6640 is the endpoint of host `p1/a` already; a host is in one pool only
+            refused: ovsdb: tcp:[::ffff:10.0.0.1]:6640 is already the endpoint of host `p1/a`; a host can be in one pool only
             > host p2/a 10.0.0.1 ovsdb=tcp:10.0.0.2
-            refused: transport `lan`: the address 10.0.0.1 is that of host `p1/a` already
+            refused: transport `lan`: host `p1/a` already has the address 10.0.0.1
             > host p2/a 10.0.0.1 ovsdb=tcp:10.0.0.2 datapath=netdev
-            refused: transport `lan`: the address 10.0.0.1 is that of host `p1/a` already
+            refused: transport `lan`: host `p1/a` already has the address 10.0.0.1
             > host p2/a san=10.0.0.1 ovsdb=unix:/run/ovs/db.sock datapath=netdev
             r4 host h2
             > show hosts
@@ -349,9 +349,9 @@ fn a_newcomer_must_fit_the_networks_of_its_pool() {
             > host p1/b 10.0.0.2
             refused: transport: network `big` needs transport `san`, which host `p1/b` does not have; other transports: lan
             > host p1/b san=10.1.0.2
-            refused: mtu: the 8950 of network `big` are more than transport `san` of host `p1/b` carries: its MTU of 1500 less 50 bytes of vxlan leaves 1450
+            refused: mtu: 8950 is too large for network `big`: on transport `san` of host `p1/b`, the MTU of 1500 less 50 bytes of vxlan leaves 1450
             > host p1/b san=fd00::2/9000
-            refused: transport: host `p1/b` has an IPv6 address on it and others of network `big` have not; all need the same IP version
+            refused: transport: host `p1/b` uses IPv6, and other hosts of network `big` do not; all need the same IP version
             > host p1/b san=10.0.1.1/9000 ovsdb=tcp:10.0.0.2
             refused: transport: hosts p2/a, p1/b would carry network `wide` from one address, 10.0.1.1; each needs its own
             > host p1/b san=10.1.0.2/9000

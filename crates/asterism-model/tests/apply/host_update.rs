@@ -101,15 +101,15 @@ fn a_changed_host_must_be_what_a_new_one_must_be() {
             > host p2/a lan=10.0.1.1
             r5 host h3
             > change-host p1/a 10.0.0.2
-            refused: transport `lan`: the address 10.0.0.2 is that of host `p1/b` already
+            refused: transport `lan`: host `p1/b` already has the address 10.0.0.2
             > change-host p1/a 127.0.0.1
             refused: transport `lan`: 127.0.0.1 can't carry tunnels; expected the host's own unicast address
             > change-host p1/a -/1279
             refused: transport `lan`: MTU 1279 is out of range; expected 1280 to 65535 bytes
             > change-host p1/a ovsdb=ssl:10.0.0.2
-            refused: ovsdb: ssl:10.0.0.2:6640 is the endpoint of host `p1/b` already; a host is in one pool only
+            refused: ovsdb: ssl:10.0.0.2:6640 is already the endpoint of host `p1/b`; a host can be in one pool only
             > change-host p1/a ovsdb=unix:db.sock
-            refused: ovsdb: nobody can answer at unix:db.sock; expected tcp:IP[:PORT], ssl:IP[:PORT] or unix:/PATH of a host
+            refused: ovsdb: unix:db.sock is not the address of a host; expected tcp:IP[:PORT], ssl:IP[:PORT] or unix:/PATH
             > change-host p2/a remove=lan
             refused: transport: a host needs at least one, as NAME=ADDRESS
             > change-host p1/z 10.0.0.9
@@ -121,9 +121,9 @@ fn a_changed_host_must_be_what_a_new_one_must_be() {
             > change-host p1/a remove=san
             refused: transport: network `big` needs transport `san`, which host `p1/a` does not have; other transports: lan
             > change-host p1/a san=-/8999
-            refused: mtu: the 8950 of network `big` are more than transport `san` of host `p1/a` carries: its MTU of 8999 less 50 bytes of vxlan leaves 8949
+            refused: mtu: 8950 is too large for network `big`: on transport `san` of host `p1/a`, the MTU of 8999 less 50 bytes of vxlan leaves 8949
             > change-host p1/a san=fd00::1
-            refused: transport: host `p1/a` has an IPv6 address on it and others of network `big` have not; all need the same IP version
+            refused: transport: host `p1/a` uses IPv6, and other hosts of network `big` do not; all need the same IP version
             > change-host p1/a san=10.0.1.1
             refused: transport: hosts p2/a, p1/a would carry network `wide` from one address, 10.0.1.1; each needs its own
             > remove p1/b
@@ -164,7 +164,7 @@ fn the_only_host_of_a_network_may_change_its_ip_version() {
             > network n1 p1
             r3 network n1
             > change-host p1/a fd00::1
-            refused: mtu: the 1450 of network `n1` are more than transport `lan` of host `p1/a` carries: its MTU of 1500 less 70 bytes of vxlan leaves 1430
+            refused: mtu: 1450 is too large for network `n1`: on transport `lan` of host `p1/a`, the MTU of 1500 less 70 bytes of vxlan leaves 1430
             > change-host p1/a -/1519
             r4
             > change-host p1/a -/1520
@@ -196,7 +196,7 @@ fn a_host_is_changed_in_place_when_every_replica_knows_how() {
             > host p1/a 10.0.0.9
             refused: host: the name `p1/a` is taken; choose another
             > change-host p1/a 10.0.0.9
-            refused: changing a host in place needs feature level 3, and the cluster is at level 1: when every replica runs a version that knows it, run `asterctl upgrade finalize`
+            refused: changing a host in place needs feature level 3, and the cluster is at level 1: upgrade all replicas, then run `asterctl upgrade finalize`
             > level 3
             r2
             > host p1/a 10.0.0.9

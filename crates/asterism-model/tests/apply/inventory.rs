@@ -85,11 +85,11 @@ fn an_inventory_of_another_pool_or_of_a_deposed_leader_is_refused() {
             > pool p1
             r3 pool p2
             > inventory x1 uuid=5 c#3@10.0.0.3
-            refused: pool `x1`: an inventory of another pool, 00000000-0000-0000-0000-000000000005, is not taken for its own
+            refused: pool `x1`: the inventory belongs to another pool, 00000000-0000-0000-0000-000000000005
             > inventory x1 epoch=0 c#3@10.0.0.3
             refused: epoch 0 is not the current one, 1: another controller leads
             > inventory p1 c#3@10.0.0.3
-            refused: pool: `p1` is a static one, without a XAPI
+            refused: pool: `p1` is a static pool and has no XAPI
             > inventory gone c#3@10.0.0.3
             r3
             > show hosts
@@ -235,13 +235,13 @@ fn operators_leave_the_list_to_the_pool() {
             > disable x1/a
             r3
             > xapi-pool x2 uuid=49
-            refused: pool: `x1` is the same pool, 00000000-0000-0000-0000-000000000031; a pool is added once
+            refused: pool: this pool, 00000000-0000-0000-0000-000000000031, was already added as `x1`
             > access x2
             refused: pool: there is no pool `x2`; pools: x1
             > pool p1
             r4 pool p2
             > access p1
-            refused: pool: `p1` is a static one, without a XAPI
+            refused: pool: `p1` is a static pool and has no XAPI
             > show hosts
             host h1 x1/a Disabled system ssl:10.0.0.1:6640 xenbr1=10.1.0.1/1500 xapi 1 r3
             host h2 x1/b Enabled system ssl:10.0.0.2:6640 xenbr1=10.1.0.2/1500 xapi 2 r2
@@ -318,7 +318,7 @@ fn a_network_fits_what_the_pool_has() {
             > network n x1:xenbr7
             refused: transport: no host of pool `x1` has an address on `xenbr7`; other transports: xenbr1
             > network n x1:xenbr1 encap=geneve
-            refused: encapsulation: pool `x1` is behind a XAPI, which has no tunnels of geneve; expected vxlan or gre
+            refused: encapsulation: the XAPI of pool `x1` does not support geneve; expected vxlan or gre
             > network n x1:xenbr1
             r3 network n1
             > inventory x1 a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2,xenbr1=10.1.0.2/1300 c#3@10.0.0.3
@@ -332,7 +332,7 @@ fn a_network_fits_what_the_pool_has() {
             > inventory x1 a#1@10.0.0.1,xenbr1=10.1.0.1,disabled b#2@10.0.0.2,xenbr1=10.1.0.2/1300 c#3@10.0.0.3
             r6
             > move n x1/a
-            refused: host `x1/a` is disabled in its pool, or not listed there, and so no center
+            refused: host `x1/a` can't be a center: its pool has disabled it, or does not list it
             > show state
             cluster lab, epoch 1 of c1, revision 6
             pool p1 x1 lists 3 hosts, trusts []

@@ -93,7 +93,7 @@ fn what_older_replicas_do_not_know_waits_for_the_level() {
             > xapi-pool x1
             r1 pool p1
             > reseal 00ff
-            refused: another cluster key for secrets needs feature level 2, and the cluster is at level 1: when every replica runs a version that knows it, run `asterctl upgrade finalize`
+            refused: another cluster key for secrets needs feature level 2, and the cluster is at level 1: upgrade all replicas, then run `asterctl upgrade finalize`
             > level 2
             r1
             > level 2

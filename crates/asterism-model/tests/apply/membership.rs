@@ -32,9 +32,9 @@ fn a_removed_id_never_comes_back_and_an_invitation_is_taken_back_by_a_removal() 
             > invite c4 10.9.0.4:7400 replaces=c2
             r0
             > invite c4 10.9.0.5:7400 replaces=c2
-            refused: node c4 is to join already, at 10.9.0.4:7400; remove it first, and choose another id for the new one
+            refused: node c4 is already joining, at 10.9.0.4:7400; remove it first, and choose another id for the new node
             > invite c4 10.9.0.4:7400
-            refused: node c4 is to join already, at 10.9.0.4:7400; remove it first, and choose another id for the new one
+            refused: node c4 is already joining, at 10.9.0.4:7400; remove it first, and choose another id for the new node
             > join c4
             r0
             > join c4

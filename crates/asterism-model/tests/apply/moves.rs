@@ -205,7 +205,7 @@ fn a_move_is_asked_of_a_host_that_may_be_center_where_there_is_one() {
             > disable p1/b
             r13
             > move n1 p1/b
-            refused: host `p1/b` is disabled, and so no center; `asterctl host undrain p1/b` makes it one that may be
+            refused: host `p1/b` can't be a center: it is drained; run `asterctl host undrain p1/b` first
             > remove p1/c
             r14
             > move n1 p1/c

@@ -119,11 +119,11 @@ fn the_mtu_asked_for_is_taken_or_refused() {
             > host p1/a 10.0.0.1
             r2 host h1
             > network n1 p1 mtu=1451
-            refused: mtu: the 1451 of network `n1` are more than transport `lan` of host `p1/a` carries: its MTU of 1500 less 50 bytes of vxlan leaves 1450
+            refused: mtu: 1451 is too large for network `n1`: on transport `lan` of host `p1/a`, the MTU of 1500 less 50 bytes of vxlan leaves 1450
             > network n1 p1 mtu=1450
             r3 network n1
             > network n2 p1 mtu=1459 encap=gre
-            refused: mtu: the 1459 of network `n2` are more than transport `lan` of host `p1/a` carries: its MTU of 1500 less 42 bytes of gre leaves 1458
+            refused: mtu: 1459 is too large for network `n2`: on transport `lan` of host `p1/a`, the MTU of 1500 less 42 bytes of gre leaves 1458
             > network n2 p1 mtu=1458 encap=gre
             r4 network n2
             > network n3 p1 mtu=575
@@ -131,7 +131,7 @@ fn the_mtu_asked_for_is_taken_or_refused() {
             > network n3 p1 mtu=576
             r5 network n3
             > update n1 mtu=1451
-            refused: mtu: the 1451 of network `n1` are more than transport `lan` of host `p1/a` carries: its MTU of 1500 less 50 bytes of vxlan leaves 1450
+            refused: mtu: 1451 is too large for network `n1`: on transport `lan` of host `p1/a`, the MTU of 1500 less 50 bytes of vxlan leaves 1450
             > update n1 mtu=0
             refused: mtu: 0 is too small; expected 576 bytes at least
             > update n1 mtu=1000
@@ -246,7 +246,7 @@ fn pools_are_set_and_removed_in_one_change() {
             > show networks
             network n1 n1 vxlan mtu 1450 single p2:san:h2 p3:lan r8
             > update n1 remove=p3 set=p3
-            refused: pools: `p3` is to be both set and removed; name it once
+            refused: pools: `p3` can't be both set and removed; name it once
             > update n1 remove=p3 remove=p3
             r9
             > update n1 remove=p3

@@ -125,7 +125,7 @@ fn a_pools_trust_causes_an_event_only_when_it_changes() {
             > init lab
             r0
             > report x1 refuses
-            refused: repair of a replaced CA in XCP-ng pools needs feature level 3, and the cluster is at level 1: when every replica runs a version that knows it, run `asterctl upgrade finalize`
+            refused: repair of a replaced CA in XCP-ng pools needs feature level 3, and the cluster is at level 1: upgrade all replicas, then run `asterctl upgrade finalize`
             > level 3
             r0
             > xapi-pool x1

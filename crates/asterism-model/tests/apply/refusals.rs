@@ -150,9 +150,86 @@ const ENCRYPTING: &str = "
 ";
 
 #[test]
-fn each_refusal_says_what_is_wrong_and_what_would_be_valid() {
+fn reworded_refusals_say_what_is_wrong_and_what_would_be_valid() {
+    let reworded = cases().into_iter().filter(|(_, refusal)| refusal.to_string() != refusal.audit_text());
+    let messages: Vec<String> = reworded.map(|(case, refusal)| format!("{case}\n    {refusal}\n")).collect();
+    expect![[r#"
+        (last epoch) claim c1
+            all epoch numbers are used, and numbers are never reused
+        init other
+            the cluster is already initialised, as `lab`
+        s9#1 pool p4
+            session s9 is unknown or has expired, so the outcome of its requests is unknown; check the state, then open a new session
+        host p1/c 10.0.0.9 ovsdb=unix:db.sock
+            ovsdb: unix:db.sock is not the address of a host; expected tcp:IP[:PORT], ssl:IP[:PORT] or unix:/PATH
+        host p1/c 10.0.0.9 ovsdb=ssl:10.0.0.1
+            ovsdb: ssl:10.0.0.1:6640 is already the endpoint of host `p1/a`; a host can be in one pool only
+        host p1/c 10.0.0.1 ovsdb=tcp:10.0.0.9
+            transport `lan`: host `p1/a` already has the address 10.0.0.1
+        network n3 p1:san p2:san
+            transport: host `p2/a` uses IPv6, and other hosts of network `n3` do not; all need the same IP version
+        network n3 p1 mtu=1500
+            mtu: 1500 is too large for network `n3`: on transport `lan` of host `p1/a`, the MTU of 1500 less 50 bytes of vxlan leaves 1450
+        network n3 p1 encap=gre mtu=1500
+            mtu: 1500 is too large for network `n3`: on transport `lan` of host `p1/a`, the MTU of 1500 less 42 bytes of gre leaves 1458
+        update n1 set=p1 remove=p1
+            pools: `p1` can't be both set and removed; name it once
+        adopt based=0
+            the plan is based on revision 0, but the state is at 8: plan again
+        (level 3) change-host p1/a san=10.1.0.9 remove=san
+            transport: `san` can't be both changed and removed; name it once
+        (xapi) change-host x1/a xenbr1=10.1.0.9
+            host `x1/a`: its pool's XAPI sets its endpoint and transports; change them there (`xe pif-reconfigure-ip`, `xe network-param-set MTU=`)
+        (xapi) xapi-pool x3 uuid=49
+            pool: this pool, 00000000-0000-0000-0000-000000000031, was already added as `x1`
+        (xapi) xapi-pool x1
+            pool: this pool, 00000000-0000-0000-0000-000000000031, was already added as `x1`
+        (xapi) access p1
+            pool: `p1` is a static pool and has no XAPI
+        (xapi) inventory x1 uuid=7
+            pool `x1`: the inventory belongs to another pool, 00000000-0000-0000-0000-000000000007
+        (xapi) network n2 x1:xenbr1 encap=geneve
+            encapsulation: the XAPI of pool `x1` does not support geneve; expected vxlan or gre
+        (xapi) move n1 x1/b
+            host `x1/b` can't be a center: its pool has disabled it, or does not list it
+        (xapi) reseal 00ff
+            another cluster key for secrets needs feature level 2, and the cluster is at level 1: upgrade all replicas, then run `asterctl upgrade finalize`
+        (adopted) take n9 vni=13 x1:10:xapi9:xenbr1:b
+            pool `x1`: its network 00000000-0000-0000-0000-00000000000a was already adopted as `n2`
+        (adopted) take n9 vni=13 x1:19:xapi/9:xenbr1:b
+            pool `x1`: `xapi/9` is not a valid bridge name; expected 1 to 15 letters and digits
+        (adopted) release n1
+            network `n1` was not adopted from Xen Orchestra, so it can't be released; see `asterctl network delete`
+        (adopted) release n4
+            resilience: network `n4` is dual, and Xen Orchestra supports only single; run `asterctl network update n4 --resilience single` first
+        (adopted) release n6
+            network `n6` still has standbys, or a center is moving; release it when `asterctl topology n6` shows neither
+        (adopted) move-pool n2 x2
+            network `n2` is one star over all of its pools; its pool-center can't move while that pool has a host
+        (encrypting) network n2 p1 encrypted=yes
+            encrypted: the cluster has no secret for tunnel keys yet; try again
+        (encrypting) update n1 encrypted=yes
+            encrypted: network `n1` was adopted from Xen Orchestra and can't be encrypted; create an encrypted network and move the VMs there
+        (encrypting) move n2 p1/b
+            host `p1/b` can't be in network `n2`, which is encrypted: it reports no active IPsec guard; install IPsec and the guard (`cluster-config/host/README.md`)
+        (encrypting) network n3 p2 encap=gre encrypted=yes
+            encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, which IPsec can't encrypt; expected vxlan or geneve
+        (encrypting) update n3 encrypted=yes
+            encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, which IPsec can't encrypt; expected vxlan or geneve
+        (disabled) move n1 p1/b
+            host `p1/b` can't be a center: it is drained; run `asterctl host undrain p1/b` first
+        (c4 invited, c2 retired) invite c4 10.9.0.5:7400
+            node c4 is already joining, at 10.9.0.4:7400; remove it first, and choose another id for the new node
+        (another cluster's) restore
+            the snapshot belongs to another cluster, `other` (00000000000000000000000000000009); expected a snapshot of this cluster
+    "#]].assert_eq(&messages.concat());
+}
+
+/// Add new texts, but change none: they are replicated state.
+#[test]
+fn the_audit_trail_keeps_the_wording_of_each_refusal() {
     let messages: Vec<String> =
-        cases().iter().map(|(case, refusal)| format!("{case}\n    {refusal}\n")).collect();
+        cases().iter().map(|(case, refusal)| format!("{case}\n    {}\n", refusal.audit_text())).collect();
     expect![[r#"
         (empty) pool p1
             the cluster is not initialised: run `asterctl cluster init` first

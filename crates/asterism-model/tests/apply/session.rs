@@ -72,7 +72,7 @@ fn a_clock_that_ran_ahead_is_corrected_and_sessions_survive() {
             > @70000000 s1#1 pool p1
             r1 pool p1
             > correct-clock 2000
-            refused: correcting the cluster's clock needs feature level 3, and the cluster is at level 1: when every replica runs a version that knows it, run `asterctl upgrade finalize`
+            refused: correcting the cluster's clock needs feature level 3, and the cluster is at level 1: upgrade all replicas, then run `asterctl upgrade finalize`
             > level 3
             r1
             > correct-clock 2000 epoch=7
@@ -124,7 +124,7 @@ fn a_gap_in_the_sequence_is_refused() {
             > s1#18446744073709551615 pool p2
             refused: request 18446744073709551615 is out of sequence: expected 2, or a retry of the one before
             > s7#1 pool p2
-            refused: session s7 is unknown or has expired: the outcome of its requests can't be told; look, then open a new session
+            refused: session s7 is unknown or has expired, so the outcome of its requests is unknown; check the state, then open a new session
             > show sessions
             session s1 last used @0, last request 1
         "#]],
@@ -168,9 +168,9 @@ fn a_session_expires_a_day_after_its_last_request_by_replicated_time() {
             > show sessions
             session s2 last used @10000, last request 1
             > s1#2 pool p5
-            refused: session s1 is unknown or has expired: the outcome of its requests can't be told; look, then open a new session
+            refused: session s1 is unknown or has expired, so the outcome of its requests is unknown; check the state, then open a new session
             > s1#1 pool p1
-            refused: session s1 is unknown or has expired: the outcome of its requests can't be told; look, then open a new session
+            refused: session s1 is unknown or has expired, so the outcome of its requests is unknown; check the state, then open a new session
         "#]],
     );
 }
@@ -227,15 +227,15 @@ fn a_cluster_is_initialised_once() {
             > claim c1
             refused: the cluster is not initialised: run `asterctl cluster init` first
             > s1#1 pool p1
-            refused: session s1 is unknown or has expired: the outcome of its requests can't be told; look, then open a new session
+            refused: session s1 is unknown or has expired, so the outcome of its requests is unknown; check the state, then open a new session
             > init lab id=7
             r0
             > init lab id=7
             r0
             > init lab id=8
-            refused: the cluster is initialised already, as `lab`
+            refused: the cluster is already initialised, as `lab`
             > init other id=7
-            refused: the cluster is initialised already, as `lab`
+            refused: the cluster is already initialised, as `lab`
             > show state
             cluster lab, epoch 0, revision 0
             > show events

@@ -151,9 +151,9 @@ fn a_plan_of_another_leader_or_another_state_is_refused() {
             > network n1 p1
             r2 network n1
             > adopt based=1 n1:vni=5
-            refused: planned upon revision 1, and the state is at 2: plan again
+            refused: the plan is based on revision 1, but the state is at 2: plan again
             > adopt based=3 n1:vni=5
-            refused: planned upon revision 3, and the state is at 2: plan again
+            refused: the plan is based on revision 3, but the state is at 2: plan again
             > claim c2
             r2 epoch 2
             > adopt epoch=1 n1:vni=5

@@ -254,16 +254,12 @@ fn refusals_of_version_1_keep_their_text() {
             let refused = &session["last"][1]["refused"];
             if !refused.is_null() {
                 let refusal: Refusal = serde_json::from_value(refused.clone()).unwrap();
-                sentences.insert(format!("{refusal}\n"));
+                sentences.insert(refusal.audit_text() + "\n");
             }
         }
     }
     let sentences: String = sentences.into_iter().collect();
-    assert_eq!(
-        sentences,
-        text(&kept("refusals.txt")),
-        "say it in other words from the next feature level on"
-    );
+    assert_eq!(sentences, text(&kept("refusals.txt")), "keep the old wording in `Refusal::audit_text`");
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::{fmt, str::FromStr};
 
-use compact_str::{CompactString, ToCompactString as _};
 use serde::{Deserialize, Serialize};
 
 use crate::{HostId, PoolId};
@@ -22,7 +21,7 @@ macro_rules! name {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(try_from = "String", into = "String")]
-        pub struct $name(CompactString);
+        pub struct $name(String);
 
         impl $name {
             /// The name as text.
@@ -43,13 +42,13 @@ macro_rules! name {
             type Error = NameError;
 
             fn try_from(text: String) -> Result<Self, NameError> {
-                if is_valid(&text) { Ok(Self(text.into())) } else { Err(NameError(text)) }
+                if is_valid(&text) { Ok(Self(text)) } else { Err(NameError(text)) }
             }
         }
 
         impl From<$name> for String {
             fn from(name: $name) -> Self {
-                name.0.into()
+                name.0
             }
         }
 
@@ -85,7 +84,7 @@ impl Name {
         let end = format!("-{number}");
         // Names are ASCII, and can be cut anywhere.
         let kept = self.0.len().min(MAX_LEN - end.len());
-        Self(format!("{}{end}", &self.0[..kept]).into())
+        Self(format!("{}{end}", &self.0[..kept]))
     }
 }
 
@@ -93,14 +92,14 @@ impl From<HostId> for Name {
     /// The placeholder name of a forgotten host.
     fn from(id: HostId) -> Self {
         // A letter and digits, which is spelt like a name.
-        Self(id.to_compact_string())
+        Self(id.to_string())
     }
 }
 
 impl From<PoolId> for Name {
     /// The placeholder name of a removed pool.
     fn from(id: PoolId) -> Self {
-        Self(id.to_compact_string())
+        Self(id.to_string())
     }
 }
 

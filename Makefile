@@ -9,8 +9,10 @@ endif
 
 # Tools that build an emulated machine from Debian packages.
 EMULATION := mmdebstrap genext2fs
-# What the laboratory's tests of libvirt and of the router guide run.
-VM_TOOLS := libvirt-daemon libvirt-clients qemu-system-x86 ipxe-qemu dnsmasq-base keepalived busybox
+# What the laboratory's tests of libvirt and of the router guide run. Up to Debian 12, libvirt-daemon contains the
+# network driver.
+VM_TOOLS := libvirt-daemon libvirt-daemon-driver-qemu optional:libvirt-daemon-driver-network libvirt-clients \
+	qemu-system-x86 ipxe-qemu dnsmasq-base keepalived busybox
 
 # For the tests of `asterctl web`.
 BROWSER_PACKAGES := chromium chromium-driver

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Prepares a machine for the build, the tests and the laboratory: scripts/setup.sh [FURTHER_PACKAGE...]
 # As root on a Debian system it installs missing packages; otherwise it prints the command. Then it compiles RocksDB, once.
+# A package written as optional:NAME is needed only on systems that have it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -42,7 +43,7 @@ check_rust() {
 }
 
 check_programs() {
-    say "not a Debian system; install the equivalents of these Debian packages: ${packages[*]}"
+    say "not a Debian system; install the equivalents of these Debian packages: ${packages[*]#optional:}"
     local compiler=${CXX:-g++} program
     for program in "${compiler%% *}" ar pkg-config python3 flock; do
         command -v "$program" >/dev/null || report_missing "the program $program is missing"
@@ -50,10 +51,8 @@ check_programs() {
 }
 
 install_missing() {
-    local missing=()
-    for package in "${packages[@]}"; do
-        dpkg-query --show --showformat '${Status}' "$package" 2>/dev/null | grep -q 'ok installed' || missing+=("$package")
-    done
+    local missing
+    find_missing
     [ ${#missing[@]} -eq 0 ] && return
     if [ "$(id -u)" -ne 0 ]; then
         report_missing "missing packages; install them with: sudo apt-get install --no-install-recommends ${missing[*]}"
@@ -63,7 +62,23 @@ install_missing() {
     keep_services_down
     export DEBIAN_FRONTEND=noninteractive
     apt-get update -q >&2
+    # The new lists may have optional packages.
+    find_missing
     apt-get install -q -y --no-install-recommends "${missing[@]}" >&2
+}
+
+find_missing() {
+    local package name
+    missing=()
+    for package in "${packages[@]}"; do
+        name=${package#optional:}
+        if dpkg-query --show --showformat '${Status}' "$name" 2>/dev/null | grep -q 'ok installed'; then
+            continue
+        fi
+        if [ "$name" = "$package" ] || [ -n "$(apt-cache show "$name" 2>/dev/null)" ]; then
+            missing+=("$name")
+        fi
+    done
 }
 
 # The laboratory starts switches of its own; the packages' services would only stand beside them.

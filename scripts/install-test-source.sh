@@ -77,6 +77,7 @@ switch_root() {
     mkdir -m 1777 dev/shm run/lock
     cp -a /dev/{null,zero,full,random,urandom,tty,ptmx,fd,stdin,stdout,stderr} dev/
     mknod -m 666 dev/net/tun c 10 200
+    mknod -m 666 dev/fuse c 10 229
     mount -t devpts -o ptmxmode=666 devpts dev/pts
     mount --move . /
     # A shell stays as process 1, to reap orphans.

@@ -14,7 +14,8 @@ const FAULTS: &[&str] = &["kill", "pause", "partition", "power", "host-death"];
 
 #[test]
 fn real_controllers_and_hosts_keep_every_promise() {
-    if are_programs_built("real_controllers_and_hosts_keep_every_promise") {
+    let test = "real_controllers_and_hosts_keep_every_promise";
+    if are_programs_built(test) && has_disks(test) {
         in_sandbox!(|| keep_every_promise("controllers", FAULTS, 10));
     }
 }
@@ -38,6 +39,10 @@ fn are_programs_built(test: &str) -> bool {
     missing.is_none()
 }
 
+fn has_disks(test: &str) -> bool {
+    Disk::available().inspect_err(|why| cannot_run(test, why)).is_ok()
+}
+
 fn keep_every_promise(name: &str, faults: &[&str], duration_s: u64) -> Result<(), LabError> {
     let options = Options {
         seed: 1,
@@ -57,6 +62,9 @@ fn keep_every_promise(name: &str, faults: &[&str], duration_s: u64) -> Result<()
 /// If a snapshot is synced but its directory's name is not, no replica starts after a `blackout`.
 #[test]
 fn the_first_snapshot_survives_a_power_cut() {
+    if !has_disks("the_first_snapshot_survives_a_power_cut") {
+        return;
+    }
     in_sandbox!(|| {
         let dir = Path::new("/run/disk");
         fs::create_dir(dir).unwrap();

@@ -73,7 +73,8 @@ fn fill_the_disk() -> Result<(), Failed> {
         "$0" child fill "$1"; echo "without space $?"
         set -e
         rm "$1/ballast"
-        mount -o remount,size=200m "$1"
+        # The current options name the real user, whose id is invalid in a user namespace.
+        mount --options-mode ignore -o remount,size=200m "$1"
         "$0" child count "$1"
     "#;
     let mut command = private_mounts()?;

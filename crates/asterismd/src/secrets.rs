@@ -334,8 +334,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("cluster.key");
         let read = |content: &str, mode: u32| {
-            fs::write(&path, content).unwrap();
-            fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+            // A new file each time, since only root can overwrite a read-only one.
+            let new = dir.path().join("new");
+            fs::write(&new, content).unwrap();
+            fs::set_permissions(&new, fs::Permissions::from_mode(mode)).unwrap();
+            fs::rename(&new, &path).unwrap();
             Keyring::read(&path).map_err(|error| format!("{error:#}"))
         };
         let (digits, others) = ("0a".repeat(32), "0B".repeat(32));

@@ -16,12 +16,14 @@ declare -A running=()
 
 main() {
     logs=$(mktemp -d)
+    export ASTERISM_SKIPPED_TESTS=$logs/skipped
     trap 'kill "${!running[@]}" 2>/dev/null || true; rm -r "$logs"' EXIT
     case "$*" in
         "") all ;;
         --quick) quick ;;
         *) echo "test.sh: unknown argument \`$*\`; expected --quick or none" >&2; exit 2 ;;
     esac
+    [ ! -e "$ASTERISM_SKIPPED_TESTS" ] || cat "$ASTERISM_SKIPPED_TESTS" >&2
     echo "== done in $SECONDS s"
     [ ${#failed[@]} -eq 0 ] || { printf '== FAILED: %s\n' "${failed[@]}" >&2; exit 1; }
 }

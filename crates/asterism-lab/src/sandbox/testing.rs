@@ -4,7 +4,7 @@
 //! inner half runs the body. If the system cannot run the laboratory, the test prints a warning, or fails if
 //! `CI` is set.
 
-use std::{path::PathBuf, process::Command};
+use std::{fs::File, io::Write as _, path::PathBuf, process::Command};
 
 use super::{SandboxError, check, open_vswitch::OpenVswitch, require};
 
@@ -55,7 +55,8 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
     Isolation::Passed
 }
 
-/// Warns that a test did not run, with the reason.
+/// Warns that a test did not run, with the reason. Test runners hide the output of tests that pass, so the
+/// warning is also appended to the file that `ASTERISM_SKIPPED_TESTS` names.
 ///
 /// # Panics
 /// When `CI` is set, because a skipped test counts as failed there.
@@ -63,6 +64,11 @@ pub fn cannot_run(test: &str, why: &str) {
     let banner = format!("\n!!!! {test} DID NOT RUN.\n!!!! {why}\n");
     assert!(std::env::var_os("CI").is_none(), "{banner}");
     eprintln!("{banner}");
+    let Some(path) = std::env::var_os("ASTERISM_SKIPPED_TESTS") else { return };
+    let file = File::options().create(true).append(true).open(path);
+    if let Err(error) = file.and_then(|mut file| file.write_all(banner.as_bytes())) {
+        eprintln!("ASTERISM_SKIPPED_TESTS: {error}");
+    }
 }
 
 /// The `asterism-lab` program: `ASTERISM_LAB_BIN`, or the one in the target directory that this executable

@@ -25,7 +25,7 @@ const CASES: &[Case] = &[
     (
         "host add p2/again --ovsdb tcp:10.10.1.1:6640 --transport storage=10.20.2.99",
         REFUSED,
-        &["tcp:10.10.1.1:6640", "host `p1/h1` already", "one pool only"],
+        &["tcp:10.10.1.1:6640", "endpoint of host `p1/h1`", "one pool only"],
     ),
     (
         "host add p2/twin --ovsdb tcp:10.10.2.99 --transport storage=10.20.1.1",

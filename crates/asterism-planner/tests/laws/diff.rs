@@ -28,9 +28,11 @@ proptest! {
         let found = diff(&wanted, &rows);
         let after = carry_out(&rows, &found.diff);
         let rest = diff(&wanted, &after);
-        // A bond is first created, then prepared, then opened.
+        // A bond is first created, then prepared, then opened. One with a new key is unblocked later.
+        let was_blocked = |port| found.diff.change_ports.iter().any(|it| it.port == port && it.is_blocked == Some(true));
         let is_expected = |change: &PortChange| {
-            let rest = PortChange { mode: None, ..change.clone() };
+            let is_blocked = change.is_blocked.filter(|blocks| *blocks || !was_blocked(change.port));
+            let rest = PortChange { mode: None, is_blocked, ..change.clone() };
             rest == PortChange::none(change.port, &change.name, change.network)
         };
         let is_left = rest.diff.len() - rest.diff.change_ports.len();

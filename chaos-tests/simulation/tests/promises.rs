@@ -48,6 +48,32 @@ fn plans_that_failed_once_keep_every_promise() {
                 fault(7_370_976, 5_581, FaultKind::Dark, 21671, 12732),
             ],
         ),
+        // A conversion changes the key of a tunnel that waits with old addresses.
+        (
+            1798248144956634,
+            vec![
+                fault(15_002_482, 15_326, FaultKind::Dark, 63413, 63645),
+                fault(15_330_405, 22_914, FaultKind::Dark, 16102, 18974),
+            ],
+        ),
+        // A conversion changes the key of a tunnel that waits for its removal.
+        (
+            1798249747249287,
+            vec![
+                fault(2_374_007, 4_315, FaultKind::PoolRestart, 49244, 55687),
+                fault(3_688_188, 2_496, FaultKind::CutLink, 38490, 40301),
+                fault(5_492_552, 1_528, FaultKind::SlowNews, 5222, 57541),
+                fault(6_345_517, 5_038, FaultKind::CutTransport, 41477, 27386),
+                fault(7_463_953, 356, FaultKind::Isolate, 19296, 14296),
+                fault(8_371_373, 1_637, FaultKind::Restore, 47837, 1393),
+                fault(9_433_638, 9_122, FaultKind::PowerOff, 40427, 60666),
+                fault(10_961_955, 4_352, FaultKind::CutManagement, 21254, 33334),
+                fault(11_834_193, 4_788, FaultKind::PoolRestore, 54902, 64411),
+                fault(12_504_329, 8_944, FaultKind::Isolate, 13856, 26946),
+                fault(15_203_635, 2_206, FaultKind::Pause, 52512, 23689),
+                fault(19_662_138, 4_998, FaultKind::Reinstall, 924, 28403),
+            ],
+        ),
     ];
     for (seed, plan) in plans {
         let mut world = World::new(seed, &Options::default(), plan);

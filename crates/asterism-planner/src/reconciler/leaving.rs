@@ -5,9 +5,10 @@
 //! that others send there until they have learned the new path. So both ends keep the tunnel while the host
 //! has another wanted uplink that is up. The steps are: the host's bond is opened, the upper end announces
 //! that the tunnel must not be used, the bond changes to another uplink, and once the host shows this, the
-//! tunnel is removed. Nothing waits for a host that does not answer or has no other path.
+//! tunnel is removed. Nothing waits for a host that does not answer or has no other path, or for a
+//! tunnel that a conversion interrupts anyway.
 
-use asterism_model::{HostId, HostTarget, NetworkId, PortRole, TargetPort};
+use asterism_model::{HostId, HostTarget, NetworkId, ObservedInterface, PortRole, TargetPort};
 
 use super::{lanes::Lanes, readdressing::leads_elsewhere};
 use crate::{Picture, evidence::View, links::UplinkPeers, loop_guard::Peers, target::Targets};
@@ -33,14 +34,16 @@ pub(super) fn keep_used(
             if is_above == is_to_be_left(lanes, targets, network, peer, host) {
                 continue;
             }
-            let tunnel = View { picture, network }.tunnel(peer);
-            if tunnel.is_some_and(|tunnel| leads_elsewhere(targets.members().state(), host, peer, tunnel)) {
-                continue;
-            }
             // A host that changes before its bond is open would drop frames that still arrive over the
             // old path.
             let is_drained = !is_above && !lanes.view(network, peer).is_some_and(View::is_closed);
             let Some(tunnel) = targets.end(host, network, peer, is_drained) else { continue };
+            let is_useless = |shown: &ObservedInterface| {
+                !shown.has_key(tunnel.key) || leads_elsewhere(targets.members().state(), host, peer, shown)
+            };
+            if (View { picture, network }).tunnel(peer).is_some_and(is_useless) {
+                continue;
+            }
             if is_above {
                 let uplink = bridge.ports.values_mut().find(|port| port.role == PortRole::Uplink);
                 let Some(uplink) = uplink else { continue };

@@ -2,9 +2,9 @@
 //!
 //! When a host's transport gets another address, the host and its peers are changed at the same moment. Only
 //! frames between the first and the last change are lost. A host that can't be changed now would be cut off:
-//! its OVSDB does not answer, or has a new address because of the same change. A tunnel that is down has
-//! nothing to lose and changes at once. So does a tunnel whose old address now belongs to another host, since
-//! it would lead there.
+//! its OVSDB does not answer, or has a new address because of the same change. A tunnel that is down or
+//! gets another key has nothing to lose, and changes at once. So does a tunnel whose old address now belongs
+//! to another host, since it would lead there.
 
 use std::{collections::BTreeMap, net::IpAddr};
 
@@ -47,7 +47,7 @@ pub(super) fn keep_addresses(
             true => is_connection_in_use(host, wanted.peer, interface, picture),
             false => matches!(interface.bfd_state, BfdState::Up | BfdState::Drained),
         };
-        if !is_live {
+        if !is_live || !interface.has_key(wanted.key) {
             return true;
         }
         (wanted.local_ip, wanted.remote_ip) = (local_ip, remote_ip);
@@ -92,7 +92,7 @@ fn interfaces(picture: &ObservedHost) -> BTreeMap<RowUuid, (NetworkId, &Observed
 mod tests {
     use std::collections::BTreeSet;
 
-    use asterism_model::target::tunnel_peer;
+    use asterism_model::{Vni, target::tunnel_peer};
     use asterism_testkit::World;
 
     use super::*;
@@ -123,6 +123,32 @@ mod tests {
         };
         assert_eq!(changed(&Peers::new()), [center, standby].into());
         assert_eq!(changed(&Peers::from([(network, [center].into())])), [standby].into());
+    }
+
+    /// Found by the simulation: a conversion wrote its key into a tunnel with old addresses.
+    #[test]
+    fn a_tunnel_that_gets_another_key_does_not_keep_its_addresses() {
+        let mut world = World::of(
+            "level 3
+             pool p1
+             host p1/center 10.0.0.1
+             host p1/moved 10.0.0.2
+             network n p1",
+        );
+        world.elect();
+        world.settle();
+        world.operate("change-host p1/moved 10.0.0.9");
+        let center = HostId(1);
+        let picture = world.leader().reconciler.evidence().pictures[&center].shown().clone();
+        let written = |key: Option<Vni>| -> Vec<String> {
+            let mut diff = diff(&target(world.state(), center), &picture).diff;
+            let tunnel = &mut diff.change_interfaces[0].tunnel;
+            tunnel.key = key.unwrap_or(tunnel.key);
+            keep_addresses(world.state(), |_| false, &picture, &Peers::new(), &mut diff);
+            diff.change_interfaces.iter().map(|change| change.tunnel.remote_ip.to_string()).collect()
+        };
+        assert!(written(None).is_empty());
+        assert_eq!(written(Some(Vni::MAX)), ["10.0.0.9"]);
     }
 
     /// Found by the simulation: a loop over a tunnel that waited at an address which another host had got

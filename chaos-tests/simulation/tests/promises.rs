@@ -74,6 +74,8 @@ fn plans_that_failed_once_keep_every_promise() {
                 fault(19_662_138, 4_998, FaultKind::Reinstall, 924, 28403),
             ],
         ),
+        // A dead host's tunnel leads to the first address of a removed host.
+        (1798250192996447, vec![fault(6_943_828, 17_338, FaultKind::PowerOff, 1918, 36932)]),
     ];
     for (seed, plan) in plans {
         let mut world = World::new(seed, &Options::default(), plan);

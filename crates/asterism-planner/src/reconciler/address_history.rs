@@ -84,46 +84,49 @@ impl AddressHistory {
         self.addresses.is_empty() && self.left.is_empty()
     }
 
-    /// Replaces removed hosts in the layouts by the hosts that now have their addresses.
-    pub fn rename<'a>(&self, layouts: &'a Layouts, state: &NetworkState) -> Cow<'a, Layouts> {
-        let gone = self.addresses.iter().filter(|(removed, _)| !state.hosts().contains_key(removed));
-        rename(layouts, &self.successors(gone, layouts, state))
-    }
-
-    /// All possible meanings of a host's layouts: as they are, and with the hosts that now have former
-    /// addresses of live hosts.
+    /// The possible meanings of a host's layouts, at least one. Each host that a tunnel may lead to is its
+    /// peer in one of them.
     pub fn readings<'a>(
         &self,
         holder: HostId,
         layouts: &'a Layouts,
         state: &NetworkState,
-    ) -> impl Iterator<Item = Cow<'a, Layouts>> {
-        let renamed = self.rename(layouts, state);
-        let other = self.left.get(&holder).and_then(|left| {
-            let mut moved = self.successors(left.iter(), &renamed, state);
-            moved.retain(|_, successor| *successor != holder);
-            (!moved.is_empty()).then(|| Cow::Owned(rename(&renamed, &moved).into_owned()))
-        });
-        [Some(renamed), other].into_iter().flatten()
+    ) -> Vec<Cow<'a, Layouts>> {
+        let moved = self.left.get(&holder).into_iter().flat_map(Left::keys);
+        let is_peer = |host: &HostId| layouts.values().any(|layout| layout.contains(*host));
+        let peers = self.addresses.keys().chain(moved).copied().filter(is_peer);
+        let ends: BTreeMap<HostId, Vec<HostId>> =
+            peers.map(|peer| (peer, self.possible_ends(holder, peer, state))).collect();
+        let reading = |number: usize| {
+            let chosen =
+                ends.iter().filter_map(|(peer, ends)| Some((*peer, *ends.get(number).or(ends.last())?)));
+            rename(layouts, &chosen.filter(|(peer, end)| peer != end).collect())
+        };
+        (0..ends.values().map(Vec::len).max().unwrap_or(1)).map(reading).collect()
     }
 
-    /// The hosts that now have the addresses of these peers.
-    fn successors<'a>(
-        &self,
-        left: impl Iterator<Item = (&'a HostId, &'a BTreeSet<IpAddr>)>,
-        layouts: &Layouts,
-        state: &NetworkState,
-    ) -> BTreeMap<HostId, HostId> {
-        let is_peer = |host: &HostId| layouts.values().any(|layout| layout.contains(*host));
-        left.filter(|(host, _)| is_peer(host))
-            .filter_map(|(host, left)| {
-                let is_there = |other: &&Host| addresses(other).any(|its| left.contains(&its));
-                let has_now = state.hosts().values().filter(is_there).map(|other| other.id);
-                let had_last = left.iter().filter_map(|address| self.last.get(address)).copied();
-                let others = has_now.chain(had_last).filter(|other| state.hosts().contains_key(other));
-                Some((*host, others.into_iter().find(|other| other != host)?))
-            })
-            .collect()
+    /// The hosts that the holder's tunnel to `peer` may lead to, at least one.
+    fn possible_ends(&self, holder: HostId, peer: HostId, state: &NetworkState) -> Vec<HostId> {
+        let others = |addresses: Option<&BTreeSet<IpAddr>>| -> BTreeSet<HostId> {
+            let owners = addresses.into_iter().flatten().flat_map(|address| self.owners(*address, state));
+            owners.filter(|owner| ![holder, peer].contains(owner)).collect()
+        };
+        let mut ends = others(self.addresses.get(&peer).filter(|_| !state.hosts().contains_key(&peer)));
+        if ends.is_empty() {
+            ends.insert(peer);
+        }
+        let by_former_address = others(self.left.get(&holder).and_then(|left| left.get(&peer)));
+        ends.iter().chain(by_former_address.difference(&ends)).copied().collect()
+    }
+
+    /// The hosts that have an address now, or else the one that had it last.
+    fn owners(&self, address: IpAddr, state: &NetworkState) -> Vec<HostId> {
+        let have_it = state.hosts().values().filter(|host| addresses(host).any(|its| its == address));
+        let mut owners: Vec<HostId> = have_it.map(|host| host.id).collect();
+        if owners.is_empty() {
+            owners.extend(self.last.get(&address).filter(|host| state.hosts().contains_key(host)));
+        }
+        owners
     }
 }
 
@@ -135,7 +138,7 @@ fn rename<'a>(layouts: &'a Layouts, successors: &BTreeMap<HostId, HostId>) -> Co
     let renamed = layouts.iter().map(|(network, layout)| {
         let mut ports: BTreeMap<HostId, Vec<HostId>> = BTreeMap::new();
         for (peer, port) in layout.entries() {
-            // A port with a tunnel to the successor's own id wins, since both can't exist.
+            // A host has one tunnel to the holder, so only one of two tunnels to it can work.
             let now = successors.get(&peer).copied().or((!taken.contains(&peer)).then_some(peer));
             ports.entry(port).or_default().extend(now);
         }
@@ -209,7 +212,7 @@ mod tests {
         let readings = |world: &World| -> Vec<String> {
             let mut history = AddressHistory::default();
             history.follow(center, &picture, true, world.state());
-            history.readings(center, &held, world.state()).map(|it| it[&network].to_string()).collect()
+            history.readings(center, &held, world.state()).iter().map(|it| it[&network].to_string()).collect()
         };
         assert_eq!(readings(&world), ["h1 h3 h4"]);
         world.operate("change-host p1/a 10.0.0.9");
@@ -231,6 +234,28 @@ mod tests {
         history.moves(&before.hosts()[&moved], &took_over.hosts()[&moved], holder);
         let moved_on = script("host p1/b 10.0.0.4");
         history.moves(&took_over.hosts()[&moved], &moved_on.hosts()[&moved], holder);
-        assert_eq!(history.rename(&held, &moved_on)[&NetworkId(1)].to_string(), "h2");
+        assert_eq!(history.readings(holder, &held, &moved_on)[0][&NetworkId(1)].to_string(), "h2");
+    }
+
+    /// Found by the simulation: a loop through a dead host, whose tunnel counted for only one of the two.
+    #[test]
+    fn a_removed_hosts_two_addresses_may_lead_to_two_hosts() {
+        let script = |lines: &str| state(&format!("level 3\npool p1\nhost p1/a 10.0.0.1\n{lines}"));
+        let (holder, gone) = (HostId(1), HostId(2));
+        let (before, moved) = (script("host p1/b 10.0.0.2"), script("host p1/b 10.0.0.9"));
+        let mut history = AddressHistory::default();
+        history.moves(&before.hosts()[&gone], &moved.hosts()[&gone], holder);
+        history.leaves(&moved.hosts()[&gone]);
+        let mut world = World::of("level 3\npool p1\nhost p1/a 10.0.0.1\nhost p1/b 10.0.0.9");
+        world.elect();
+        world.settle();
+        for line in ["remove p1/b", "host p1/c 10.0.0.9", "host p1/d 10.0.0.2"] {
+            world.operate(line);
+            world.settle();
+        }
+        let held = Layouts::from([(NetworkId(1), [[gone]].into_iter().collect())]);
+        let readings = history.readings(holder, &held, world.state());
+        let peers: Vec<String> = readings.iter().map(|it| it[&NetworkId(1)].to_string()).collect();
+        assert_eq!(peers, ["h3", "h4"]);
     }
 }

@@ -59,7 +59,7 @@ impl Withholding {
         withheld
     }
 
-    /// The layout with its peers as the ledger knows them, unless it might close a loop.
+    /// The layout with its peers as the ledger knows them, unless they are uncertain or it might close a loop.
     pub fn permit(
         &self,
         network: NetworkId,
@@ -68,7 +68,8 @@ impl Withholding {
         state: &NetworkState,
     ) -> Option<Layout> {
         let layouts = Layouts::from([(network, layout)]);
-        let renamed = self.address_history.rename(&layouts, state).into_owned().remove(&network)?;
+        let [reading] = self.address_history.readings(host, &layouts, state).try_into().ok()?;
+        let renamed = reading.into_owned().remove(&network)?;
         (!self.ledger.may_close_loop(network, host, &renamed)).then_some(renamed)
     }
 

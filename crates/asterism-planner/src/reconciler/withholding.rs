@@ -59,7 +59,8 @@ impl Withholding {
         withheld
     }
 
-    /// The layout with its peers as the ledger knows them, unless they are uncertain or it might close a loop.
+    /// The layout with its peers as the ledger knows them. `None`: a peer is uncertain, or the layout might
+    /// close a loop.
     pub fn permit(
         &self,
         network: NetworkId,

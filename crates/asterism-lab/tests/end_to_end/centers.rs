@@ -1,5 +1,5 @@
 //! A star-center of a single star dies, then the root: the remaining hosts reconnect with the fewest possible
-//! writes.
+//! writes. Changes of centers need the BFD state of each tunnel.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -142,4 +142,23 @@ fn root(lab: &Lab) -> Result<HostName> {
 
 fn no_center() -> LabError {
     LabError::Invalid { what: "the network has no such center".into() }
+}
+
+/// A busy switch sometimes omits the state of a tunnel that has moved to another port.
+#[test]
+fn a_switch_is_made_to_report_a_missing_bfd_state() {
+    end_to_end!(|| {
+        let lab = stage::cluster(1, 3)?;
+        let id = stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        for host in stage::hosts(&lab) {
+            let vsctl = lab.host(host)?.vsctl();
+            let tunnels = vsctl.run(&format!(
+                "--bare --columns=name find Interface type=vxlan external_ids:asterism-network={id}"
+            ))?;
+            let tunnel = tunnels.split_whitespace().next().unwrap();
+            vsctl.run(&format!("--no-wait clear Interface {tunnel} bfd_status"))?;
+            vsctl.run(&format!("--no-wait wait-until Interface {tunnel} bfd_status:state=up"))?;
+        }
+        lab.asterctl_ok(&["verify"]).map(drop)
+    });
 }

@@ -9,6 +9,7 @@
 
 pub(super) mod conversions;
 pub(super) mod switchover;
+pub(super) mod unreported;
 pub(super) mod vm_moves;
 
 use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
@@ -45,6 +46,8 @@ pub(super) struct MacFlushes {
     vacated: BTreeMap<NetworkId, Tick>,
     /// Networks in which this host uses a temporary VNI.
     converted: BTreeMap<NetworkId, conversions::SecondFlush>,
+    /// Tunnels without a BFD state, and when their ports are flushed; `None` once that is scheduled.
+    unreported: BTreeMap<(NetworkId, HostId), Option<Tick>>,
     /// Addresses learned on the ports to these peers are to be cleared.
     due: Peers,
     /// A transaction for this is in progress.
@@ -103,10 +106,8 @@ impl MacFlushes {
 
 /// When the next delayed flush is due.
 pub(super) fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    [switchover::deadline(lanes), conversions::deadline(lanes), vm_moves::deadline(lanes)]
-        .into_iter()
-        .flatten()
-        .min()
+    let deadlines = [switchover::deadline, conversions::deadline, vm_moves::deadline, unreported::deadline];
+    deadlines.into_iter().filter_map(|deadline| deadline(lanes)).min()
 }
 
 /// Schedules the flushes that have waited for a host's switch to apply its rows.

@@ -53,7 +53,7 @@ use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};
 use lanes::{Lanes, Stale};
-use mac_flush::{conversions, switchover, vm_moves};
+use mac_flush::{conversions, switchover, unreported, vm_moves};
 use outbox::Outbox;
 use planning::Planning;
 use pools::Pools;
@@ -129,6 +129,7 @@ impl Reconciler {
         switchover::follow(&mut self.lanes, &self.context.state, now);
         conversions::follow(&mut self.lanes, now);
         vm_moves::follow(&mut self.lanes, now);
+        unreported::follow(&mut self.lanes, now);
         if !self.context.is_held() {
             self.step(now);
         }
@@ -261,6 +262,7 @@ impl Reconciler {
         mac_flush::resume(lanes, host);
         conversions::observe(lanes, &context.state, host, now);
         switchover::observe(lanes, host, now);
+        unreported::observe(lanes, host, now);
         if let Some(before) = before {
             vm_moves::observe(lanes, &context.state, host, &before, now);
         }

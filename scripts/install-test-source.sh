@@ -34,6 +34,8 @@ prepare() {
     local git=(git -C "$root$clone" -c "safe.directory=$root$clone")
     "${git[@]}" init --quiet
     "${git[@]}" fetch --quiet "$PWD" HEAD
+    # After the last run's chown, git would rewrite all files, and cargo would compile them again.
+    "${git[@]}" update-index -q --refresh
     "${git[@]}" checkout --quiet --force --detach FETCH_HEAD
     enter root "apt-get -qq update && apt-get -qq install --no-install-recommends make passwd >/dev/null"
     enter root "id $user >/dev/null 2>&1 || useradd --create-home $user; chown -R $user: $clone"

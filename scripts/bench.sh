@@ -54,7 +54,7 @@ compare_shapes() {
     [ -n "${ASTERISM_BIN_DIR:-}" ] || build || return
     local -x ASTERISM_BIN_DIR=$(realpath "${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}")
     local entry rounds benchmark status=0
-    for entry in "60 traffic" "32 kernel" "5 interruptions" "5 broadcasts --hosts "{8,16,32} \
+    for entry in "240 traffic" "32 kernel" "5 interruptions" "5 broadcasts --hosts "{8,16,32} \
         "3 idle --hosts "{8,"8 --networks 4",16}; do
         rounds=${ROUNDS:-${entry%% *}} benchmark=${entry#* }
         echo

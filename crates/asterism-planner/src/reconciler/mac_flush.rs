@@ -9,13 +9,14 @@
 
 pub(super) mod conversions;
 pub(super) mod switchover;
+mod timers;
 pub(super) mod unreported;
 pub(super) mod vm_moves;
 
 use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, NetworkState, ObservedHost, ObservedPort, PortChange, RowUuid,
+    BfdState, HostId, NetworkId, NetworkState, ObservedHost, ObservedPort, PortChange, RowUuid, Vni,
     target::tunnel_peer,
 };
 
@@ -24,6 +25,7 @@ use crate::{
     Picture, Tick, diff::Difference, evidence::View, loop_guard::Peers, scope::Scope, target::Targets,
 };
 use switchover::{ActiveUplink, Switchover, outdated_ports};
+use timers::Timers;
 
 /// How much later than the host below the upper end may notice that their tunnel is down.
 const NOTICE: Duration = Duration::from_secs(5);
@@ -44,10 +46,10 @@ pub(super) struct MacFlushes {
     dead: BTreeMap<(NetworkId, HostId), Tick>,
     /// Meshes in which a VM has left this host, and when the other hosts clear their ports to it again.
     vacated: BTreeMap<NetworkId, Tick>,
-    /// Networks in which this host uses a temporary VNI.
-    converted: BTreeMap<NetworkId, conversions::SecondFlush>,
-    /// Tunnels without a BFD state, and when their ports are flushed; `None` once that is scheduled.
-    unreported: BTreeMap<(NetworkId, HostId), Option<Tick>>,
+    /// The temporary VNIs that this host uses.
+    converted: Timers<(NetworkId, Vni)>,
+    /// Tunnels without a BFD state.
+    unreported: Timers<(NetworkId, HostId)>,
     /// Addresses learned on the ports to these peers are to be cleared.
     due: Peers,
     /// A transaction for this is in progress.

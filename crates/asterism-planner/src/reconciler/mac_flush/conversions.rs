@@ -6,21 +6,13 @@
 
 use std::time::Duration;
 
-use asterism_model::{HostId, NetworkState, Vni};
+use asterism_model::{HostId, NetworkState};
 
 use super::{Lanes, schedule};
 use crate::{Tick, evidence::View};
 
 /// Longer than an undisturbed conversion keeps the temporary VNI.
 const DELAY: Duration = Duration::from_secs(1);
-
-/// The second flush of a host's ports in one network.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct SecondFlush {
-    temporary_vni: Vni,
-    /// `None` once it is scheduled.
-    at: Option<Tick>,
-}
 
 /// Notes the temporary VNIs that a host's switch uses. A new leader repeats the flush, because it can't know
 /// whether the previous one got that far.
@@ -29,19 +21,15 @@ pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick)
     let Some(picture) = lane.picture.as_deref().filter(|picture| !picture.lags) else { return };
     let converted = state.topologies().iter().filter_map(|(network, topology)| {
         let view = View { picture, network: *network };
-        let temporary_vni = topology.temporary_vni.filter(|vni| view.has_only(*vni))?;
-        let known = lane.flushes.converted.get(network).filter(|it| it.temporary_vni == temporary_vni);
-        Some((*network, known.copied().unwrap_or(SecondFlush { temporary_vni, at: Some(now + DELAY) })))
+        Some((*network, topology.temporary_vni.filter(|vni| view.has_only(*vni))?))
     });
-    lane.flushes.converted = converted.collect();
+    lane.flushes.converted.set(converted, now + DELAY);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {
     let mut due = Vec::new();
     for (host, lane) in lanes.iter_mut() {
-        for (network, flush) in &mut lane.flushes.converted {
-            due.extend(flush.at.take_if(|at| *at <= now).map(|_| (*network, *host)));
-        }
+        due.extend(lane.flushes.converted.expire(now).map(|(network, _)| (network, *host)));
     }
     for (network, host) in due {
         let Some(picture) = lanes.picture(host) else { continue };
@@ -51,6 +39,6 @@ pub fn follow(lanes: &mut Lanes, now: Tick) {
 }
 
 pub fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    let flushes = lanes.values().flat_map(|lane| lane.flushes.converted.values());
-    flushes.filter_map(|flush| Some((flush.at?, "the second flush of a conversion"))).min()
+    let at = lanes.values().filter_map(|lane| lane.flushes.converted.deadline()).min()?;
+    Some((at, "the second flush of a conversion"))
 }

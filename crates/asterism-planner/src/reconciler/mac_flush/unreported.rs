@@ -26,17 +26,13 @@ pub fn observe(lanes: &mut Lanes, host: HostId, now: Tick) {
     let is_recalled = lane.recall.deadline().is_some();
     let is_reporting = !is_recalled && picture.tunnels().any(|(_, _, state)| state != BfdState::Unreported);
     let tunnels = lane.coming.keys().copied().filter(|tunnel| is_reporting && is_unreported(tunnel));
-    let known = &lane.flushes.unreported;
-    lane.flushes.unreported =
-        tunnels.map(|tunnel| (tunnel, known.get(&tunnel).copied().unwrap_or(Some(now + DELAY)))).collect();
+    lane.flushes.unreported.set(tunnels, now + DELAY);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {
     let mut due = Vec::new();
     for (host, lane) in lanes.iter_mut() {
-        for (tunnel, at) in &mut lane.flushes.unreported {
-            due.extend(at.take_if(|at| *at <= now).map(|_| (*host, *tunnel)));
-        }
+        due.extend(lane.flushes.unreported.expire(now).map(|tunnel| (*host, tunnel)));
     }
     for (host, (network, peer)) in due {
         schedule(lanes, network, [(host, peer)].into_iter());
@@ -44,6 +40,6 @@ pub fn follow(lanes: &mut Lanes, now: Tick) {
 }
 
 pub fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    let times = lanes.values().flat_map(|lane| lane.flushes.unreported.values().flatten());
-    times.map(|at| (*at, "the BFD state of a tunnel")).min()
+    let at = lanes.values().filter_map(|lane| lane.flushes.unreported.deadline()).min()?;
+    Some((at, "the BFD state of a tunnel"))
 }

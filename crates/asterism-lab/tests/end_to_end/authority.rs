@@ -55,7 +55,7 @@ fn exclusive_xapi_hosts_stay_connected_while_the_controllers_ca_changes() {
         write(&pki.join("controller.pem"), &read(&issued.cert)?)?;
         wait_for_trust(&lab, "the new CA", &new)?;
         assert_eq!(lab.fences()?, fences, "the same leader goes on");
-        lab.asterctl_ok(&["verify"])?;
+        stage::wait_until_verified(&lab)?;
         stage::replace_leader(&mut lab)?;
 
         // Xen Orchestra's plugin starts with `override-certs`.
@@ -73,7 +73,7 @@ fn exclusive_xapi_hosts_stay_connected_while_the_controllers_ca_changes() {
         stage::replace_leader(&mut lab)?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         stage::assert_nothing_lost(&probe, calm);
-        lab.asterctl_ok(&["verify"])?;
+        stage::wait_until_verified(&lab)?;
         Ok(())
     });
 }

@@ -159,6 +159,6 @@ fn a_switch_is_made_to_report_a_missing_bfd_state() {
             vsctl.run(&format!("--no-wait clear Interface {tunnel} bfd_status"))?;
             vsctl.run(&format!("--no-wait wait-until Interface {tunnel} bfd_status:state=up"))?;
         }
-        lab.asterctl_ok(&["verify"]).map(drop)
+        stage::wait_until_verified(&lab)
     });
 }

@@ -90,9 +90,7 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
         assert_eq!(lab.asterctl_ok(&CONFIGURATION)?, exported);
         assert_eq!((lab.network("red")?.id, lab.network("blue")?.id), (1, 2));
         for name in ["red", "blue"] {
-            wait::until("the network is verified", PATIENCE, || {
-                lab.asterctl_ok(&["verify", name]).map_err(|error| error.chain())
-            })?;
+            stage::wait_for_output(&lab, &format!("verify {name}"), 0, "")?;
             lab.wait_for_ping(&format!("{name}-p1h1"), &format!("{name}-p2h2"), PATIENCE)?;
         }
         assert_eq!(lab.xapi(1)?.simulator().database().refs("network"), pool_networks);

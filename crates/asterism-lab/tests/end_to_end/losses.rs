@@ -39,9 +39,7 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
 
         lab.asterctl_ok(&["cluster", "accept-data-loss", "--yes"])?;
         lab.asterctl_ok(&["pool", "add", "p9", "--wait", "committed"])?;
-        wait::until("hosts are as they should be", PATIENCE, || {
-            lab.asterctl_ok(&["verify"]).map(drop).map_err(|error| error.to_string())
-        })?;
+        stage::wait_until_verified(&lab)?;
         let networks = lab.asterctl_ok(&["network", "list"])?;
         assert!(networks.contains("blue") && !networks.contains("lost"), "{networks}");
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;

@@ -25,9 +25,8 @@ fn the_largest_packet_over_each_encapsulation_is_the_mtu_that_the_network_is_giv
             assert_eq!(given, expected, "{encapsulation}");
             assert!(is_answered(&lab, &a, &b, given)?, "{given} bytes pass over {encapsulation}");
             assert!(!is_answered(&lab, &a, &b, given + 1)?, "{} bytes don't over {encapsulation}", given + 1);
-            let output = lab.asterctl(&["verify", encapsulation])?;
             let lost = format!("on p1/h1 has MTU {VM_MTU}, its network {given}: larger packets are lost");
-            assert!(output.code() == 9 && output.stdout.contains(&lost), "{output:?}");
+            stage::wait_for_output(&lab, &format!("verify {encapsulation}"), 9, &lost)?;
         }
         Ok(())
     });

@@ -102,18 +102,11 @@ impl Site {
             assert_eq!(self.bridges.iter().find(is_lost), None, "{} has lost a network", host.name());
         }
         self.check_interfaces()?;
-        self.verify()?;
+        stage::wait_until_verified(&self.lab)?;
         for client in &self.clients {
             assert_eq!(client.take_gone(), Vec::<String>::new(), "Xen Orchestra saw a network go");
         }
         Ok(())
-    }
-
-    fn verify(&self) -> Result<()> {
-        wait::until("all is well", PATIENCE, || {
-            let verified = self.lab.asterctl(&["verify"]).map_err(|error| error.chain())?;
-            if verified.code() == 0 { Ok(()) } else { Err(format!("{}{}", verified.stdout, verified.stderr)) }
-        })
     }
 
     /// Each VM has its one interface, with its MAC, on its network.
@@ -403,5 +396,5 @@ fn delete_with_a_halted_vm(site: &mut Site) -> Result<()> {
         if gone == [BLUE, BLUE] { Ok(()) } else { Err(format!("{gone:?}")) }
     })?;
     stage::assert_no_outage(&site.probe, mark, |flow| flow.from.starts_with(RED));
-    site.verify()
+    stage::wait_until_verified(&site.lab)
 }

@@ -68,6 +68,11 @@ pub(crate) fn wait_for_output(lab: &Lab, command: &str, code: i32, expected: &st
     })
 }
 
+/// Waits until `verify` succeeds. The leader learns of a change on a host later than the test does.
+pub(crate) fn wait_until_verified(lab: &Lab) -> Result<()> {
+    wait_for_output(lab, "verify", 0, "").map(drop)
+}
+
 /// A shell script that runs on a host, with its Open vSwitch.
 pub(crate) fn shell(host: &Host, script: &str) -> Tool {
     let tool = Tool::new("sh").args(["-ec", script]).inside(host.netns()).deadline(PATIENCE);

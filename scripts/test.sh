@@ -10,6 +10,7 @@ target=${CARGO_TARGET_DIR:-target}
 nextest=(cargo nextest run --workspace --locked --profile)
 cargo_test=(cargo test --workspace --locked --no-fail-fast)
 simulation=(cargo test --release --package asterism-simulation --test fresh --locked)
+install_nextest="cargo install --locked cargo-nextest"
 failed=()
 # The commands of background steps, by process id.
 declare -A running=()
@@ -30,7 +31,7 @@ main() {
 
 quick() {
     has_nextest || {
-        echo "test.sh: cargo nextest is missing; install it with: cargo install --locked cargo-nextest" >&2
+        echo "test.sh: cargo nextest is missing; install it with: $install_nextest" >&2
         exit 1
     }
     prepare
@@ -53,7 +54,7 @@ all() {
         other_versions
         check "${nextest[@]}" components
     else
-        echo "cargo-nextest is not installed; using cargo test, which is slower"
+        echo "test.sh: cargo nextest is missing, so tests run slower; install it with: $install_nextest"
         check "${cargo_test[@]}" --tests -- --test-threads 1 exclusive_
         check "${cargo_test[@]}" --tests -- --test-threads 2 --skip exclusive_
         other_versions

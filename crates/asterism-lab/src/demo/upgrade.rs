@@ -86,6 +86,8 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
         controller.stop()?;
         controller.install(program.to_owned());
         controller.start()?;
+        // Its stored state is current already. Only a new entry shows that it follows the leader again.
+        write(&testbed.lab, &format!("restarted-{node}"))?;
         testbed.lab.wait_for_all_replicas(TIMEOUT)?;
         for leader in [node, node % 3 + 1] {
             testbed.lab.asterctl_ok(&["leader", "transfer", &leader.to_string()])?;

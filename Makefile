@@ -28,60 +28,60 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 setup: ## install or name what is missing, and compile RocksDB once
-	@scripts/setup.sh
+	@.ci/setup.sh
 
 build: setup ## build the programs, optimised
 	cargo build --release --workspace --bins
 
 deb: ## build Debian packages of the daemon and the CLI, in target/deb
-	@scripts/setup.sh dpkg-dev
+	@.ci/setup.sh dpkg-dev
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
-	scripts/deb.sh --binaries $(PACKAGED)
+	cluster-config/packaging/deb.sh --binaries $(PACKAGED)
 
 rpm: ## build RPM packages with the same files, in target/rpm
-	@scripts/setup.sh rpm
+	@.ci/setup.sh rpm
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
-	scripts/rpm.sh --binaries $(PACKAGED)
+	cluster-config/packaging/rpm.sh --binaries $(PACKAGED)
 
 demo: setup ## run three controllers and nine hosts in the laboratory, and inject failures
 	cargo build --bin asterismd --bin asterctl --bin asterism-lab
 	$(or $(CARGO_TARGET_DIR),target)/debug/asterism-lab demo
 
 check: ## run lint and the tests that need no laboratory
-	@scripts/setup.sh dpkg-dev rpm
-	scripts/test.sh --quick
+	@.ci/setup.sh dpkg-dev rpm
+	.ci/test.sh --quick
 
 test: ## run lint and all tests, as CI does
-	@scripts/setup.sh $(EMULATION) $(VM_TOOLS) $(BROWSER_PACKAGES) dpkg-dev rpm
-	scripts/test.sh
+	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(BROWSER_PACKAGES) dpkg-dev rpm
+	.ci/test.sh
 
 upgrade-test: setup ## test a rolling upgrade and rollback while VMs send traffic: make upgrade-test FROM=COMMIT
-	scripts/upgrade-test.sh $(FROM)
+	chaos-tests/releases/upgrade-test.sh $(FROM)
 
 install-test: deb ## as root: install, upgrade and purge the packages on new Debian 12 and 13 systems; BUILD=1 builds them there, README=1 runs demo and test there
-	@scripts/setup.sh mmdebstrap systemd-container
-	scripts/install-test.sh $(if $(BUILD),--build) $(if $(README),--readme) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
+	@.ci/setup.sh mmdebstrap systemd-container
+	chaos-tests/releases/install-test.sh $(if $(BUILD),--build) $(if $(README),--readme) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
 
 audit: ## compare Cargo.lock with RustSec's advisories; ADVISORY_DB=DIR names a clone of them
-	scripts/audit.sh $(ADVISORY_DB)
+	.ci/audit.sh $(ADVISORY_DB)
 
 lint: setup ## check formatting, clippy, documentation, licences and the last audit
-	scripts/lint.sh
+	.ci/lint.sh
 
 fmt: ## format all code
 	cargo fmt --all
 
 e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
-	@scripts/setup.sh $(EMULATION)
-	e2e-kernel/run.sh plain
-	e2e-kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
-	e2e-kernel/run.sh mesh $(or $(IKE),strongswan)
+	@.ci/setup.sh $(EMULATION)
+	chaos-tests/kernel/run.sh plain
+	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
+	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 
 bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale mesh web" selects
-	scripts/bench.sh $(ONLY)
+	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)
-	scripts/bench.sh cost
+	.ci/bench.sh cost
 
 chaos: build ## inject faults into simulated and real clusters, with new seeds (eight minutes)
 	cargo run --release --bin asterism-chaos -- sim --fresh 300
@@ -95,4 +95,4 @@ chaos-self-test: build ## check that the chaos tests detect deliberate bugs
 	cargo run --release --bin asterism-chaos -- self-test --processes
 
 fuzz: setup ## fuzz the parsers of untrusted input, a minute each (needs cargo-fuzz)
-	scripts/fuzz.sh 60
+	chaos-tests/fuzz/fuzz.sh 60

@@ -1,4 +1,4 @@
-//! Runs new seeds. CI runs thousands, optimised (scripts/test.sh).
+//! Runs new seeds. CI runs thousands, optimised (.ci/test.sh).
 
 use std::thread;
 

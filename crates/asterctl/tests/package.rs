@@ -111,7 +111,7 @@ fn make(format: &str, out: &Path) {
     let binaries = Path::new(env!("CARGO_BIN_EXE_asterctl")).parent().unwrap();
     assert!(binaries.join("asterismd").exists(), "build the daemon first: cargo build -p asterismd");
     let top = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..");
-    run(Command::new(top.join(format!("scripts/{format}.sh")))
+    run(Command::new(top.join(format!("cluster-config/packaging/{format}.sh")))
         .arg("--binaries")
         .arg(binaries)
         .arg("--out")

@@ -20,7 +20,21 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-api", &["asterism-model", "asterism-pki"]),
     ("asterism-view", &["asterism-api", "asterism-model", "asterism-pki"]),
     ("asterism-http", &["asterism-api", "asterism-model", "asterism-view"]),
+    ("base2histogram", &[]),
     ("asterism-xapi-sim", &[]),
+    ("asterism-simulation", &["asterism-model", "asterism-planner", TESTKIT]),
+    (
+        "asterism-chaos",
+        &[
+            "asterism-api",
+            "asterism-lab",
+            "asterism-model",
+            "asterism-planner",
+            "asterism-raft",
+            "asterism-recording",
+            "asterism-simulation",
+        ],
+    ),
     ("asterism-lab", &["asterism-model", "asterism-api", "asterism-pki", "asterism-xapi-sim"]),
     (
         "asterismd",
@@ -87,7 +101,7 @@ fn the_pure_crates_know_no_io_no_time_and_no_chance() {
 fn the_pure_crates_use_no_impure_part_of_the_standard_library() {
     for name in ["asterism-model", "asterism-planner"] {
         let mut files = Vec::new();
-        rust_files(&crates().join(name).join("src"), &mut files);
+        rust_files(&members()[name].join("src"), &mut files);
         assert!(!files.is_empty());
         for file in files {
             let text = fs::read_to_string(&file).unwrap();
@@ -109,7 +123,7 @@ fn the_pure_crates_use_no_impure_part_of_the_standard_library() {
 #[test]
 fn no_edge_knows_another_and_none_knows_the_planner() {
     let allowed: BTreeMap<&str, &[&str]> = OURS.iter().copied().collect();
-    let names: Vec<String> = members();
+    let names: Vec<String> = members().into_keys().collect();
     for name in &names {
         let Some(allowed) = allowed.get(name.as_str()) else {
             panic!("{name} is new: write an ADR on what it is for and what it knows, then name it in OURS");
@@ -128,7 +142,7 @@ fn no_edge_knows_another_and_none_knows_the_planner() {
 
 #[test]
 fn versions_are_only_in_the_workspace_manifest() {
-    for name in members() {
+    for name in members().into_keys() {
         for (kind, table) in Manifest::read(&name).tables {
             for (dependency, value) in table {
                 let is_inherited = value.get("workspace").and_then(toml::Value::as_bool) == Some(true);
@@ -149,7 +163,7 @@ struct Manifest {
 
 impl Manifest {
     fn read(name: &str) -> Self {
-        let path = crates().join(name).join("Cargo.toml");
+        let path = members()[name].join("Cargo.toml");
         let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         let manifest: toml::Table = text.parse().unwrap();
         let kinds = ["dependencies", "dev-dependencies", "build-dependencies"];
@@ -171,14 +185,16 @@ fn is_ours(name: &str) -> bool {
     OURS.iter().any(|(ours, _)| *ours == name)
 }
 
-fn members() -> Vec<String> {
-    let entries = fs::read_dir(crates()).unwrap().map(|entry| entry.unwrap());
-    let packages = entries.filter(|entry| entry.path().join("Cargo.toml").exists());
-    packages.map(|entry| entry.file_name().into_string().unwrap()).collect()
-}
-
-fn crates() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().unwrap()
+/// The directories of the workspace's packages, by package name.
+fn members() -> BTreeMap<String, PathBuf> {
+    let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let entries = ["crates", "chaos-tests"].into_iter().flat_map(|top| fs::read_dir(root.join(top)).unwrap());
+    let member = |directory: PathBuf| {
+        let manifest: toml::Table = fs::read_to_string(directory.join("Cargo.toml")).ok()?.parse().unwrap();
+        let name = manifest["package"]["name"].as_str().unwrap().to_owned();
+        (!manifest.contains_key("workspace")).then_some((name, directory))
+    };
+    entries.filter_map(|entry| member(entry.unwrap().path())).collect()
 }
 
 fn rust_files(directory: &std::path::Path, found: &mut Vec<PathBuf>) {

@@ -166,11 +166,9 @@ struct TextFile {
     text: String,
 }
 
-/// The product's code: the files in a crate's `src`.
+/// The files in a crate's `src`.
 fn sources() -> Vec<TextFile> {
-    let is_source = |file: &TextFile| {
-        file.path.starts_with("crates/") && file.path.contains("/src/") && file.path.ends_with(".rs")
-    };
+    let is_source = |file: &TextFile| file.path.contains("/src/") && file.path.ends_with(".rs");
     let sources: Vec<TextFile> = files().into_iter().filter(is_source).collect();
     assert!(sources.len() > 50, "found {} source files only", sources.len());
     sources

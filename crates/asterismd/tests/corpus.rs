@@ -2,14 +2,14 @@
 
 #![allow(clippy::unwrap_used)]
 
-#[path = "../../../fuzz/src/lib.rs"]
+#[path = "../../../chaos-tests/fuzz/src/lib.rs"]
 mod fuzz;
 
 use std::{fs, path::Path};
 
 #[test]
 fn bytes_that_were_met_before_are_taken_or_refused() {
-    let seeds = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../fuzz/seeds");
+    let seeds = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../chaos-tests/fuzz/seeds");
     for (name, enter) in fuzz::ENTRIES {
         let mut files = 0;
         for file in fs::read_dir(seeds.join(name)).unwrap() {

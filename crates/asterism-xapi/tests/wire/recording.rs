@@ -21,7 +21,7 @@ impl Exchange {
 
 /// Those of a recording that are calls over JSON-RPC with an answer.
 pub fn exchanges(name: &str) -> Vec<Exchange> {
-    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../asterism-xapi-sim/tests/wire");
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../chaos-tests/xapi-sim/tests/wire");
     let text = fs::read_to_string(format!("{directory}/{name}.jsonl")).unwrap();
     let calls = xapi_recording::read(&text).into_iter().filter(|line| {
         let protocol = line["protocol"].as_str().unwrap_or_default();

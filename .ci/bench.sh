@@ -1,0 +1,97 @@
+#!/usr/bin/env bash
+# Runs benchmarks and writes their tables into docs/BENCHMARKS.md: .ci/bench.sh [SECTION...]
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+sections=(planner vms cost failures moves scale mesh web)
+page=docs/BENCHMARKS.md
+out=target/bench
+
+main() {
+    [ $# -gt 0 ] || set -- "${sections[@]}"
+    local section status=0
+    for section in "$@"; do
+        [[ " ${sections[*]} " == *" $section "* ]] || {
+            echo "bench.sh: unknown section $section; expected one of: ${sections[*]}" >&2
+            exit 2
+        }
+    done
+    mkdir -p $out
+    for section in "$@"; do
+        # A scenario that misses a limit fails, and its table says so. A failed build prints no table.
+        measure "$section" | tee "$out/$section.out" || status=1
+        [ ! -s "$out/$section.out" ] || record "$section"
+    done
+    return $status
+}
+
+measure() {
+    case $1 in
+        planner) cargo bench --profile dist --package asterism-planner --bench scale -- memory leader shapes ;;
+        vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
+        cost) .ci/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
+        failures | moves | scale) run_scenarios "$1" ;;
+        mesh) compare_shapes ;;
+        web) .ci/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
+    esac
+}
+
+# One selection of targets for all sections, so that they share the compiled dependencies.
+build() {
+    cargo build --release --workspace --bins --test end_to_end --bench web
+}
+
+time_vm_queries() {
+    build || return
+    printf '\nasterctl with 200 VMs in the laboratory, longest of three runs\n'
+    cargo test --release --workspace --test end_to_end -- inventory:: --nocapture 2>&1 |
+        tee $out/vms.log | sed -n 's/.*QUERY //p'
+}
+
+# The controllers forward no traffic, so any build will do: ASTERISM_BIN_DIR=target/debug skips the release build.
+compare_shapes() {
+    .ci/setup.sh mmdebstrap genext2fs >&2 || return
+    [ -n "${ASTERISM_BIN_DIR:-}" ] || build || return
+    local -x ASTERISM_BIN_DIR=$(realpath "${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}")
+    local entry rounds benchmark status=0
+    for entry in "240 traffic" "32 kernel" "5 interruptions" "5 broadcasts --hosts "{8,16,32} \
+        "3 idle --hosts "{8,"8 --networks 4",16}; do
+        rounds=${ROUNDS:-${entry%% *}} benchmark=${entry#* }
+        echo
+        # shellcheck disable=SC2086
+        case $benchmark in
+            kernel) chaos-tests/kernel/run.sh shapes strongswan "$rounds" ;;
+            *) "$ASTERISM_BIN_DIR/asterism-lab" shapes $benchmark --rounds "$rounds" ;;
+        esac || { echo "$benchmark: failed"; status=1; }
+    done
+    return $status
+}
+
+run_scenarios() {
+    local file section files=()
+    for file in chaos-tests/lab/scenarios/*.txt; do
+        case ${file##*/} in
+            drain.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
+            hosts-* | networks-*) section=scale ;;
+            *) section=failures ;;
+        esac
+        [ $section != "$1" ] || files+=("$file")
+    done
+    build &&
+        "${CARGO_TARGET_DIR:-target}/release/asterism-lab" scenario "${files[@]}" --runs 10 --long --out "$out/$1"
+}
+
+# Replaces the lines between the section's marker and the next end marker.
+record() {
+    {
+        sed "/^<!-- bench $1 -->$/q" $page
+        echo '```text'
+        sed '/./,$!d; s/ *$//' "$out/$1.out"
+        printf '\n%s, %s cores:%s\n' "$(date -u +%F)" "$(nproc)" "$(grep -m1 '^model name' /proc/cpuinfo | cut -d: -f2)"
+        echo '```'
+        sed "1,/^<!-- bench $1 -->$/d" $page | sed -n '/^<!-- end -->$/,$p'
+    } >$out/page.md
+    cp $out/page.md $page
+}
+
+main "$@"

@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# Runs a test in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else a release build.
+#
+#   run.sh short                                        what `make test` runs: encrypted and plain networks, new keys, a lost root
+#   run.sh plain                                        plain networks: failures, planned moves and IPv6
+#   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
+#   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions
+#   run.sh shapes [strongswan|libreswan] [ROUNDS]       the benchmark of a mesh, stars and plain tunnels
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+test=${1:-} ike=${2:-strongswan} times=${3:-1}
+case $test in
+    short | plain | encrypted | mesh | shapes) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, plain, encrypted, mesh or shapes" >&2; exit 2 ;;
+esac
+case $ike in
+    strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
+    # Before Open vSwitch 3.5 the IPsec monitor makes both ends initiate at once, which libreswan cannot handle.
+    libreswan) suite=trixie packages=(libreswan) ;;
+    *) echo "run.sh: \`$ike\` is not a supported IPsec daemon; expected strongswan or libreswan" >&2; exit 2 ;;
+esac
+
+binaries=${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir -p "$work"/{setting,share/bin,share/lib}
+
+# The setup that all runs share: hosts as an operator prepares them.
+cp chaos-tests/kernel/inside/{hosts.sh,systemctl} cluster-config/host/{guard.nft,strongswan.conf} "$work/setting/"
+echo "$ike" >"$work/setting/ike"
+echo "$suite" >"$work/setting/suite"
+printf '%s\n' "${packages[@]}" >"$work/setting/packages"
+cp chaos-tests/kernel/inside/setting.sh "$work/setting/main"
+
+# The programs with their libraries and loader: the machine's own may be older.
+programs=(asterismd asterctl)
+[ "$test" != shapes ] || programs+=(asterism-lab)
+for program in "${programs[@]}"; do
+    objcopy --strip-debug "$binaries/$program" "$work/share/lib/$program"
+    ldd "$binaries/$program" | grep -o '/[^ ]*' | xargs -I{} cp -nL {} "$work/share/lib/"
+    loader=$(ldd "$binaries/$program" | grep -o '/[^ ]*ld-linux[^ ]*')
+    printf '#!/bin/sh\nexec /tmp/lib/%s --library-path /tmp/lib /tmp/lib/%s "$@"\n' \
+        "$(basename "$loader")" "$program" >"$work/share/bin/$program"
+    chmod +x "$work/share/bin/$program"
+done
+cp chaos-tests/kernel/inside/{networks,capture,ipv6}.sh "$work/share/"
+cp "chaos-tests/kernel/inside/$test.sh" "$work/share/main"
+echo "$times" >"$work/share/times"
+"$binaries/asterctl" pki init --dir "$work/share/certificates" --node 1=10.0.0.100 --node 2=10.0.0.100 --node 3=10.0.0.100 >/dev/null
+for host in a b c d; do "$binaries/asterctl" pki issue --host $host --dir "$work/share/certificates" >/dev/null; done
+
+chaos-tests/kernel/machine.sh "$work/setting" "$work/share" $((1800 + times * 300))

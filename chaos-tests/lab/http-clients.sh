@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# Installs pinned clients for the tests of the HTTP API, once: chaos-tests/lab/http-clients.sh DIR python|opentofu
+# They go to DIR/http-python (from PyPI) and DIR/http-opentofu (from conda-forge, with micromamba).
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+kind=${2:?usage: http-clients.sh DIR python|opentofu}
+mkdir -p "$1"
+place=$(realpath "$1")/http-$kind
+pins=chaos-tests/lab/tests/http_clients/$kind.txt
+
+exec 9>"$place.lock"
+flock 9
+cmp -s "$pins" "$place/pins.txt" && exit
+rm -rf "$place"
+case $kind in
+python)
+    python3 -m venv "$place"
+    "$place/bin/pip" install --quiet --disable-pip-version-check --no-deps --only-binary :all: --requirement "$pins"
+    ;;
+opentofu)
+    micromamba create --quiet --yes --prefix "$place" --override-channels --channel conda-forge --file "$pins"
+    # The package files the provider under another namespace than the registry does.
+    mkdir -p "$place/mirror/registry.opentofu.org"
+    cp -rl "$place/plugins/registry.terraform.io/hashicorp" "$place/mirror/registry.opentofu.org/mastercard"
+    ;;
+esac
+cp "$pins" "$place/pins.txt"

@@ -1,0 +1,103 @@
+#!/usr/bin/env bash
+# Tests the packages in target/deb on new Debian systems:
+#
+#   chaos-tests/releases/install-test.sh [--build | --readme] OLDER_COMMIT RELEASE...
+#
+# Each system is a minimal root file system from mmdebstrap. It boots with systemd in a container without a network, and
+# runs install-test-guest.sh. With --build, a copy of each system first builds the packages from a clean clone of HEAD.
+# With --readme, a copy first runs `make demo` and `make test`. Both run as BUILD_USER, by default an ordinary user.
+# Needs root. DEBIAN_MIRROR names another mirror.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
+# Debian 13 does not boot with cgroups of version 1.
+export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1
+
+main() {
+    local mode="" older release
+    case ${1:-} in --build | --readme) mode=$1 && shift ;; esac
+    [[ $# -ge 2 && $1 != -* ]] || fail "usage: install-test.sh [--build | --readme] OLDER_COMMIT RELEASE..."
+    [ "$(id -u)" -eq 0 ] || fail "systemd-nspawn needs root"
+    older=$(chaos-tests/releases/older.sh "$1")
+    shift
+    scratch=$(mktemp -d -p "${TMPDIR:-/var/tmp}") cgroup=
+    trap clean_up EXIT
+    create_cgroup
+    for release in "$@"; do
+        local root=$scratch/$release packages=target/deb
+        echo "== $release: create the system (after $SECONDS s)"
+        mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus --aptopt='Acquire::Retries "5"' \
+            "$release" "$root" "$mirror"
+        case $mode in
+        --build)
+            make_in_copy "$root" "deb PROFILE=dev"
+            packages=$scratch/copy/srv/asterism/target/deb
+            ;;
+        --readme) make_in_copy "$root" demo test ;;
+        esac
+        install -D -m 0644 -t "$root/srv/new" "$packages"/*.deb
+        install -D -m 0644 -t "$root/srv/old" "$older"/*.deb
+        install chaos-tests/releases/install-test-guest.sh "$root/srv/guest"
+        container "$root" /srv/guest download "$mirror"
+        echo "== $release: boot (after $SECONDS s)"
+        boot "$root" || fail "the test failed on $release"
+    done
+    echo "== passed on $* in $SECONDS s"
+}
+
+# make_in_copy ROOT TARGET...
+make_in_copy() {
+    rm -rf --one-file-system "$scratch/copy"
+    cp -a "$1" "$scratch/copy"
+    chaos-tests/releases/install-test-source.sh "$scratch/copy" "${BUILD_USER:-tester}" "${@:2}"
+}
+
+boot() {
+    cat >"$1/etc/systemd/system/install-test.service" <<END
+[Unit]
+Wants=dbus.socket
+SuccessAction=poweroff
+FailureAction=poweroff
+
+[Service]
+Type=oneshot
+TimeoutStartSec=15min
+ExecStart=/srv/guest test
+ExecStart=touch /srv/passed
+StandardOutput=append:/srv/log
+END
+    container "$1" --private-network --boot -- --unit=install-test.service >"$scratch/console" 2>&1 || cat "$scratch/console"
+    cat "$1/srv/log" && [ -e "$1/srv/passed" ]
+}
+
+# container ROOT [OPTION...] COMMAND...
+container() (
+    local options=(--quiet --register=no --link-journal=no --timezone=off --console=read-only --bind-ro=/etc/hosts)
+    if [ -n "$cgroup" ]; then
+        echo $BASHPID >"$(mktemp -d -p "$cgroup")/cgroup.procs"
+        options+=(--keep-unit)
+    fi
+    exec systemd-nspawn "${options[@]}" --directory "$@" </dev/null
+)
+
+# A host's systemd gives each container a cgroup. Without systemd, the containers get one below this script's cgroup.
+create_cgroup() {
+    [ ! -d /run/systemd/system ] || return 0
+    local mount
+    mount=$(findmnt --types cgroup2 --first-only --noheadings --output TARGET) || fail "cgroup2 is not mounted"
+    cgroup=$(mktemp -d --suffix=-asterism -p "$mount$(sed -n 's/^0:://p' /proc/self/cgroup)")
+}
+
+clean_up() {
+    rm -rf --one-file-system "$scratch"
+    # On a host with both versions of cgroups, systemd-nspawn creates the same cgroup in version 1.
+    [ -z "$cgroup" ] || find /sys/fs/cgroup -depth -type d -path "*/${cgroup##*/}*" -delete
+}
+
+fail() {
+    echo "install-test.sh: $*" >&2
+    exit 1
+}
+
+main "$@"

@@ -1,7 +1,5 @@
 //! The sandbox: who may enter, what it hides, and that nothing outlives it.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests")]
-
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{BufRead, BufReader};

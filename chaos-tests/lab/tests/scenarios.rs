@@ -1,8 +1,6 @@
 //! Runs each scenario once in its short form, and checks that traffic recovers, no loop forms and no
 //! unnecessary row is written. Only `make bench` checks the times.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;

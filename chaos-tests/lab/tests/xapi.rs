@@ -1,7 +1,5 @@
 //! XAPI pools: what a pool's XAPI is asked for happens on its real hosts. No controller runs.
 
-#![allow(clippy::unwrap_used)]
-
 use std::time::Duration;
 
 use asterism_lab::{

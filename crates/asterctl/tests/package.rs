@@ -1,8 +1,6 @@
 //! Builds the packages from this build's programs, and installs them into a temporary root.
 
 // Clippy treats only #[test] functions as tests, not their helpers.
-#![allow(clippy::unwrap_used)]
-
 use std::{
     fs,
     os::unix::fs::PermissionsExt as _,

@@ -1,7 +1,5 @@
 //! Property tests of `apply` and the stored form.
 
-#![allow(clippy::unwrap_used)]
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{

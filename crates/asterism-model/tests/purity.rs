@@ -3,8 +3,6 @@
 //!
 //! The test is in the lowest crate, whose tests build first.
 
-#![allow(clippy::unwrap_used)]
-
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
 /// What each crate may use of our own crates. A new crate or arrow gets an ADR first, then a place here.
@@ -62,7 +60,7 @@ const TESTKIT: &str = "asterism-testkit";
 /// What the pure crates may use of others' crates: values, their stored form and schema, and errors.
 const PURE: &[&str] = &["compact_str", "schemars", "serde", "serde_json", "sha2", "thiserror"];
 /// What their tests may use besides: expectations, generators, scripts, and the manifests that they read.
-const PURE_TESTS: &[&str] = &["datatest-stable", "expect-test", "proptest", "toml"];
+const PURE_TESTS: &[&str] = &["expect-test", "proptest", "toml"];
 
 /// Names that a pure crate must not use, even from the standard library.
 const IMPURE_WORDS: &[(&str, &str)] = &[

@@ -1,7 +1,5 @@
 //! Rules for all files of the repository.
 
-#![allow(clippy::unwrap_used)]
-
 use std::{
     fs,
     path::{Path, PathBuf},

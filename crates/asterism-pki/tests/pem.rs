@@ -1,7 +1,5 @@
 //! Keys and certificates are read in every form in which `openssl`, editors and scripts leave them.
 
-#![allow(clippy::unwrap_used)]
-
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
 use asterism_model::{AccessRole, chain};

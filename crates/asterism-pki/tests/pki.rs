@@ -1,7 +1,5 @@
 //! Tests the holders of issued certificates, and that files are never overwritten.
 
-#![allow(clippy::unwrap_used)]
-
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, sync::LazyLock};
 
 use asterism_model::{AccessRole, NodeId};

@@ -1,22 +1,18 @@
 //! Three replicas over TLS: what a majority promises, and what a minority must not.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
-mod support;
-
 use std::time::Duration;
 
+use crate::support::{
+    TIMEOUT,
+    cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool, is_applied, propose},
+    eventually,
+};
 use asterism_model::{
     Effect, Encapsulation, FeatureLevel, NetworkSpec, NodeId, Operation, PoolAttachmentSpec, Reply,
     RequestId, Resilience, SessionId, Timestamp,
 };
 use asterism_raft::{ProposeError, ReadError, Role, TransferError};
 use futures::future::join_all;
-use support::{
-    TIMEOUT,
-    cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool, is_applied, propose},
-    eventually,
-};
 
 #[tokio::test]
 async fn a_linearizable_read_on_any_node_sees_committed_entries() {

@@ -1,7 +1,5 @@
 //! openraft's own suite over the log and the state machine, on the real disk and on the simulated one.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
 use std::sync::Arc;
 
 use asterism_raft::parts::{

@@ -2,8 +2,6 @@
 //!
 //! A damaged directory is refused with a sentence; what was acknowledged is never silently forgotten.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
 use std::{
     fs,
     os::unix::fs::FileExt as _,

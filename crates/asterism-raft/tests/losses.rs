@@ -1,7 +1,5 @@
 //! Tests how replicas detect a peer's reverted disk, without a network or a real clock.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
 use std::{
     sync::{
         Arc,

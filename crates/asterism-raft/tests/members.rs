@@ -1,20 +1,16 @@
 //! Members come and go while the cluster works; and what is left when most of them are gone permanently.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
-mod support;
-
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{
-    ClusterId, MemberChange, NodeId, Operation, Reply, Timestamp, apply::timeline::EPOCHS_PER_TIMELINE,
-};
-use asterism_raft::{Peer, RecoverError, Role, Survivor};
-use support::{
+use crate::support::{
     TIMEOUT,
     cluster::{Cluster, Settings, add_pool, has_pool, propose},
     eventually,
 };
+use asterism_model::{
+    ClusterId, MemberChange, NodeId, Operation, Reply, Timestamp, apply::timeline::EPOCHS_PER_TIMELINE,
+};
+use asterism_raft::{Peer, RecoverError, Role, Survivor};
 
 /// `nodes` replicas, of which the first `members` are a cluster.
 async fn some_of(nodes: u64, members: u64) -> Cluster {

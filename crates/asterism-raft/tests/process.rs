@@ -1,44 +1,37 @@
 //! A replica in a process of its own, on the real disk: killed while it writes, and on a disk that fills up.
 //!
-//! The test starts its own program again as the replica: `process child <verb> <dir>`. The child prints one
-//! line per acknowledged write.
-
-#![allow(clippy::unwrap_used, clippy::print_stdout)] // in tests, and in what helps them
+//! The test starts its own program again as the replica, with `CHILD_VERB` and `CHILD_DIR` set. The child
+//! prints one line per acknowledged write.
 
 use std::{
     collections::BTreeMap,
     env,
     error::Error,
-    io::{BufRead as _, BufReader, Write as _},
+    io::{BufRead as _, BufReader, Read as _, Write as _},
     path::Path,
-    process::{Child, ChildStdout, Command, ExitCode, Stdio},
+    process::{self, Child, ChildStdout, Command, Stdio},
     sync::Arc,
     time::Duration,
 };
 
 use asterism_model::{ClusterId, Name, NetworkChange, NodeId, Operation, Reply, Timestamp};
 use asterism_raft::{PlainPeers, ProposeError, Replica, ReplicaConfig};
-use libtest_mimic::{Arguments, Failed, Trial};
 
 const ADDRESS: &str = "127.0.0.1:7400"; // written down, never used: the replica is alone
 const DEADLINE: Duration = Duration::from_secs(20);
 
-fn main() -> ExitCode {
-    let words: Vec<String> = env::args().collect();
-    if let [_, child, verb, dir] = &words[..]
-        && child == "child"
-    {
-        return run_child(verb, Path::new(dir));
-    }
-    let trials = vec![
-        Trial::test("what_was_acknowledged_survives_a_kill_at_any_moment", kill_while_writing),
-        Trial::test("a_full_disk_stops_the_replica_with_a_sentence_and_loses_nothing", fill_the_disk),
-    ];
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
-}
+/// The arguments that make this program run the test that becomes the child.
+const CHILD: [&str; 4] =
+    ["process::what_was_acknowledged_survives_a_kill_at_any_moment", "--exact", "--nocapture", "--quiet"];
+
+type Failed = Box<dyn Error>;
 
 /// Runs several processes in turn on one directory, and kills each after a few more writes than the last.
-fn kill_while_writing() -> Result<(), Failed> {
+#[test]
+fn what_was_acknowledged_survives_a_kill_at_any_moment() -> Result<(), Failed> {
+    if let (Ok(verb), Ok(dir)) = (env::var("CHILD_VERB"), env::var("CHILD_DIR")) {
+        process::exit(run_child(&verb, Path::new(&dir)).into());
+    }
     let dir = tempfile::tempdir()?;
     let mut promised = 0;
     for life in 0..6 {
@@ -62,24 +55,25 @@ fn kill_while_writing() -> Result<(), Failed> {
 }
 
 /// A small file system of its own, in a mount namespace of its own; needs root, or namespaces for users.
-fn fill_the_disk() -> Result<(), Failed> {
+#[test]
+fn a_full_disk_stops_the_replica_with_a_sentence_and_loses_nothing() -> Result<(), Failed> {
     let dir = tempfile::tempdir()?;
     let script = r#"
         set -e
-        mount -t tmpfs -o size=8m tmpfs "$1"
+        mount -t tmpfs -o size=8m tmpfs "$CHILD_DIR"
         set +e
-        "$0" child fill "$1"; echo "exited $?"
-        cat /dev/zero >"$1/ballast" 2>/dev/null
-        "$0" child fill "$1"; echo "without space $?"
+        CHILD_VERB=fill "$0" "$@"; echo "exited $?"
+        cat /dev/zero >"$CHILD_DIR/ballast" 2>/dev/null
+        CHILD_VERB=fill "$0" "$@"; echo "without space $?"
         set -e
-        rm "$1/ballast"
+        rm "$CHILD_DIR/ballast"
         # The current options name the real user, whose id is invalid in a user namespace.
-        mount --options-mode ignore -o remount,size=200m "$1"
-        "$0" child count "$1"
+        mount --options-mode ignore -o remount,size=200m "$CHILD_DIR"
+        CHILD_VERB=count "$0" "$@"
     "#;
     let mut command = private_mounts()?;
     command.args(["sh", "-c", script]);
-    command.arg(env::current_exe()?).arg(dir.path());
+    command.arg(env::current_exe()?).args(CHILD).env("CHILD_DIR", dir.path());
     let output = command.stderr(Stdio::inherit()).output()?;
     let stdout = String::from_utf8(output.stdout)?;
     if !output.status.success() {
@@ -129,13 +123,20 @@ fn count(dir: &Path) -> Result<u64, Failed> {
 
 fn child_command(verb: &str, dir: &Path) -> Command {
     let mut command = Command::new(env::current_exe().unwrap());
-    command.args(["child", verb]).arg(dir);
+    command.args(CHILD).env("CHILD_VERB", verb).env("CHILD_DIR", dir);
     command
 }
 
 fn spawn(command: &mut Command) -> Result<(Child, BufReader<ChildStdout>), Failed> {
     let mut child = command.stdout(Stdio::piped()).spawn()?;
-    let lines = BufReader::new(child.stdout.take().ok_or("no output")?);
+    let mut lines = BufReader::new(child.stdout.take().ok_or("no output")?);
+    // The test harness prints its own lines first.
+    lines
+        .by_ref()
+        .lines()
+        .map_while(Result::ok)
+        .find(|line| line == "running 1 test")
+        .ok_or("no test ran")?;
     Ok((child, lines))
 }
 
@@ -154,14 +155,14 @@ fn next_number(lines: &mut BufReader<ChildStdout>, word: &str, least: u64) -> Re
 /// As the daemon has it: the replica stopped by itself.
 const STOPPED: u8 = 3;
 
-fn run_child(verb: &str, dir: &Path) -> ExitCode {
+fn run_child(verb: &str, dir: &Path) -> u8 {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         let replica = match start(dir).await {
             Ok(replica) => replica,
             Err(error) => {
                 say(format_args!("failed {error:#}"));
-                return ExitCode::from(STOPPED);
+                return STOPPED;
             }
         };
         match verb {
@@ -174,7 +175,7 @@ fn run_child(verb: &str, dir: &Path) -> ExitCode {
             }
             other => panic!("no verb `{other}`"),
         }
-        ExitCode::SUCCESS
+        0
     })
 }
 
@@ -199,7 +200,7 @@ async fn write(replica: &Replica) {
 }
 
 /// Large commands, until the disk is full, and small ones between them, which are counted.
-async fn fill(replica: &Replica) -> ExitCode {
+async fn fill(replica: &Replica) -> u8 {
     let names = (0..20_000).map(|number| format!("pool-{number}").parse().unwrap()).collect();
     let removal = NetworkChange { remove_pools: names, ..NetworkChange::default() };
     let ballast = Operation::UpdateNetwork { network: "none".parse().unwrap(), change: removal };
@@ -218,7 +219,7 @@ async fn fill(replica: &Replica) -> ExitCode {
     assert!(matches!(afterwards, ProposeError::Stopped(_)), "{afterwards}");
     assert!(replica.read_linearizable(DEADLINE).await.is_err());
     replica.watch_leadership().wait_for(|known| !known.is_leader && known.leader.is_none()).await.unwrap();
-    ExitCode::from(STOPPED)
+    STOPPED
 }
 
 /// Adds a pool or takes it away again: either raises the revision by one, without end.

@@ -4,8 +4,6 @@
 //! the next boot has to be what it held after one of the steps, and not an earlier one than the last that was
 //! acknowledged.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
 use std::{
     ops::Range,
     sync::{

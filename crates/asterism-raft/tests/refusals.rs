@@ -1,19 +1,15 @@
 //! Tests over TLS that other clusters, other nodes and recreated directories are refused.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
-mod support;
-
 use std::fs;
 
-use asterism_model::NodeId;
-use asterism_raft::{InitError, MembershipError, Peer, StartError};
-use support::{
+use crate::support::{
     TIMEOUT,
     cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool},
     eventually,
     pki::Pki,
 };
+use asterism_model::NodeId;
+use asterism_raft::{InitError, MembershipError, Peer, StartError};
 
 /// Two nodes that are no cluster yet.
 async fn two() -> Cluster {

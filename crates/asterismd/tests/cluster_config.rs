@@ -1,7 +1,5 @@
 //! Tests that the examples in `cluster-config/` are valid and show the real defaults.
 
-#![allow(clippy::unwrap_used)]
-
 use std::{
     fs,
     os::unix::fs::PermissionsExt as _,

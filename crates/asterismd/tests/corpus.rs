@@ -1,7 +1,5 @@
 //! Runs the fuzzers' seeds and findings, whole and truncated, as ordinary tests.
 
-#![allow(clippy::unwrap_used)]
-
 #[path = "../../../chaos-tests/fuzz/src/lib.rs"]
 mod fuzz;
 

@@ -10,7 +10,7 @@ use asterism_lab::probe::{Mark, Probe};
 use asterism_lab::{BridgeRef, HostName, Lab, Result, TRANSPORT_BRIDGE, VmSpec, wait};
 use asterism_xapi_sim::Value;
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 const POOLS: [u8; 2] = [1, 2];
 /// The first bridge name that XAPI allocates.

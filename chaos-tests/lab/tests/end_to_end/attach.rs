@@ -4,7 +4,7 @@ use std::process::Command;
 
 use asterism_lab::{Daemon, HostName, Tool, wait};
 
-use crate::stage::{self, PATIENCE, end_to_end, wait_for_output};
+use super::stage::{self, PATIENCE, end_to_end, wait_for_output};
 
 const UUID: &str = "5c1a0000-0000-4000-8000-000000000001";
 const MAC: &str = "52:54:00:00:00:01";

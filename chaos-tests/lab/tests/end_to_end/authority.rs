@@ -6,7 +6,7 @@ use std::fs;
 use asterism_lab::{Authority, Keys, Lab, LabError, Result, wait};
 use asterism_xapi_sim::Value;
 
-use crate::{
+use super::{
     stage::{self, CALM, PATIENCE, end_to_end},
     xapi::cluster,
 };

@@ -9,7 +9,7 @@ use asterism_lab::probe::Probe;
 use asterism_lab::rows::{Change, RowChange, RowDiff};
 use asterism_lab::{AllRows, HostName, Lab, LabError, Result, wait};
 
-use crate::stage::{self, CALM, PATIENCE, end_to_end};
+use super::stage::{self, CALM, PATIENCE, end_to_end};
 
 const NETWORK: &str = "blue";
 

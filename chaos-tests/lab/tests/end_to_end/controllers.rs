@@ -2,7 +2,7 @@
 
 use asterism_lab::{Controller, Result};
 
-use crate::stage::{self, Before, CALM, PATIENCE, end_to_end};
+use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
 
 const NETWORK: &str = "blue";
 

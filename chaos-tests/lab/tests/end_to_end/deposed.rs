@@ -2,7 +2,7 @@
 
 use asterism_lab::{Lab, Result, controller_address, wait};
 
-use crate::stage::{self, Before, PATIENCE, end_to_end};
+use super::stage::{self, Before, PATIENCE, end_to_end};
 
 const NETWORK: &str = "red";
 const HOSTS: u8 = 3;

@@ -4,7 +4,7 @@ use std::fs;
 
 use asterism_lab::{HostName, Lab, Result, TRANSPORT_BRIDGE, XAPI_PASSWORD, wait};
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 const CONFIGURATION: [&str; 3] = ["export", "--only", "settings,pools,hosts,networks"];
 

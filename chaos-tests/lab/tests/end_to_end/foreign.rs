@@ -6,7 +6,7 @@ use std::time::Duration;
 use asterism_lab::rows::RowSnapshot;
 use asterism_lab::{BROADCAST_PORT, HostName, Lab, LabError, Result, broadcast_frame, send_vxlan_from, wait};
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 /// Idle time after which no more frames are expected.
 const QUIET: Duration = Duration::from_millis(300);

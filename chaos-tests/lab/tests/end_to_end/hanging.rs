@@ -2,7 +2,7 @@
 
 use asterism_lab::{BridgeRef, Daemons, HostName, TRANSPORT, wait};
 
-use crate::stage::{self, CALM, PATIENCE, end_to_end};
+use super::stage::{self, CALM, PATIENCE, end_to_end};
 
 #[test]
 fn silent_and_frozen_hosts_block_no_other_and_the_frozen_one_catches_up() {

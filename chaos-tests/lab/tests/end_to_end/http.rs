@@ -10,7 +10,7 @@ use asterism_lab::{
 use asterism_model::AccessRole;
 use asterism_pki::Subject;
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 const CRATE: &str = env!("CARGO_MANIFEST_DIR");
 const TOOLS: &str = env!("CARGO_TARGET_TMPDIR");

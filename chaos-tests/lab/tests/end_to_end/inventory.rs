@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Instant};
 use asterism_lab::{Cidr, HostName, Lab, Result, VmSpec, wait};
 use serde_json::Value;
 
-use crate::stage::{self, PATIENCE, end_to_end, wait_for_output};
+use super::stage::{self, PATIENCE, end_to_end, wait_for_output};
 
 const VMS: u8 = 200;
 /// The VMs up to this number are in the XCP-ng pool.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use asterism_lab::{HostName, Lab, wait};
 use asterism_xapi_sim::{Effect, Failure, Fault, ImportOptions};
 
-use crate::stage::{self, CALM, PATIENCE, end_to_end};
-use crate::xapi::{BLUE, Objects, cluster};
+use super::stage::{self, CALM, PATIENCE, end_to_end};
+use super::xapi::{BLUE, Objects, cluster};
 
 /// XAPI would delete the interfaces of halted VMs with their network.
 #[test]

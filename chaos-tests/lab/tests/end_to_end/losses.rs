@@ -4,7 +4,7 @@ use std::process::Command;
 
 use asterism_lab::{Lab, LabError, Result, wait};
 
-use crate::stage::{self, Before, CALM, PATIENCE, end_to_end};
+use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
 
 #[test]
 fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {

@@ -2,7 +2,7 @@
 
 use asterism_lab::{Lab, Result, Tool, VmSpec};
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 /// More than any tunnel carries, so that the tunnel decides.
 const VM_MTU: u16 = 1600;

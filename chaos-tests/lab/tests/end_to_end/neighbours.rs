@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use asterism_lab::{BridgeRef, Host, HostName, Lab, Result, Tool, VmSpec, wait};
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 /// All tunnels of a switch share one table. Xen Orchestra's plugin numbers its networks from 1, too.
 #[test]

@@ -10,9 +10,9 @@ use asterism_lab::probe::{Flow, Probe};
 use asterism_lab::{BridgeRef, HostName, Lab, Result, VmSpec, wait};
 use asterism_xapi_sim::{ImportOptions, Simulator, Value};
 
-use crate::orchestra::Client;
-use crate::stage::{self, CALM, PATIENCE, end_to_end};
-use crate::xapi::{BLUE, Objects, cluster};
+use super::orchestra::Client;
+use super::stage::{self, CALM, PATIENCE, end_to_end};
+use super::xapi::{BLUE, Objects, cluster};
 
 const RED: &str = "red";
 /// XAPI pools.

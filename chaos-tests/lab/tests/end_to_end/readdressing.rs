@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use asterism_lab::{HostName, Lab, Result, TRANSPORT};
 
-use crate::stage::{self, end_to_end};
+use super::stage::{self, end_to_end};
 
 const NETWORK: &str = "blue";
 /// Limit on the time between the updates of a tunnel's two ends: twice the time measured on a busy machine.

@@ -5,7 +5,7 @@ use std::fs;
 
 use asterism_lab::{Authority, Keys, Lab, LabError, Output, Result, Tool, find_program};
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 const REFUSED: i32 = 3;
 const NOT_FOUND: i32 = 4;

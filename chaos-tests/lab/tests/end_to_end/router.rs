@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt, process::Command};
 
 use asterism_lab::{Cidr, Daemon, HostName, Lab, Netns, Result, Tool, VmSpec, wait};
 
-use crate::stage::{self, PATIENCE, end_to_end};
+use super::stage::{self, PATIENCE, end_to_end};
 
 const GUIDE: &str = include_str!("../../../../docs/ROUTER.md");
 /// The server in the namespace `outside`. It has no route to the private network, so answers prove NAT.

@@ -4,7 +4,7 @@
 use asterism_lab::probe::{OUTAGE, ProbePlan};
 use asterism_lab::{Cidr, Host, HostName, Lab, Result, Tool, VmSpec, wait};
 
-use crate::stage::{self, CALM, PATIENCE, TICK, end_to_end};
+use super::stage::{self, CALM, PATIENCE, TICK, end_to_end};
 
 const NETWORK: &str = "blue";
 

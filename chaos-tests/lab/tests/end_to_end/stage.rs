@@ -25,8 +25,8 @@ const MTU: u16 = 1400;
 /// Runs a test's body in its own sandbox, or reports why it cannot run.
 macro_rules! end_to_end {
     ($body:expr) => {
-        if $crate::stage::programs_are_built() {
-            asterism_lab::in_sandbox!($body, $crate::stage::LAB);
+        if $crate::end_to_end::stage::programs_are_built() {
+            asterism_lab::in_sandbox!($body, $crate::end_to_end::stage::LAB);
         }
     };
 }

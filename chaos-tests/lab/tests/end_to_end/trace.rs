@@ -3,7 +3,7 @@
 use asterism_lab::{HostName, Lab, Result, Tool, Underlay, wait};
 use asterism_xapi_sim::Value;
 
-use crate::stage::{self, PATIENCE, end_to_end, wait_for_output};
+use super::stage::{self, PATIENCE, end_to_end, wait_for_output};
 
 /// Two VMs on leaves of one pool, by their ports.
 const TRACE: &str = "trace vm-blue-p1h2 vm-blue-p1h3";

@@ -8,7 +8,7 @@ use std::time::Duration;
 use asterism_lab::probe::{Flow, Mark, Probe};
 use asterism_lab::{HostName, Lab, Result, TRANSPORT_BRIDGE, wait};
 
-use crate::stage::{self, Before, CALM, PATIENCE, end_to_end};
+use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
 
 /// Pools 1 and 2 are behind a XAPI, pool 3 is static; two hosts each.
 const POOLS: [u8; 3] = [1, 2, 3];

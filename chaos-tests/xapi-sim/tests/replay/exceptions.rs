@@ -212,7 +212,7 @@ pub(super) fn make_like_the_recorded_pool(simulator: &Simulator) {
 }
 
 /// Synchronous calls have short-lived tasks in xapi; some of them show as deletions of unknown objects.
-pub(super) fn is_passing_task(event: &serde_json::Value, names: &crate::names::Names) -> bool {
+pub(super) fn is_passing_task(event: &serde_json::Value, names: &super::names::Names) -> bool {
     event["class"] == "task"
         && event["operation"] == "del"
         && names.ours(event["ref"].as_str().unwrap()).is_none()

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 
-use crate::check;
+use super::check;
 
 #[test]
 fn a_host_leaves_in_two_steps_and_its_id_is_not_given_out_again() {

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 
-use crate::check;
+use super::check;
 
 #[test]
 fn a_removed_id_never_comes_back_and_an_invitation_is_taken_back_by_a_removal() {

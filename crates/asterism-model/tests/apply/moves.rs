@@ -3,7 +3,7 @@
 use asterism_testkit::model::{self, World};
 use expect_test::expect;
 
-use crate::check;
+use super::check;
 
 /// Two pools, a network over both, centers h1 and h4.
 const LAB: &str = "

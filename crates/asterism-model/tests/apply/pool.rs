@@ -4,7 +4,7 @@ use asterism_model::{NetworkState, PoolAuthority, Timestamp, pool_report::WINDOW
 use asterism_testkit::model::{World, script};
 use expect_test::expect;
 
-use crate::check;
+use super::check;
 
 #[test]
 fn a_pools_id_is_not_given_out_again() {

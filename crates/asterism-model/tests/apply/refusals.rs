@@ -419,7 +419,7 @@ fn the_audit_trail_keeps_the_wording_of_each_refusal() {
 #[test]
 fn there_is_a_case_of_every_refusal() {
     let met: BTreeSet<String> = cases().iter().map(|(_, refusal)| variant(refusal)).collect();
-    let declared = include_str!("../../src/refusal.rs");
+    let declared = include_str!("../../src/refusal/mod.rs");
     let (_, body) = declared.split_once("pub enum Refusal {").unwrap();
     let (body, _) = body.split_once("\n}\n").unwrap();
     let all: BTreeSet<String> = body

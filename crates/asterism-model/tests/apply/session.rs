@@ -4,7 +4,7 @@ use asterism_model::{Command, Effect, Operation, Reply, RequestId, SessionId, Ti
 use asterism_testkit::model::World;
 use expect_test::expect;
 
-use crate::check;
+use super::check;
 
 #[test]
 fn a_retry_is_applied_once_and_gets_the_same_reply() {

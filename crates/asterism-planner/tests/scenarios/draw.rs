@@ -22,7 +22,7 @@ use asterism_model::{
 use asterism_planner::{Phase, Targets, Tick, check, diff, target};
 use asterism_testkit::host::FakeHost;
 
-use crate::stage::{Activity, Stage};
+use super::stage::{Activity, Stage};
 
 /// Host lines are filled up to this.
 const WIDTH: usize = 100;

@@ -30,7 +30,7 @@ use asterism_model::{Guard, HostId, NetworkId, Outcome, Reply};
 use asterism_planner::{Event, Tick};
 use asterism_testkit::{Delivery, World, leader::Order, model::render, world::Message};
 
-use crate::draw;
+use super::draw;
 
 /// How long a session outlives its host where nothing closes it: the client's probe and the probe's deadline.
 const PROBE: Duration = Duration::from_secs(10);

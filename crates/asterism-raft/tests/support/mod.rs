@@ -1,8 +1,6 @@
 //! Three replicas in one process, each on a runtime of its own, so that one can be killed; over real TCP and
 //! TLS, with a proxy on each directed link, so that one can be cut off.
 
-#![allow(dead_code)] // each test binary uses a part of it
-
 pub mod cluster;
 pub mod pki;
 pub mod proxy;

@@ -9,7 +9,7 @@ use asterism_model::{
 use asterism_xapi::{PoolPicture, PoolSession, XapiConfig, fingerprint_of_pem};
 use asterism_xapi_sim::{Effect, Failure, Fault, PoolSpec, Simulator, Value, Version};
 
-use crate::{
+use super::{
     support::{
         TRANSPORT, config, connected, count, host_uuid, key, only_network, open, picture_where, spec, start,
         until,

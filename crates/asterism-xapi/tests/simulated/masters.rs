@@ -3,7 +3,7 @@
 use asterism_model::{CallOutcome, PoolCall};
 use asterism_xapi::XapiError;
 
-use crate::support::{
+use super::support::{
     address, config, connected, connected_where, count, failed, key, open, picture_where, spec, start, uuid,
 };
 

@@ -6,7 +6,7 @@ use asterism_model::{CallOutcome, ObjectRef, PoolCall};
 use asterism_xapi::{PluginTunnel, is_plugin_active};
 use asterism_xapi_sim::{Simulator, Value};
 
-use crate::{
+use super::{
     calls::reason,
     support::{config, connected, count, key, open, picture_where, spec, start},
 };
@@ -34,7 +34,7 @@ fn make_as_plugin(simulator: &Simulator) {
     ]);
     let network = simulator.call("network.create", vec![record]).unwrap();
     for host in ["h1", "h2"] {
-        let pif = Value::text(simulator.pif(host, crate::support::TRANSPORT));
+        let pif = Value::text(simulator.pif(host, super::support::TRANSPORT));
         simulator.call("tunnel.create", vec![pif, network.clone(), Value::text("vxlan")]).unwrap();
     }
 }

@@ -6,7 +6,7 @@ use asterism_model::{CallOutcome, PoolCall};
 use asterism_xapi::{PoolSession, PoolSessionState, Secret, XapiError};
 use asterism_xapi_sim::{Effect, Failure, Fault, Simulator};
 
-use crate::support::{
+use super::support::{
     config, connected, connected_where, count, failed, key, open, picture_where, spec, start, until,
 };
 
@@ -105,7 +105,7 @@ fn logins(simulator: &Simulator) -> usize {
 /// Waits for three more searches, with or without login attempts.
 async fn search_on(session: &PoolSession) {
     let mut attempts = std::collections::BTreeSet::new();
-    crate::support::state_where(session, "three searches more", |state| {
+    super::support::state_where(session, "three searches more", |state| {
         if let PoolSessionState::Connecting { attempt, .. } = state {
             attempts.insert(*attempt);
         }

@@ -7,7 +7,7 @@ use asterism_xapi::{PoolSurvey, Secret, Trust, XapiConfig, XapiError, survey};
 use asterism_xapi_sim::{Effect, Failure, Fault, Listen, Simulator, Version};
 use expect_test::expect;
 
-use crate::support::{address, config, count, spec, start, start_on, until};
+use super::support::{address, config, count, spec, start, start_on, until};
 
 /// A configuration with one address and no expected pool.
 fn first_contact(simulator: &Simulator, host: &str) -> XapiConfig {
@@ -56,7 +56,7 @@ fn render(survey: &PoolSurvey) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_survey_reports_the_pool_and_changes_nothing() {
     let simulator = start(spec(2));
-    simulator.set_address("h2", crate::support::TRANSPORT, None);
+    simulator.set_address("h2", super::support::TRANSPORT, None);
     simulator.set_pool_key("xo:clientInfo:1", Some("{}"));
     simulator.set_enabled("h2", false);
     let survey = survey(&first_contact(&simulator, "h1")).await.unwrap();

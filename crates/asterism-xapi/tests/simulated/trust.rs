@@ -18,7 +18,7 @@ use openssl::{
     x509::{X509, X509NameBuilder, extension::BasicConstraints},
 };
 
-use crate::support::{address, config, connected, connected_where, host, open, spec, start_on};
+use super::support::{address, config, connected, connected_where, host, open, spec, start_on};
 
 fn trust(simulator: &Simulator, host: &str) -> Trust {
     Trust::Fingerprints([simulator.fingerprint(host).unwrap().parse().unwrap()].into())

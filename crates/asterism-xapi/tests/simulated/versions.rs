@@ -4,7 +4,7 @@ use asterism_model::{CallOutcome, Encapsulation, PoolCall};
 use asterism_xapi::XapiConfig;
 use asterism_xapi_sim::{Effect, Failure, Fault};
 
-use crate::{
+use super::{
     calls::{reason, tunnel, with_network},
     support::{config, connected, count, host_uuid, only_network, open, picture_where, spec, start},
     trust::identity,

@@ -6,7 +6,7 @@ use asterism_model::{HostInventory, XapiUuid};
 use asterism_xapi::PoolPicture;
 use asterism_xapi_sim::{PoolSpec, Value, Version};
 
-use crate::{
+use super::{
     calls::with_network,
     support::{TRANSPORT, config, connected, count, host, host_uuid, open, picture_where, spec, start},
 };
@@ -80,7 +80,7 @@ async fn one_hosts_change_costs_one_answer() {
     let simulator = start(spec(8));
     let session = open(&config(&simulator, &["h1"]));
     let before = connected(&session).await;
-    crate::support::until("listed", || count(&simulator, "pool.certificate_list") == 1).await;
+    super::support::until("listed", || count(&simulator, "pool.certificate_list") == 1).await;
     simulator.clear_calls();
     let h5 = host_uuid(&simulator, "h5");
     simulator.set_enabled("h5", false);

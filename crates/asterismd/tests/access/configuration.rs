@@ -3,7 +3,7 @@
 use asterism_api::{Class, Reason, convert::request_id_to_proto, v1};
 use asterism_model::AccessRole;
 
-use crate::{cluster::Cluster, trail};
+use super::{cluster::Cluster, trail};
 
 fn add_pool(name: &str) -> v1::ApplyConfigurationRequest {
     v1::ApplyConfigurationRequest {

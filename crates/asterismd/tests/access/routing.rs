@@ -2,7 +2,7 @@
 
 use asterism_api::{FORWARDED, Failure, Reason, v1};
 
-use crate::cluster::{Cluster, LIST, ask};
+use super::cluster::{Cluster, LIST, ask};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_forwards_calls_as_the_access_table_says() {

@@ -1,6 +1,6 @@
 //! Replicas that come back at other addresses keep their ids.
 
-use crate::{add_pool, nodes::Nodes};
+use super::{add_pool, nodes::Nodes};
 
 #[tokio::test]
 async fn one_member_after_another_moves_and_the_list_of_members_follows() {

@@ -3,7 +3,7 @@
 
 use asterism_api::v1;
 
-use crate::{add_pool, nodes::Nodes};
+use super::{add_pool, nodes::Nodes};
 
 async fn three() -> Nodes {
     let mut nodes = Nodes::start(&[1, 2, 3]);

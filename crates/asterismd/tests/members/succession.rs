@@ -1,6 +1,6 @@
 //! A leader whose process ends is followed at once.
 
-use crate::{add_pool, nodes::Nodes};
+use super::{add_pool, nodes::Nodes};
 
 /// An election by time would come after minutes.
 const LONG_TIMEOUTS: &str = "

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use asterism_api::v1;
 
-use crate::nodes::Nodes;
+use super::nodes::Nodes;
 
 #[tokio::test]
 async fn data_of_the_first_version_opens_and_what_is_new_waits_for_the_operator() {

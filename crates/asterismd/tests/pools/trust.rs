@@ -8,7 +8,7 @@ use asterism_pki::{Authority, Keys, Subject as Holder, files};
 use asterism_xapi::fingerprint_of_pem;
 use asterism_xapi_sim::{Simulator, Value};
 
-use crate::{create_network, installed, pool, replica::until, tunnels, with_pool};
+use super::{create_network, installed, pool, replica::until, tunnels, with_pool};
 
 const FILE: &str = "sdn-controller-ca.pem";
 

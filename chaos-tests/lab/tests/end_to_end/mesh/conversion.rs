@@ -7,7 +7,7 @@ use asterism_lab::scenario::Broadcasters;
 use asterism_lab::{Cidr, Daemons, HostName, Lab, Result, Underlay, VmSpec};
 
 use super::{NETWORK, VNI, assert_full_mesh, count_broadcasts, count_tunnels, create, wait_for};
-use crate::stage::{self, CALM, PATIENCE, end_to_end};
+use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
 
 /// Label of further VMs in the network, which never broadcast. The last of them only answers.
 const SILENT: &str = "mute";

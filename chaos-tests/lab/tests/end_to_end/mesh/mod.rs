@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use asterism_lab::scenario::{Broadcasters, Received};
 use asterism_lab::{HostName, Lab, Result, wait};
 
-use crate::stage::{self, PATIENCE};
+use crate::end_to_end::stage::{self, PATIENCE};
 
 const NETWORK: &str = "blue";
 const VNI: &str = "77";

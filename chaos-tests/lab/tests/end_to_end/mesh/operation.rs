@@ -7,7 +7,7 @@ use asterism_lab::scenario::Broadcasters;
 use asterism_lab::{BROADCAST_PORT, Daemons, HostName, Lab, Result, broadcast_frame, send_vxlan_from};
 
 use super::{NETWORK, VNI, assert_full_mesh, count_broadcasts, count_tunnels, create, vm_on, wait_for};
-use crate::stage::{self, CALM, PATIENCE, TICK, end_to_end};
+use crate::end_to_end::stage::{self, CALM, PATIENCE, TICK, end_to_end};
 
 const FIRST: HostName = HostName::new(1, 1);
 const SECOND: HostName = HostName::new(1, 2);

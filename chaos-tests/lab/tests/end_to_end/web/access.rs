@@ -6,7 +6,7 @@ use asterism_lab::{Browser, Lab, Result, Tool, WebServer, wait};
 use asterism_model::AccessRole;
 
 use super::{browser_is_installed, inspect};
-use crate::stage::{PATIENCE, end_to_end};
+use crate::end_to_end::stage::{PATIENCE, end_to_end};
 
 #[test]
 fn other_origins_other_host_names_and_wrong_or_used_tokens_are_refused() {

@@ -8,7 +8,7 @@ use std::{
 use asterism_lab::{Tool, sandbox};
 
 use super::browser_is_installed;
-use crate::stage::programs_are_built;
+use crate::end_to_end::stage::programs_are_built;
 
 #[test]
 fn the_pages_of_a_laboratory_are_served_on_the_machine_until_it_stops() {

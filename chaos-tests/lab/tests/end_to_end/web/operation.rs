@@ -4,7 +4,7 @@ use asterism_lab::{Browser, HostName, Lab, Result, WebServer};
 use asterism_model::AccessRole;
 
 use super::{ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect};
-use crate::stage::{self, PATIENCE, end_to_end};
+use crate::end_to_end::stage::{self, PATIENCE, end_to_end};
 
 #[test]
 fn an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {

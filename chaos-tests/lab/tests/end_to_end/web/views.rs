@@ -5,7 +5,7 @@ use asterism_model::AccessRole;
 use asterism_xapi_sim::Value;
 
 use super::{SELECT_ALL, activate, browser_is_installed, go, inspect};
-use crate::stage::{self, end_to_end};
+use crate::end_to_end::stage::{self, end_to_end};
 
 const MARKUP: &str = "<b>x</b>";
 const VM: &str = "blue-p1h1";

@@ -1,7 +1,5 @@
 //! Every kind of problem, from worlds that have it.
 
-#![allow(clippy::unwrap_used)]
-
 use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{HostId, NetworkId, ObservedHost};

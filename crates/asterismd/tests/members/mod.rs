@@ -1,7 +1,5 @@
 //! Tests membership changes and snapshots with real replicas on loopback.
 
-#![allow(clippy::unwrap_used)] // in tests, and in what helps them
-
 mod addresses;
 mod nodes;
 mod renewal;

@@ -1,7 +1,5 @@
 //! Runs recorded responses of a real XAPI through the codec, the records and the pictures.
 
-#![allow(clippy::unwrap_used)]
-
 mod recording;
 
 use std::{collections::BTreeMap, fmt::Write as _};

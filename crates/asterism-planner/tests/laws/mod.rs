@@ -2,8 +2,6 @@
 //!
 //! `PROPTEST_CASES` sets the number of cases. Earlier failures run first.
 
-#![allow(clippy::unwrap_used)]
-
 mod cuts;
 mod diff;
 mod loop_guard;

@@ -1,7 +1,5 @@
 //! Tests the reply of `apply` to each command. The script language is in `asterism-testkit`.
 
-#![allow(clippy::unwrap_used)]
-
 mod adoption;
 mod audit;
 mod config;

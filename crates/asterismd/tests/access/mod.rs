@@ -1,8 +1,6 @@
 //! Tests authentication, roles, the audit trail and certificate reloads, with TLS replicas on loopback.
 
 // Clippy treats only #[test] functions as tests, not their helpers.
-#![allow(clippy::unwrap_used)]
-
 mod cluster;
 mod configuration;
 mod routing;

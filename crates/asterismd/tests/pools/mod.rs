@@ -2,8 +2,6 @@
 //! simulated pools.
 
 // Clippy treats only #[test] functions as tests, not their helpers.
-#![allow(clippy::unwrap_used)]
-
 mod replica;
 mod transports;
 mod trust;

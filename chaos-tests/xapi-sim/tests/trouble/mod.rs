@@ -1,7 +1,5 @@
 //! Tests faults of a simulated pool through HTTP, on a persistent connection.
 
-#![allow(clippy::unwrap_used)]
-
 mod calls;
 mod client;
 mod controllers;

@@ -1,7 +1,5 @@
 //! Tests against misbehaving servers: garbage, endless responses and hangs give specific errors.
 
-#![allow(clippy::unwrap_used)]
-
 mod server;
 mod values;
 

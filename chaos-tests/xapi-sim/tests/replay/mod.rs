@@ -7,8 +7,6 @@
 //! fields, relations, and the set of events of each batch. Permitted differences are listed in
 //! [`exceptions`], each with its reason.
 
-#![allow(clippy::unwrap_used)]
-
 mod client;
 mod compare;
 mod controls;

@@ -1,7 +1,5 @@
 //! Tests that version 1 of the stored form stays readable. The files in `stored_v1/` are never regenerated.
 
-#![allow(clippy::unwrap_used)]
-
 mod stories;
 
 use std::{collections::BTreeSet, fs, path::PathBuf};

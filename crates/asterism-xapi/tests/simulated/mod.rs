@@ -1,7 +1,5 @@
 //! Tests against simulated pools, with and without faults.
 
-#![allow(clippy::unwrap_used)]
-
 mod calls;
 mod masters;
 mod orchestra_plugin;

@@ -8,6 +8,7 @@ mod encryption;
 mod health;
 mod mesh;
 mod moves;
+mod package;
 mod pki;
 mod pools;
 mod setup;

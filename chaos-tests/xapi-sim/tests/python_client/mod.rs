@@ -3,8 +3,6 @@
 //! `chaos-tests/xapi-sim/xenapi-client.sh` installs it, pinned, into the build directory. Where that cannot be done the
 //! test says so loudly, and fails if `CI` is set; `make test` installs it first, and fails if that fails.
 
-#![allow(clippy::unwrap_used)]
-
 use std::{
     io::{BufRead, BufReader, Read, Write},
     path::Path,

@@ -1,8 +1,6 @@
 //! Tests the daemon's interfaces to its supervisor, Prometheus and other replicas.
 
 // Clippy treats only #[test] functions as tests, not their helpers.
-#![allow(clippy::unwrap_used)]
-
 mod cluster;
 mod dev;
 mod traces;

@@ -1,0 +1,7 @@
+//! The crate's integration tests, as one program.
+
+#![allow(clippy::unwrap_used)]
+
+mod process;
+mod protocol;
+mod sim;

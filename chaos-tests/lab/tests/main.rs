@@ -1,0 +1,10 @@
+//! The crate's integration tests, as one program.
+
+#![allow(clippy::unwrap_used)]
+
+mod end_to_end;
+mod hosts;
+mod probing;
+mod sandbox;
+mod scenarios;
+mod xapi;

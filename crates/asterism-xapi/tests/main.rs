@@ -1,0 +1,7 @@
+//! The crate's integration tests, as one program.
+
+#![allow(clippy::unwrap_used)]
+
+mod hostile;
+mod simulated;
+mod wire;

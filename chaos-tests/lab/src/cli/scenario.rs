@@ -30,7 +30,7 @@ pub(crate) struct ScenarioCommand {
     /// Use the longer duration where a scenario gives two (`10s|60s`)
     #[arg(long)]
     long: bool,
-    /// Write the table, plots (SVG) and measurements (JSON) to this directory
+    /// Write the table and the measurements (JSON) to this directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Copy each run's logs, configurations and databases to NAME-RUN in this directory
@@ -87,8 +87,8 @@ impl ScenarioCommand {
         fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
         let json = serde_json::to_string_pretty(results)? + "\n";
         let files =
-            [("scenarios.json".to_owned(), json), ("scenarios.txt".to_owned(), scenario::table(results))];
-        for (name, text) in files.into_iter().chain(scenario::plots(results)) {
+            [("scenarios.json", json), ("scenarios.txt", scenario::table(results))];
+        for (name, text) in files {
             let file = dir.join(name);
             fs::write(&file, text).with_context(|| format!("writing {}", file.display()))?;
         }

@@ -159,7 +159,7 @@ pub enum PoolRef {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Measure {
     pub title: String,
-    /// The x value in a curve: a number of hosts or networks.
+    /// The number of hosts or networks.
     pub at: Option<u32>,
     pub steps: Vec<Step>,
     pub promises: Vec<Promise>,

@@ -1,4 +1,4 @@
-//! Runs scenario files in new laboratories and presents the results as tables and plots.
+//! Runs scenario files in new laboratories and presents the results as a table.
 //!
 //! A file describes a laboratory, events and promises; [`parse`] defines the language. [`run`] executes it
 //! once, with probes between all pairs of VMs and a broadcast from every VM every 50 ms. [`Results`] collects
@@ -9,7 +9,6 @@ mod broadcasters;
 mod cursor;
 mod outcome;
 mod parse;
-mod plot;
 mod results;
 mod roles;
 mod run;
@@ -22,8 +21,7 @@ pub use ast::Scenario;
 pub use broadcasters::Broadcasters;
 pub use outcome::Measured;
 pub use parse::parse;
-pub use plot::plots;
-pub use results::{Figure, Limits, Results, Series, Spread};
+pub use results::Results;
 pub use run::{RunOptions, run};
 pub use table::table;
 pub use tally::{Received, Tally};

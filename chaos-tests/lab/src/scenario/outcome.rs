@@ -14,7 +14,7 @@ use crate::address::HostName;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
     pub title: String,
-    /// The x value in a curve: a number of hosts or networks.
+    /// The number of hosts or networks.
     pub at: Option<u32>,
     /// Time of day (UTC) at which the event began, to find it in logs.
     pub began: String,

@@ -12,7 +12,7 @@ use super::{
 pub struct Series {
     pub scenario: String,
     pub title: String,
-    /// The x value in a curve: a number of hosts or networks.
+    /// The number of hosts or networks.
     pub at: Option<u32>,
     pub limits: Limits,
     pub runs: Vec<Measured>,
@@ -26,14 +26,13 @@ pub struct Limits {
     pub settled_ms: Option<u64>,
 }
 
-/// A figure that tables and plots show.
+/// A figure that the table shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Figure {
     Gap,
     Lost,
     Rows,
     Settled,
-    SwitchPercent,
 }
 
 /// Median and worst of a figure over all runs.
@@ -67,21 +66,15 @@ impl Limits {
 }
 
 impl Series {
-    /// The figure of each run that has it, with that run.
-    pub fn values(&self, figure: Figure) -> Vec<(f64, &Measured)> {
+    /// The figure of each run that has it.
+    fn figures(&self, figure: Figure) -> Vec<f64> {
         let of = |run: &Measured| match figure {
             Figure::Gap => (run.pairs > 0).then(|| float(run.gap_ms)),
             Figure::Lost => (run.pairs > 0).then(|| float(run.lost)),
             Figure::Rows => Some(float(run.rows_of_all() as u64)),
             Figure::Settled => run.settled_ms.map(float),
-            Figure::SwitchPercent => Some(run.switch_percent),
         };
-        self.runs.iter().filter_map(|run| Some((of(run)?, run))).collect()
-    }
-
-    /// The figure of each run that has it.
-    pub fn figures(&self, figure: Figure) -> Vec<f64> {
-        self.values(figure).into_iter().map(|(value, _)| value).collect()
+        self.runs.iter().filter_map(of).collect()
     }
 
     /// The promised limit of the figure.
@@ -90,7 +83,7 @@ impl Series {
             Figure::Gap => self.limits.gap_ms.map(float),
             Figure::Lost => self.limits.lost.map(float),
             Figure::Settled => self.limits.settled_ms.map(float),
-            Figure::Rows | Figure::SwitchPercent => None,
+            Figure::Rows => None,
         }
     }
 
@@ -109,7 +102,7 @@ impl Series {
         self.runs.iter().map(|run| run.broadcasts.twice + run.answered_twice).sum()
     }
 
-    /// The title, with its place on the axis.
+    /// The title, with the number of hosts or networks.
     pub fn label(&self) -> String {
         self.at.map_or_else(|| self.title.clone(), |at| format!("{} ({at})", self.title))
     }
@@ -153,7 +146,7 @@ impl Results {
 }
 
 /// The quantile with linear interpolation; `None` for an empty list.
-pub(super) fn quantile(figures: &[f64], share: f64) -> Option<f64> {
+fn quantile(figures: &[f64], share: f64) -> Option<f64> {
     let mut sorted = figures.to_vec();
     sorted.sort_by(f64::total_cmp);
     let place = share * (sorted.len().checked_sub(1)? as f64);

@@ -86,8 +86,7 @@ impl ScenarioCommand {
         let Some(dir) = &self.out else { return Ok(()) };
         fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
         let json = serde_json::to_string_pretty(results)? + "\n";
-        let files =
-            [("scenarios.json", json), ("scenarios.txt", scenario::table(results))];
+        let files = [("scenarios.json", json), ("scenarios.txt", scenario::table(results))];
         for (name, text) in files {
             let file = dir.join(name);
             fs::write(&file, text).with_context(|| format!("writing {}", file.display()))?;

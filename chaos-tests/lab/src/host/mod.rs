@@ -8,7 +8,7 @@
 mod daemons;
 mod mute;
 mod rpc_log;
-mod unixctl;
+pub(crate) mod unixctl;
 mod vsctl;
 
 use std::{

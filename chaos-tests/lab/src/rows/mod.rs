@@ -13,12 +13,13 @@ use std::{
     path::Path,
 };
 
-use serde_json::Value;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 
 use crate::{
     address::HostName,
     error::{LabError, Result},
-    tool::Tool,
+    host::unixctl,
 };
 
 pub use diff::{Change, RowChange, RowDiff};
@@ -119,62 +120,27 @@ fn pair<'a>(row: &'a Row, column: &str, key: &str) -> Option<&'a str> {
 
 /// Reads all rows through a host's local socket.
 pub(crate) fn snapshot(host: HostName, socket: &Path) -> Result<RowSnapshot> {
-    let text = Tool::new("ovsdb-client")
-        .args(["--timeout=15", "--format=json", "dump"])
-        .arg(format!("unix:{}", socket.display()))
-        .arg("Open_vSwitch")
-        .run(format!("dumping the rows of {host}"))?;
-    let schema = Tool::new("ovsdb-client")
-        .args(["--timeout=15", "get-schema"])
-        .arg(format!("unix:{}", socket.display()))
-        .arg("Open_vSwitch")
-        .run(format!("reading the schema of {host}"))?;
-    parse(host, &text, &ephemeral_columns(&schema)?)
-}
-
-/// `ovsdb-client dump --format=json`: one object per table with `caption`, `headings` and `data`, one after
-/// another.
-fn parse(host: HostName, text: &str, ephemeral: &BTreeSet<(String, String)>) -> Result<RowSnapshot> {
-    let unreadable = |problem: String| LabError::Unreadable { what: format!("row dump of {host}"), problem };
-    let mut tables = BTreeMap::new();
-    for table in serde_json::Deserializer::from_str(text).into_iter::<Value>() {
-        let table = table.map_err(|error| unreadable(error.to_string()))?;
-        let name = table["caption"].as_str().and_then(|caption| caption.strip_suffix(" table"));
-        let name = name.ok_or_else(|| unreadable(format!("a table without a name: {}", table["caption"])))?;
-        if TABLES_OF_SWITCH.contains(&name) {
-            continue;
-        }
-        let headings: Vec<&str> =
-            table["headings"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-        let mut rows = BTreeMap::new();
-        for cells in table["data"].as_array().into_iter().flatten().filter_map(Value::as_array) {
-            let mut row: Row =
-                headings.iter().map(|heading| (*heading).to_owned()).zip(cells.iter().cloned()).collect();
-            let uuid = row.remove("_uuid").map(|uuid| text_of(&uuid)).unwrap_or_default();
-            row.retain(|column, _| {
-                column != "_version"
-                    && !WRITTEN_BY_SWITCH.contains(&column.as_str())
-                    && !ephemeral.contains(&(name.to_owned(), column.clone()))
-            });
-            rows.insert(uuid, row);
-        }
-        tables.insert(name.to_owned(), rows);
-    }
-    Ok(RowSnapshot { host, tables })
-}
-
-/// (table, column) of every column that the schema does not keep on disk: counters and state.
-fn ephemeral_columns(schema: &str) -> Result<BTreeSet<(String, String)>> {
-    let schema: Value = serde_json::from_str(schema)
-        .map_err(|error| LabError::Unreadable { what: "OVSDB schema".into(), problem: error.to_string() })?;
+    let schema = unixctl::call(socket, &[("get_schema", ["Open_vSwitch"])])?.remove(0);
     let tables = schema["tables"].as_object().into_iter().flatten();
-    let columns = tables.flat_map(|(table, body)| {
-        let columns = body["columns"].as_object().into_iter().flatten();
-        columns
-            .filter(|(_, column)| column["ephemeral"] == Value::Bool(true))
-            .map(|(column, _)| (table.clone(), column.clone()))
+    let tables: Vec<_> = tables.filter(|(name, _)| !TABLES_OF_SWITCH.contains(&name.as_str())).collect();
+    let selects = tables.iter().map(|(name, table)| {
+        let columns = table["columns"].as_object().into_iter().flatten();
+        let stored = columns.filter(|(_, column)| column["ephemeral"] != true).map(|(name, _)| name.as_str());
+        let columns =
+            Vec::from_iter(stored.filter(|name| !WRITTEN_BY_SWITCH.contains(name)).chain(["_uuid"]));
+        json!({"op": "select", "table": name, "where": [], "columns": columns})
     });
-    Ok(columns.collect())
+    let transaction = Vec::from_iter([json!("Open_vSwitch")].into_iter().chain(selects));
+    let results = unixctl::call(socket, &[("transact", transaction)])?.remove(0);
+    let read = |(index, (name, _)): (usize, &(&String, &Value))| {
+        let rows = Vec::<Row>::deserialize(&results[index]["rows"]).map_err(|_| LabError::Unreadable {
+            what: format!("table {name} of {host}"),
+            problem: results[index].to_string(),
+        })?;
+        let by_uuid = |mut row: Row| (text_of(&row.remove("_uuid").unwrap_or_default()), row);
+        Ok(((*name).clone(), rows.into_iter().map(by_uuid).collect()))
+    };
+    Ok(RowSnapshot { host, tables: tables.iter().enumerate().map(read).collect::<Result<_>>()? })
 }
 
 /// `["uuid", "..."]` as the bare text.
@@ -189,8 +155,6 @@ fn is_of_claim(pair: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn row(value: Value) -> Row {

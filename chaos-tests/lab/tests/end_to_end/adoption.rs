@@ -128,7 +128,7 @@ fn assert_no_gap(what: &str, probe: &Probe, since: Mark) {
 #[test]
 fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
     end_to_end!(|| {
-        let mut lab = Lab::builder().pools(2).xapi_pools(2).hosts(2).controllers(3).build()?;
+        let mut lab = Lab::builder().pools(2).xapi_pools(2).hosts(2).controllers(1).build()?;
         make_as_plugin(&lab)?;
         add_vms(&mut lab)?;
         lab.bootstrap_cluster()?;

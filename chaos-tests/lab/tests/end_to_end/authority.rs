@@ -39,7 +39,7 @@ fn write(path: &std::path::Path, text: &str) -> Result<()> {
 #[test]
 fn exclusive_xapi_hosts_stay_connected_while_the_controllers_ca_changes() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(3)?;
         let probe = stage::probe(&lab)?;
         let pki = lab.dir().join("ovsdb-pki");
         let old = read(&pki.join("ca.pem"))?;

@@ -113,11 +113,9 @@ fn is_nothing_recreated(diff: &RowDiff) -> bool {
 }
 
 fn assert_broadcasts_come_once(lab: &Lab) -> Result<()> {
-    let living: Vec<&str> = lab
-        .vms()
-        .filter(|vm| lab.rows().is_ok_and(|rows| rows.contains_key(&vm.host())))
-        .map(|vm| vm.name())
-        .collect();
+    let running = lab.rows()?;
+    let living: Vec<&str> =
+        lab.vms().filter(|vm| running.contains_key(&vm.host())).map(|vm| vm.name()).collect();
     let mut broadcast_probe = lab.broadcast_probe(&living)?;
     for name in &living {
         broadcast_probe.broadcast(lab.vm(name)?, name.as_bytes())?;

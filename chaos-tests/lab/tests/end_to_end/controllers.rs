@@ -51,7 +51,7 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
 
 /// Two pools of two hosts, three controllers, a cross-pool network, a VM on each host.
 fn cross_pool() -> Result<asterism_lab::Lab> {
-    let mut lab = stage::cluster(2, 2)?;
+    let mut lab = stage::replicated_cluster(2, 2)?;
     stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
     let hosts = stage::hosts(&lab);
     stage::add_vms(&mut lab, NETWORK, &hosts)?;

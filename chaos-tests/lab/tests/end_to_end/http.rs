@@ -22,7 +22,7 @@ fn requests_follow_the_protocol_and_the_roles() {
         return;
     }
     end_to_end!(|| {
-        let lab = stage::cluster(1, 2)?;
+        let lab = stage::replicated_cluster(1, 2)?;
         let name = "victor".parse().expect("the name is valid");
         let viewer =
             lab.authority().issue_to("victor", &Subject::Caller { name, role: AccessRole::Viewer })?;
@@ -52,14 +52,14 @@ fn a_generated_client_manages_all_resources() {
 #[test]
 fn the_examples_for_curl_and_ansible_work() {
     if install("python") {
-        end_to_end!(|| run(checks(&stage::cluster(1, 2)?, "examples.Scripts")?));
+        end_to_end!(|| run(checks(&stage::replicated_cluster(1, 2)?, "examples.Scripts")?));
     }
 }
 
 #[test]
 fn the_example_for_opentofu_works() {
     if install("python") && install("opentofu") {
-        end_to_end!(|| run(checks(&stage::cluster(1, 2)?, "examples.OpenTofu")?));
+        end_to_end!(|| run(checks(&stage::replicated_cluster(1, 2)?, "examples.OpenTofu")?));
     }
 }
 
@@ -82,7 +82,7 @@ fn streams_and_the_proxy_survive_the_leader() {
         return;
     }
     end_to_end!(|| {
-        let mut lab = stage::cluster(1, 1)?;
+        let mut lab = stage::replicated_cluster(1, 1)?;
         let leader = lab.wait_for_leader(PATIENCE)?;
         let checks = checks(&lab, "failures.Failover")?.env("LEADER", leader.to_string());
         let running = thread::spawn(|| run(checks));

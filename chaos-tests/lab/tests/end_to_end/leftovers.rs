@@ -12,7 +12,7 @@ use super::xapi::{BLUE, Objects, cluster};
 #[test]
 fn halted_vms_keep_their_interfaces_and_are_joined_again_when_their_pool_comes_back() {
     end_to_end!(|| {
-        let lab = cluster()?;
+        let lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         Objects::whole(2).wait(&lab, 1)?;
         let mark = probe.mark();
@@ -57,7 +57,7 @@ fn halted_vms_keep_their_interfaces_and_are_joined_again_when_their_pool_comes_b
 #[test]
 fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let hosts = [HostName::new(1, 1), HostName::new(1, 2)];
         hosts.iter().try_for_each(|host| lab.unplug_vms(*host))?;

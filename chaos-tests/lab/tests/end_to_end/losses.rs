@@ -9,7 +9,7 @@ use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
 #[test]
 fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
     end_to_end!(|| {
-        let mut lab = stage::cluster(1, 2)?;
+        let mut lab = stage::replicated_cluster(1, 2)?;
         stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
         let hosts = stage::hosts(&lab);
         stage::add_vms(&mut lab, "blue", &hosts)?;

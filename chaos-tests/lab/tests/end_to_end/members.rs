@@ -72,7 +72,7 @@ fn exclusive_membership_changes_and_a_restore_lose_no_packet_and_write_no_row() 
 #[test]
 fn a_survivor_of_three_is_recovered_and_the_old_leader_that_wakes_up_leaves_the_hosts_alone() {
     end_to_end!(|| {
-        let mut lab = stage::cluster(1, 2)?;
+        let mut lab = stage::replicated_cluster(1, 2)?;
         stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
         let old = lab.wait_for_leader(PATIENCE)?;
         let others: Vec<u8> = (1..=3).filter(|node| *node != old).collect();

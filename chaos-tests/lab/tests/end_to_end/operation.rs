@@ -50,7 +50,7 @@ struct Site {
 
 impl Site {
     fn build() -> Result<Self> {
-        let mut lab = cluster()?;
+        let mut lab = cluster(1)?;
         let attached = [1, 2, 3].map(|pool| lab.attachment(pool));
         let attached = attached.iter().flat_map(|pool| ["--pool", pool]);
         let words: Vec<&str> =

@@ -69,7 +69,7 @@ const CASES: &[Case] = &[
 #[test]
 fn bad_input_is_refused_with_the_valid_values_and_changes_nothing() {
     end_to_end!(|| {
-        let mut lab = stage::cluster(2, 1)?;
+        let mut lab = stage::replicated_cluster(2, 1)?;
         lab.asterctl_ok(&["pool", "add", "idle"])?;
         stage::create(&lab, "blue", &[1], &["--pool", "idle:storage", "--vni", "77", "--wait", "verified"])?;
         let revision = lab.wait_for_all_replicas(PATIENCE)?;

@@ -8,8 +8,8 @@ use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan};
 use asterism_lab::rows::Journal;
 use asterism_lab::sandbox::cannot_run;
 use asterism_lab::{
-    AllRows, BridgeRef, Cidr, Fence, Host, HostName, HostState, Lab, Result, TRANSPORT, Tool, VmSpec,
-    find_program, wait,
+    AllRows, BridgeRef, Cidr, Fence, Host, HostName, HostState, Lab, LabBuilder, Result, TRANSPORT, Tool,
+    VmSpec, find_program, wait,
 };
 
 pub(crate) const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
@@ -79,9 +79,18 @@ pub(crate) fn shell(host: &Host, script: &str) -> Tool {
     host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value))
 }
 
-/// Three controllers, with all hosts registered.
+/// One controller, with all hosts registered. Three idle replicas cost a fifth of a core in a debug build.
 pub(crate) fn cluster(pools: u8, hosts: u8) -> Result<Lab> {
-    let lab = Lab::builder().pools(pools).hosts(hosts).controllers(3).build()?;
+    bootstrap(Lab::builder().pools(pools).hosts(hosts).controllers(1))
+}
+
+/// Three controllers, for tests that involve followers or a change of leaders.
+pub(crate) fn replicated_cluster(pools: u8, hosts: u8) -> Result<Lab> {
+    bootstrap(Lab::builder().pools(pools).hosts(hosts).controllers(3))
+}
+
+fn bootstrap(builder: LabBuilder) -> Result<Lab> {
+    let lab = builder.build()?;
     lab.bootstrap_cluster()?;
     Ok(lab)
 }

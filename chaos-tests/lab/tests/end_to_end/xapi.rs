@@ -14,9 +14,9 @@ use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
 const POOLS: [u8; 3] = [1, 2, 3];
 pub(crate) const BLUE: &str = "blue";
 
-/// Three controllers, the pools, the network over all of them and a VM on each host.
-pub(crate) fn cluster() -> Result<Lab> {
-    let mut lab = Lab::builder().pools(3).xapi_pools(2).hosts(2).controllers(3).build()?;
+/// The controllers, the pools, the network over all of them and a VM on each host.
+pub(crate) fn cluster(controllers: u8) -> Result<Lab> {
+    let mut lab = Lab::builder().pools(3).xapi_pools(2).hosts(2).controllers(controllers).build()?;
     lab.bootstrap_cluster()?;
     let attached: Vec<String> = POOLS.iter().map(|pool| lab.attachment(*pool)).collect();
     let attached = attached.iter().flat_map(|pool| ["--pool", pool]);
@@ -110,7 +110,7 @@ fn not_of(host: HostName) -> impl Fn(&Flow) -> bool {
 #[test]
 fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_xapi_object() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(3)?;
         for pool in [1, 2] {
             Objects::whole(2).wait(&lab, pool)?;
         }
@@ -138,7 +138,7 @@ fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_xapi_object() {
 #[test]
 fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(3)?;
         stage::replace_leader(&mut lab)?;
 
         // A pool keeps a network in which VMs run; it goes when they do.
@@ -171,7 +171,7 @@ fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
 #[test]
 fn a_host_that_reboots_is_plugged_and_joined_again() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let centers = lab.star_centers(BLUE)?;
         for (what, host) in [("center reboots", centers["p1"]), ("leaf reboots", other_of(centers["p2"]))] {
@@ -190,7 +190,7 @@ fn a_host_that_reboots_is_plugged_and_joined_again() {
 #[test]
 fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
     end_to_end!(|| {
-        let lab = cluster()?;
+        let lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         Objects::whole(2).wait(&lab, 1)?;
         let start = probe.mark();
@@ -234,7 +234,7 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
 #[test]
 fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let before = Before::look(&lab)?;
         let mark = probe.mark();
@@ -272,7 +272,7 @@ fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
 #[test]
 fn a_transport_that_gets_another_address_is_followed() {
     end_to_end!(|| {
-        let lab = cluster()?;
+        let lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let leaf = other_of(lab.star_centers(BLUE)?["p1"]);
         let (old, new) = (leaf.transport(), std::net::Ipv4Addr::new(10, 20, 1, 77));
@@ -299,7 +299,7 @@ fn a_transport_that_gets_another_address_is_followed() {
 #[test]
 fn a_vm_moves_within_its_pool_and_to_others() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let vm = format!("{BLUE}-p1h1");
         for (what, to) in [
@@ -324,7 +324,7 @@ fn a_vm_moves_within_its_pool_and_to_others() {
 #[test]
 fn external_changes_are_repaired() {
     end_to_end!(|| {
-        let lab = cluster()?;
+        let lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let xapi = lab.xapi(1)?.simulator().clone();
         let leaf = other_of(lab.star_centers(BLUE)?["p1"]);
@@ -364,7 +364,7 @@ fn external_changes_are_repaired() {
 #[test]
 fn hosts_join_and_are_ejected() {
     end_to_end!(|| {
-        let mut lab = cluster()?;
+        let mut lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let mark = probe.mark();
         let joined = lab.add_host(1)?;
@@ -390,7 +390,7 @@ fn hosts_join_and_are_ejected() {
 #[test]
 fn a_pool_leaves_a_network_and_the_cluster_and_comes_back() {
     end_to_end!(|| {
-        let lab = cluster()?;
+        let lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         Objects::whole(2).wait(&lab, 1)?;
         let mark = probe.mark();

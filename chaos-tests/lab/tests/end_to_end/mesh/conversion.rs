@@ -56,7 +56,7 @@ fn single_stars_become_a_mesh_only_when_all_pairs_have_a_direct_path() {
 #[test]
 fn conversions_survive_a_killed_leader_and_a_frozen_center() {
     end_to_end!(|| {
-        let mut lab = stage::cluster(2, 2)?;
+        let mut lab = stage::replicated_cluster(2, 2)?;
         let traffic = Traffic::start(&mut lab, "single")?;
         // The cut holds the conversion in its first step.
         let [leaf, other] = cut_between_leaves(&mut lab)?;

@@ -12,7 +12,7 @@ fn an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
         return;
     }
     end_to_end!(|| {
-        let mut lab = stage::cluster(2, 3)?;
+        let mut lab = stage::replicated_cluster(2, 3)?;
         let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
         let browser = Browser::start(&lab)?;
         browser.open(&server.url()?)?;

@@ -36,12 +36,7 @@ impl BroadcastProbe {
     pub fn open<'a>(vms: impl IntoIterator<Item = &'a Vm>) -> Result<Self> {
         let sockets = vms
             .into_iter()
-            .map(|vm| {
-                let name = vm.name().to_owned();
-                let endpoint =
-                    Endpoint { name: name.clone(), netns: vm.netns().clone(), address: vm.address() };
-                Ok((name, open(&endpoint, BROADCAST_PORT)?))
-            })
+            .map(|vm| Ok((vm.name().to_owned(), open(&Endpoint::from(vm), BROADCAST_PORT)?)))
             .collect::<Result<Vec<_>>>()?;
         let received = sockets.iter().map(|(name, _)| (name.clone(), BTreeMap::new())).collect();
         Ok(Self { sockets, received })

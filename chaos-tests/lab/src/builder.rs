@@ -158,6 +158,7 @@ impl LabBuilder {
             authority,
             operator,
             intruder,
+            control: Default::default(),
         })
     }
 

@@ -4,7 +4,7 @@
 
 use std::{io, time::Duration};
 
-use crate::sandbox::SandboxError;
+use crate::{probe::NOT_MEASURED, sandbox::SandboxError};
 
 /// An error of a laboratory operation.
 #[derive(Debug, thiserror::Error)]
@@ -31,6 +31,10 @@ pub enum LabError {
     /// A wait timed out.
     #[error("{what}: timed out after {deadline:?}; last seen: {last}")]
     Deadline { what: String, deadline: Duration, last: String },
+
+    /// A check failed while the control pair lost probes too, so the failure proves nothing.
+    #[error("{NOT_MEASURED}; the control pair lost {lost} probes ({what})")]
+    Busy { what: String, lost: u64 },
 
     /// A name that the laboratory does not know.
     #[error("no {kind} named {name}; there are: {known}")]

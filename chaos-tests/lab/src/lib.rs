@@ -14,6 +14,7 @@ mod binaries;
 mod broadcast_probe;
 mod builder;
 mod cluster;
+mod control;
 mod controller;
 mod cpu_quota;
 mod daemon;

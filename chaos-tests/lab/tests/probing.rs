@@ -4,8 +4,12 @@ use std::time::Duration;
 
 use asterism_lab::probe::ProbePlan;
 use asterism_lab::{
-    BROADCAST_PORT, BridgeRef, Cidr, HostName, Lab, Result, Underlay, VmSpec, broadcast_frame, in_sandbox,
-    wait,
+    BROADCAST_PORT, BridgeRef, Cidr, HostName, Lab, LabError, Result, Underlay, VmSpec, broadcast_frame,
+    in_sandbox, wait,
+};
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
 };
 
 const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
@@ -44,12 +48,15 @@ fn exclusive_probes_see_a_pulled_cable_only_on_the_pairs_that_use_it() {
     in_sandbox!(
         || {
             let mut lab = star()?;
-            let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), TICK))?;
+            let probe = lab.probe(&ProbePlan::new().with_control().all_pairs(lab.vms(), TICK))?;
             let start = probe.mark();
             probe.wait_until_calm(start, Duration::from_millis(500), SOON, |_| true)?;
             let calm = probe.report(start);
-            assert_eq!((calm.flows.len(), calm.lost(), calm.duplicates()), (3, 0, 0), "{calm}");
-            assert!(calm.sent() >= 150, "{calm}");
+            probe.judge(start, || {
+                assert_eq!((calm.flows.len(), calm.lost(), calm.duplicates()), (3, 0, 0), "{calm}");
+                assert!(calm.sent() >= 150, "{calm}");
+                Ok(())
+            })?;
 
             let pulled = probe.mark();
             lab.cut(HostName::new(1, 3), Underlay::Transport)?;
@@ -58,12 +65,38 @@ fn exclusive_probes_see_a_pulled_cable_only_on_the_pairs_that_use_it() {
             let back = probe.mark();
             probe.wait_until_calm(back, Duration::from_millis(300), SOON, |_| true)?;
             let report = probe.report(pulled);
-            for flow in &report.flows {
-                let uses_it = flow.flow.from == "v3" || flow.flow.to == "v3";
-                assert_eq!(flow.lost() > 0, uses_it, "{report}");
-                assert_eq!(flow.longest_gap > Duration::ZERO, uses_it, "{report}");
+            probe.judge(pulled, || {
+                for flow in &report.flows {
+                    let uses_it = flow.flow.from == "v3" || flow.flow.to == "v3";
+                    assert_eq!(flow.lost() > 0, uses_it, "{report}");
+                    assert_eq!(flow.longest_gap > Duration::ZERO, uses_it, "{report}");
+                }
+                Ok(())
+            })
+        },
+        LAB
+    );
+}
+
+#[test]
+fn exclusive_a_loss_fails_a_check_unless_the_control_pair_lost_probes_too() {
+    in_sandbox!(
+        || {
+            let mut lab = star()?;
+            let probe = lab.probe(&ProbePlan::new().with_control().all_pairs(lab.vms(), TICK))?;
+            lab.cut(HostName::new(1, 3), Underlay::Transport)?;
+            let cut = probe.mark();
+            let check =
+                || probe.wait_until_calm(cut, TICK, Duration::from_millis(500), |_| true).unwrap_err();
+            match check() {
+                LabError::Deadline { .. } => {}
+                busy_indeed => return Err(busy_indeed),
             }
-            Ok(())
+            let switch = std::fs::read_to_string(lab.dir().join("control1/ovs-vswitchd.pid")).unwrap();
+            kill(Pid::from_raw(switch.trim().parse().unwrap()), Signal::SIGSTOP).unwrap();
+            assert!(check().to_string().starts_with("not measured: this machine is too busy"));
+            assert!(matches!(probe.judge::<()>(cut, || panic!("a loss")), Err(LabError::Busy { .. })));
+            probe.judge(cut, || Ok(()))
         },
         LAB
     );
@@ -88,7 +121,7 @@ fn exclusive_an_unreachable_vm_costs_the_others_no_probe() {
             let plan = ProbePlan::new().pair("v1", "v3", Duration::from_millis(1)).pair("v1", "v2", TICK);
             let unknown = lab.probe(&plan.clone().pair("zz", "v3", TICK)).unwrap_err().to_string();
             assert_eq!(unknown, "no VM named zz; there are: v1, v2, v3");
-            let probe = lab.probe(&plan)?;
+            let probe = lab.probe(&plan.with_control())?;
             let start = probe.mark();
             wait::until("a second and a half of probes", SOON, || {
                 let sent = probe.report(start).flows[1].sent;
@@ -96,8 +129,10 @@ fn exclusive_an_unreachable_vm_costs_the_others_no_probe() {
             })?;
             let report = probe.report(start);
             assert!(report.flows[0].lost() > 0, "{report}");
-            assert_eq!(report.flows[1].lost(), 0, "{report}");
-            Ok(())
+            probe.judge(start, || {
+                assert_eq!(report.flows[1].lost(), 0, "{report}");
+                Ok(())
+            })
         },
         LAB
     );

@@ -1,5 +1,4 @@
-//! Runs each scenario once in its short form, and checks that traffic recovers, no loop forms and no
-//! unnecessary row is written. Only `make bench` checks the times.
+//! Runs each scenario once in its short form, and checks all its promises.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,11 +9,7 @@ use asterism_lab::sandbox::cannot_run;
 use asterism_lab::scenario::{self, RunOptions, Scenario};
 use asterism_lab::{LabError, Result, find_program, in_sandbox};
 
-/// Number of duplicate frames that indicates a loop. An uplink change causes a few, a loop thousands per
-/// second.
-const STORM: u64 = 1000;
-
-/// These tests check that traffic recovers, not how fast.
+/// Probes cause most of the switches' load. The promised gaps are multiples of this interval.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
 
 const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
@@ -72,7 +67,7 @@ fn every_scenario_is_run_by_a_test_or_by_the_benchmark_alone() {
 
 /// Runs a scenario, inside of the sandbox.
 fn holds(name: &str) -> Result<()> {
-    let scenario = read(name)?.without_figures();
+    let scenario = read(name)?;
     let options = RunOptions { probe_interval: Some(PROBE_INTERVAL), ..RunOptions::default() };
     let seen = scenario::run(&scenario, &options, &mut |text| eprintln!("{text}"))?;
     let broken: Vec<String> = seen
@@ -80,13 +75,10 @@ fn holds(name: &str) -> Result<()> {
         .flat_map(|seen| seen.broken.iter().map(|broken| format!("{}: {broken}", seen.title)))
         .collect();
     assert!(broken.is_empty(), "{name}: {}", broken.join("\n"));
-    for seen in &seen {
-        let heard = &seen.broadcasts;
-        assert!(heard.expected == 0 || heard.heard > 0, "{name}, {}: no broadcast was heard", seen.title);
-        assert_eq!(heard.strange, 0, "{name}, {}: broadcasts in another network", seen.title);
-        assert!(heard.twice < STORM, "{name}, {}: {} frames came twice", seen.title, heard.twice);
+    match seen.iter().find(|seen| !seen.not_measured.is_empty()) {
+        Some(seen) => Err(LabError::Busy { what: seen.not_measured.join("; "), lost: seen.control_lost }),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 fn read(name: &str) -> Result<Scenario> {

@@ -9,7 +9,7 @@ use std::{
 };
 
 #[test]
-fn the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed() {
+fn external_the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed() {
     let dir = tempfile::tempdir().unwrap();
     let (debs, root) = (dir.path().join("debs"), dir.path().join("root"));
     make("deb", &debs);
@@ -66,7 +66,7 @@ fn the_packages_install_their_programs_run_and_an_upgrade_keeps_what_was_changed
 }
 
 #[test]
-fn the_rpm_packages_have_the_files_the_dependencies_and_the_scripts() {
+fn external_the_rpm_packages_have_the_files_the_dependencies_and_the_scripts() {
     let dir = tempfile::tempdir().unwrap();
     make("rpm", dir.path());
     for (query, expected) in [

@@ -12,7 +12,9 @@ use super::Size;
 #[command(after_help = "Examples:
   asterism-lab demo
   asterism-lab demo --xapi 0                          use only plain Open vSwitch hosts
-  asterism-lab demo --tls --keep /tmp/demo            use OVSDB over TLS; keep logs and databases")]
+  asterism-lab demo --tls --keep /tmp/demo            use OVSDB over TLS; keep logs and databases
+
+Exits with 1 if a check fails, and with 75 if this machine is too busy to tell.")]
 pub(crate) struct Demo {
     #[command(flatten)]
     size: Size,
@@ -30,7 +32,6 @@ impl Demo {
         );
         ensure!(controllers >= 3, "the demo kills the leader, so it needs 3 controllers, not {controllers}");
         sandbox::enter()?;
-        let held = crate::demo::run(self.size.builder(1), self.keep)?;
-        Ok(if held { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        crate::demo::run(self.size.builder(1), self.keep)
     }
 }

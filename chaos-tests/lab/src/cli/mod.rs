@@ -218,3 +218,12 @@ impl Size {
         if self.tls { builder.ovsdb_tls() } else { builder }
     }
 }
+
+/// The exit code of a run with checks.
+pub(crate) fn verdict(has_failed: bool, is_too_busy: bool) -> ExitCode {
+    match (has_failed, is_too_busy) {
+        (true, _) => ExitCode::FAILURE,
+        (false, true) => asterism_lab::probe::NOT_MEASURED_CODE.into(),
+        (false, false) => ExitCode::SUCCESS,
+    }
+}

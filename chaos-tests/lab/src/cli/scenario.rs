@@ -9,6 +9,8 @@ use std::{
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use asterism_lab::{
+    LabError,
+    probe::ATTEMPTS,
     sandbox,
     scenario::{self, Measured, Results, RunOptions, Scenario},
 };
@@ -19,7 +21,8 @@ use clap::Args;
   asterism-lab scenario chaos-tests/lab/scenarios/center-dies.txt
   asterism-lab scenario chaos-tests/lab/scenarios --runs 10 --long --out target/bench
 
-Exits with 1 if a promise is violated. The format of the files is described in chaos-tests/lab/scenarios/README.md.")]
+Exits with 1 if a promise is violated, and with 75 if this machine is too busy to tell.
+The format of the files is described in chaos-tests/lab/scenarios/README.md.")]
 pub(crate) struct ScenarioCommand {
     /// Scenario files, or directories of them
     #[arg(required = true, value_name = "FILE")]
@@ -61,8 +64,13 @@ impl ScenarioCommand {
                 let name = &scenario.name;
                 eprintln!("== {name}, run {run} of {} (after {} s)", self.runs, start.elapsed().as_secs());
                 let keep = self.keep.as_ref().map(|dir| dir.join(format!("{name}-{run}")));
-                match self.run_once(file, keep) {
-                    Ok(seen) => results.add(scenario, seen),
+                match self.run_repeatedly(file, keep.as_deref()) {
+                    Ok(seen) => {
+                        if !is_measured(&seen) {
+                            results.not_measured.push(format!("{name}, run {run}"));
+                        }
+                        results.add(scenario, seen);
+                    }
                     Err(error) => results.failures.push(format!("{name}, run {run}: {error:#}")),
                 }
                 // Save partial results, so that a late failure does not lose them.
@@ -70,13 +78,25 @@ impl ScenarioCommand {
             }
         }
         println!("{}", scenario::table(&results));
-        Ok(if results.all_held() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(super::verdict(!results.broken().is_empty(), !results.not_measured.is_empty()))
     }
 
-    fn run_once(&self, file: &Path, keep: Option<PathBuf>) -> Result<Vec<Measured>> {
+    /// Repeats a run for which the machine was too busy, unless it also violated a promise.
+    fn run_repeatedly(&self, file: &Path, keep: Option<&Path>) -> Result<Vec<Measured>> {
+        for _ in 1..ATTEMPTS {
+            let seen = self.run_once(file, keep)?;
+            if is_measured(&seen) || seen.iter().any(|event| !event.broken.is_empty()) {
+                return Ok(seen);
+            }
+        }
+        self.run_once(file, keep)
+    }
+
+    /// Returns no events if the machine was too busy to finish the run.
+    fn run_once(&self, file: &Path, keep: Option<&Path>) -> Result<Vec<Measured>> {
         let mut command = Command::new(std::env::current_exe().context("finding the current executable")?);
         command.args(["internal", "scenario"]).arg(file).args(self.long.then_some("--long"));
-        command.args(keep.into_iter().flat_map(|dir| ["--keep".into(), dir]));
+        command.args(keep.into_iter().flat_map(|dir| [Path::new("--keep"), dir]));
         let output = command.stderr(Stdio::inherit()).output().context("starting a run")?;
         ensure!(output.status.success(), "the run ended with {}; see above", output.status);
         serde_json::from_slice(&output.stdout).context("reading the results of the run")
@@ -101,10 +121,17 @@ impl Once {
         sandbox::enter()?;
         let scenario = read(&self.file)?;
         let options = RunOptions { is_long: self.long, keep: self.keep, ..RunOptions::default() };
-        let seen = scenario::run(&scenario, &options, &mut |text| eprintln!("   {text}"))?;
+        let seen = match scenario::run(&scenario, &options, &mut |text| eprintln!("   {text}")) {
+            Err(LabError::Busy { .. }) => Vec::new(),
+            other => other?,
+        };
         println!("{}", serde_json::to_string(&seen)?);
         Ok(ExitCode::SUCCESS)
     }
+}
+
+fn is_measured(run: &[Measured]) -> bool {
+    !run.is_empty() && run.iter().all(|event| event.not_measured.is_empty())
 }
 
 fn read(file: &Path) -> Result<Scenario> {

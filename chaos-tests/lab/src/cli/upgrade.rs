@@ -23,7 +23,6 @@ impl Upgrade {
     pub(super) fn run(self) -> Result<ExitCode> {
         let older = self.from.canonicalize().with_context(|| format!("--from {}", self.from.display()))?;
         sandbox::enter()?;
-        let held = crate::demo::upgrade::run(&older, self.keep)?;
-        Ok(if held { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        crate::demo::upgrade::run(&older, self.keep)
     }
 }

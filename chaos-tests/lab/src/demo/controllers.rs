@@ -63,7 +63,7 @@ pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
         claimed.iter().filter(|(host, fence)| after.get(host).is_none_or(|now| now.epoch < fence.epoch));
     let backward: Vec<String> = backward.map(|(host, _)| host.to_string()).collect();
     Ok(step
-        .promise(backward.is_empty(), || format!("the fence decreased on {}", backward.join(", ")))
+        .invariant(backward.is_empty(), || format!("the fence decreased on {}", backward.join(", ")))
         .took("writes accepted", writable, None)
         .note(format!("c{old} was paused; now c{} leads", testbed.lab.wait_for_leader(TIMEOUT)?)))
 }

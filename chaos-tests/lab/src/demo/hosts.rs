@@ -55,7 +55,7 @@ pub(super) fn add(testbed: &mut Testbed) -> Result<StepResult> {
     let start = Instant::now();
     let name = testbed.lab.add_host(STATIC_POOL)?;
     testbed.lab.register_host(name)?;
-    testbed.add_vm(&format!("blue-{}", name.flat()), BLUE, name, 100)?;
+    testbed.add_vm(&format!("blue-{}", name.flat()), BLUE, name, name.host.wrapping_add(100))?;
     let any = testbed.lab.vms().find(|vm| vm.host().pool == 1).context("pool 1 has no VM")?.name().to_owned();
     testbed.lab.wait_for_ping(&format!("blue-{}", name.flat()), &any, TIMEOUT)?;
     let took = start.elapsed();
@@ -65,7 +65,6 @@ pub(super) fn add(testbed: &mut Testbed) -> Result<StepResult> {
     let is_above = |host: HostName| host.pool == name.pool && role_holders.contains(&host);
     let (needed, needless) = testbed.rows_since(&before, is_above)?;
     testbed.probe_all()?;
-    testbed.wait_until_calm_since(testbed.probe()?.mark())?;
     Ok(StepResult::new(&probes)
         .nothing_lost()
         .no_row_changed(&needless)

@@ -23,13 +23,16 @@ pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
             .note("there is no XAPI pool"));
     }
     let xapi = testbed.lab.xapi(POOL)?.simulator().clone();
-    xapi.stop_toolstack("h1");
+    let old = format!("h{}", testbed.master);
+    testbed.master = testbed.master % 2 + 1;
+    let new = format!("h{}", testbed.master);
+    xapi.stop_toolstack(&old);
     wait::until("the controllers detect the lost master", TIMEOUT, || shows(testbed, "lost since"))?;
     announce(testbed.lab.asterctl_ok(&["pool", "show", "p1"])?.trim_end());
     let start = Instant::now();
     xapi.back_up();
-    xapi.seize_mastership("h2");
-    xapi.start_toolstack("h1");
+    xapi.seize_mastership(&new);
+    xapi.start_toolstack(&old);
     xapi.recover_slaves();
     wait::until("the controllers find the new master", TIMEOUT, || shows(testbed, "connected since"))?;
     let took = start.elapsed();
@@ -40,7 +43,7 @@ pub(super) fn change_master(testbed: &mut Testbed) -> Result<StepResult> {
         .nothing_lost()
         .no_row_changed(&needless)
         .took("connected to the new master", took, None)
-        .note("p1/h2 became master of p1"))
+        .note(format!("p1/{new} became master of p1")))
 }
 
 /// Checks that the output of `pool show` contains `what`.

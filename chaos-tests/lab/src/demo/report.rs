@@ -4,7 +4,7 @@
 
 use std::{fmt::Write as _, time::Duration};
 
-use asterism_lab::probe::{ProbeReport, ProbeTotals};
+use asterism_lab::probe::{NOT_MEASURED, ProbeReport, ProbeTotals};
 
 /// Number of pairs with packet loss to list.
 const WORST_SHOWN: usize = 3;
@@ -22,7 +22,19 @@ pub(super) struct StepResult {
     took: Option<(&'static str, Duration)>,
     /// Messages of the failed checks.
     broken: Vec<String>,
+    /// Whether a check failed that must hold under any load.
+    is_unsafe: bool,
+    /// Whether an error ended the step, and with it the demo.
+    pub(super) has_stopped: bool,
     notes: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Passed,
+    Failed,
+    /// A check failed while the control pair lost probes too.
+    NotMeasured,
 }
 
 impl StepResult {
@@ -86,6 +98,36 @@ impl StepResult {
         self
     }
 
+    /// Like [`Self::promise`], for a check that no busy machine excuses.
+    #[must_use]
+    pub(super) fn invariant(mut self, held: bool, otherwise: impl FnOnce() -> String) -> Self {
+        self.is_unsafe |= !held;
+        self.promise(held, otherwise)
+    }
+
+    #[must_use]
+    pub(super) fn stopped_by(self, error: &anyhow::Error) -> Self {
+        Self { has_stopped: true, ..self.promise(false, || format!("{error:#}")) }
+    }
+
+    fn verdict(&self) -> Verdict {
+        match (self.broken.is_empty(), self.is_unsafe || self.probes.control_lost == 0) {
+            (true, _) => Verdict::Passed,
+            (false, true) => Verdict::Failed,
+            (false, false) => Verdict::NotMeasured,
+        }
+    }
+
+    /// One line for each failed check, or one for all if they are not measured.
+    fn findings(&self) -> Vec<String> {
+        match self.verdict() {
+            Verdict::NotMeasured => vec![format!("{NOT_MEASURED} ({})", self.broken.join("; "))],
+            Verdict::Passed | Verdict::Failed => {
+                self.broken.iter().map(|it| format!("FAILED: {it}")).collect()
+            }
+        }
+    }
+
     #[must_use]
     pub(super) fn note(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
@@ -98,11 +140,8 @@ impl StepResult {
         if let Some((what, time)) = self.took {
             let _ = write!(text, "\n   {what}: {}", milliseconds(time));
         }
-        for note in &self.notes {
-            let _ = write!(text, "\n   {note}");
-        }
-        for broken in &self.broken {
-            let _ = write!(text, "\n   FAILED: {broken}");
+        for line in self.notes.iter().chain(&self.findings()) {
+            let _ = write!(text, "\n   {line}");
         }
         text
     }
@@ -119,7 +158,11 @@ impl StepResult {
             format!("{} + {}", self.rows_needed, self.rows_needless),
             took,
             what,
-            if self.broken.is_empty() { "ok".into() } else { "FAILED".into() },
+            match self.verdict() {
+                Verdict::Passed => "ok".into(),
+                Verdict::Failed => "FAILED".into(),
+                Verdict::NotMeasured => "not measured".into(),
+            },
         ]
     }
 }
@@ -127,53 +170,63 @@ impl StepResult {
 /// The results of all steps.
 #[derive(Debug, Default)]
 pub(super) struct Report {
-    rows: Vec<(String, [String; 6])>,
-    broken: Vec<String>,
+    steps: Vec<(String, StepResult)>,
 }
 
 const HEAD: [&str; 7] = ["STEP", "LOST/SENT", "LONGEST GAP", "ROWS", "TIME", "TIME MEASURES", "RESULT"];
 
 impl Report {
+    /// Adds a step. A repetition replaces the earlier result if that was not measured, or if it fails.
     pub(super) fn add(&mut self, title: &str, step: StepResult) {
-        self.rows.push((title.to_owned(), step.cells()));
-        self.broken.extend(step.broken.into_iter().map(|broken| format!("{title}: {broken}")));
+        match self.steps.iter_mut().find(|(known, _)| known == title) {
+            None => self.steps.push((title.to_owned(), step)),
+            Some((_, earlier)) => match (earlier.verdict(), step.verdict()) {
+                (Verdict::NotMeasured, _) | (Verdict::Passed, Verdict::Failed) => *earlier = step,
+                (Verdict::Passed | Verdict::Failed, _) => {}
+            },
+        }
     }
 
-    pub(super) fn fail(&mut self, title: &str, error: &anyhow::Error) {
-        let [a, b, c, d, e] = ["-", "-", "-", "", ""].map(str::to_owned);
-        self.rows.push((title.to_owned(), [a, b, c, d, e, "ERROR".into()]));
-        self.broken.push(format!("{title}: {error:#}"));
+    pub(super) fn is_measured(&self, title: &str) -> bool {
+        !self.steps.iter().any(|(known, step)| known == title && step.verdict() == Verdict::NotMeasured)
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.rows.len()
-    }
-
-    pub(super) fn all_held(&self) -> bool {
-        self.broken.is_empty()
+    pub(super) fn count(&self, verdict: Verdict) -> usize {
+        self.steps.iter().filter(|(_, step)| step.verdict() == verdict).count()
     }
 
     #[expect(clippy::print_stdout, reason = "this is the command's output")]
-    pub(super) fn print(&self, skipped: usize, took: Duration) {
+    pub(super) fn print(&self, steps: usize, took: Duration) {
         println!("\n{}", self.table());
         println!(
             "LOST/SENT: probes between VMs, one per pair every 10 ms.\nROWS: expected + unexpected OVSDB \
              row changes, excluding fences."
         );
-        for broken in &self.broken {
-            println!("FAILED  {broken}");
+        for (title, step) in &self.steps {
+            step.findings().iter().for_each(|finding| println!("{title}: {finding}"));
         }
-        let verdict = match (self.all_held(), skipped) {
-            (true, 0) => "all checks passed".to_owned(),
-            (_, 0) => format!("failed checks: {}", self.broken.len()),
-            (_, skipped) => format!("failed checks: {}, skipped steps: {skipped}", self.broken.len()),
-        };
-        println!("{verdict} (total time {:.0} s)", took.as_secs_f64());
+        println!("{} (total time {:.0} s)", self.conclusion(steps), took.as_secs_f64());
+    }
+
+    fn conclusion(&self, steps: usize) -> String {
+        if self.count(Verdict::Passed) == steps {
+            return "all checks passed".to_owned();
+        }
+        let counts = [
+            (self.count(Verdict::Passed), "passed"),
+            (self.count(Verdict::Failed), "failed"),
+            (steps - self.steps.len(), "skipped"),
+            (self.count(Verdict::NotMeasured), NOT_MEASURED),
+        ];
+        let counts =
+            counts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
+        format!("steps: {}", counts.collect::<Vec<_>>().join(", "))
     }
 
     fn table(&self) -> String {
+        let rows: Vec<_> = self.steps.iter().map(|(title, step)| (title, step.cells())).collect();
         let width = |column: usize| {
-            let cells = self.rows.iter().map(|(title, cells)| match column {
+            let cells = rows.iter().map(|(title, cells)| match column {
                 0 => title.len(),
                 column => cells[column - 1].len(),
             });
@@ -185,7 +238,7 @@ impl Report {
             padded.collect::<Vec<_>>().join("  ").trim_end().to_owned() + "\n"
         };
         let mut text = line(HEAD.to_vec());
-        for (title, cells) in &self.rows {
+        for (title, cells) in &rows {
             text += &line(std::iter::once(title.as_str()).chain(cells.iter().map(String::as_str)).collect());
         }
         text
@@ -214,15 +267,15 @@ mod tests {
     fn a_failed_check_is_reported_and_fails_the_demo() {
         let mut report = Report::default();
         report.add("calm", StepResult::of_totals(probes(0)).nothing_lost().no_row_changed(&[]));
-        assert!(report.all_held());
+        assert_eq!(report.conclusion(1), "all checks passed");
         let limit = Some(Duration::from_secs(1));
         let slow =
             StepResult::of_totals(probes(3)).nothing_lost().took("healing", Duration::from_secs(2), limit);
         report.add("storm", slow);
-        assert!(!report.all_held());
+        assert_eq!(report.conclusion(3), "steps: 1 passed, 1 failed, 1 skipped");
         assert_eq!(
-            report.broken,
-            ["storm: 3 packets lost, expected 0", "storm: healing: 2000 ms exceeds the limit of 1000 ms"]
+            report.steps[1].1.findings(),
+            ["FAILED: 3 packets lost, expected 0", "FAILED: healing: 2000 ms exceeds the limit of 1000 ms"]
         );
         assert_eq!(
             report.table(),
@@ -230,5 +283,21 @@ mod tests {
              calm   0/100      0 ms         0 + 0                          ok\n\
              storm  3/100      30 ms        0 + 0  2000 ms  healing        FAILED\n"
         );
+    }
+
+    #[test]
+    fn a_loss_beside_a_losing_control_pair_is_not_measured_until_a_repetition_decides() {
+        let busy = || StepResult::of_totals(ProbeTotals { control_lost: 1, ..probes(3) }).nothing_lost();
+        let calm = |lost| StepResult::of_totals(probes(lost)).nothing_lost();
+        let conclusion = |attempts: [StepResult; 2]| {
+            let mut report = Report::default();
+            attempts.into_iter().for_each(|attempt| report.add("step", attempt));
+            report.conclusion(1)
+        };
+        assert_eq!(conclusion([busy(), busy()]), "steps: 1 not measured: this machine is too busy");
+        assert_eq!(conclusion([busy(), calm(0)]), "all checks passed");
+        assert_eq!(conclusion([busy(), calm(1)]), "steps: 1 failed");
+        assert_eq!(conclusion([calm(1), calm(0)]), "steps: 1 failed");
+        assert_eq!(conclusion([busy().invariant(false, String::new), calm(0)]), "steps: 1 failed");
     }
 }

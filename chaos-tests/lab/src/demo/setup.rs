@@ -15,6 +15,17 @@ const QUIET: Duration = Duration::from_millis(500);
 
 /// Creates the networks, shows their topology, starts a VM on each host and pings all pairs.
 pub(super) fn create_networks(testbed: &mut Testbed) -> Result<StepResult> {
+    let is_repeated = testbed.lab.vms().next().is_some();
+    let took = if is_repeated { None } else { Some(create_with_vms(testbed)?) };
+    // ARP caches and MAC tables are filled, so no packet may be lost from here on.
+    let before = testbed.before()?;
+    testbed.wait_until_calm(&before)?;
+    let step = StepResult::new(&testbed.probes_since(&before)?).nothing_lost();
+    Ok(took.into_iter().fold(step, |step, took| step.took("both networks verified", took, None)))
+}
+
+/// Returns the time until both networks were verified.
+fn create_with_vms(testbed: &mut Testbed) -> Result<Duration> {
     let hosts: Vec<HostName> = testbed.lab.hosts().map(asterism_lab::Host::name).collect();
     let mut pools: Vec<u8> = hosts.iter().map(|host| host.pool).collect();
     pools.dedup();
@@ -29,13 +40,7 @@ pub(super) fn create_networks(testbed: &mut Testbed) -> Result<StepResult> {
     for (number, host) in (1..).zip(hosts.iter().filter(|host| host.pool == GREEN_POOL)) {
         testbed.add_vm(&format!("green-{}", host.flat()), GREEN, *host, number)?;
     }
-    testbed.probe_all()?;
-    testbed.wait_until_calm_since(testbed.probe()?.mark())?;
-    // ARP caches and MAC tables are filled, so no packet may be lost from here on.
-    let before = testbed.before()?;
-    testbed.wait_until_calm(&before)?;
-    let probes = testbed.probes_since(&before)?;
-    Ok(StepResult::new(&probes).nothing_lost().took("both networks verified", took, None))
+    testbed.probe_all().map(|()| took)
 }
 
 /// Checks that broadcasts arrive once, that networks are isolated, and that an intruder reaches no VM.
@@ -54,7 +59,7 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
         lab.intruder().send_vxlan(host.name().transport(), vni, &frame, 3)?;
     }
     let received = broadcast_probe.listen(QUIET, TIMEOUT)?;
-    let mut wrong = Vec::new();
+    let (mut wrong, mut leaks) = (Vec::new(), Vec::new());
     for to in lab.vms() {
         for from in lab.vms() {
             let payload = format!("from {}", from.name()).into_bytes();
@@ -62,15 +67,19 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
             let same = to.spec().network == from.spec().network;
             // It does not matter whether a VM receives its own broadcast.
             if copies != usize::from(same) && to.name() != from.name() {
-                wrong.push(format!("{} received the broadcast of {} {copies} times", to.name(), from.name()));
+                let list = if same { &mut wrong } else { &mut leaks };
+                list.push(format!("{} received the broadcast of {} {copies} times", to.name(), from.name()));
             }
         }
         if received[to.name()].contains_key(b"from an intruder".as_slice()) {
-            wrong.push(format!("{} received the intruder's frame", to.name()));
+            leaks.push(format!("{} received the intruder's frame", to.name()));
         }
     }
     let probes = testbed.probes_since(&before)?;
-    Ok(StepResult::new(&probes).nothing_lost().promise(wrong.is_empty(), || wrong.join("; ")))
+    Ok(StepResult::new(&probes)
+        .nothing_lost()
+        .promise(wrong.is_empty(), || wrong.join("; "))
+        .invariant(leaks.is_empty(), || leaks.join("; ")))
 }
 
 fn create(testbed: &Testbed, name: &str, encapsulation: &str, pools: &[u8]) -> Result<()> {

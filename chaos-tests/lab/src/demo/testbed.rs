@@ -9,6 +9,8 @@ use asterism_lab::{
     rows::{Journal, RowDiff},
 };
 
+use super::{Step, report::StepResult};
+
 /// The cross-pool network, VXLAN.
 pub(super) const BLUE: &str = "blue";
 /// The pool-wide network, GRE, with the same addresses in its VMs.
@@ -24,7 +26,9 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Testbed {
     pub(super) lab: Lab,
-    probe: Option<Probe>,
+    probe: Probe,
+    /// Number of the host that is master of the XAPI pool.
+    pub(super) master: u8,
     /// The host that was killed last and will be restarted.
     pub(super) dead: Option<HostName>,
 }
@@ -48,7 +52,20 @@ impl Testbed {
             crate::cli::show_logs(&lab);
             return Err(error).context("initializing the cluster");
         }
-        Ok(Self { lab, probe: None, dead: None })
+        let probe = lab.probe(&ProbePlan::new().with_control())?;
+        Ok(Self { lab, probe, master: 1, dead: None })
+    }
+
+    /// Runs a step, and turns its error into a result.
+    pub(super) fn take(&mut self, step: Step) -> StepResult {
+        let start = self.probe.mark();
+        step(self).unwrap_or_else(|error| {
+            let probes = self.probe.report_between(start, self.probe.mark()).only(|_| false);
+            if probes.control_lost == 0 {
+                crate::cli::show_logs(&self.lab);
+            }
+            StepResult::new(&probes).stopped_by(&error)
+        })
     }
 
     /// Adds a VM whose address is derived from `number`.
@@ -60,21 +77,16 @@ impl Testbed {
         self.lab.add_vm(spec).with_context(|| format!("adding VM {name}"))
     }
 
-    /// Starts probing all current VM pairs of all networks.
+    /// Starts probing all current VM pairs of all networks, and waits until they answer.
     pub(super) fn probe_all(&mut self) -> Result<()> {
-        self.probe = None;
-        self.probe = Some(self.lab.probe(&ProbePlan::new().all_pairs(self.lab.vms(), TICK))?);
-        Ok(())
-    }
-
-    pub(super) fn probe(&self) -> Result<&Probe> {
-        self.probe.as_ref().context("probing has not started because an earlier step failed")
+        self.probe = self.lab.probe(&ProbePlan::new().with_control().all_pairs(self.lab.vms(), TICK))?;
+        self.wait_until_calm_since(self.probe.mark()).map(drop)
     }
 
     /// Takes the baseline from which losses, row changes and transactions are counted.
     pub(super) fn before(&self) -> Result<Baseline> {
         let (rows, journals) = (self.lab.rows()?, self.lab.journals()?);
-        Ok(Baseline { mark: self.probe()?.mark(), rows, journals })
+        Ok(Baseline { mark: self.probe.mark(), rows, journals })
     }
 
     /// Waits until the VMs on running hosts stop losing probes. Returns the time from `before` to the start
@@ -83,9 +95,9 @@ impl Testbed {
         self.wait_until_calm_since(before.mark)
     }
 
-    pub(super) fn wait_until_calm_since(&self, mark: Mark) -> Result<Duration> {
+    fn wait_until_calm_since(&self, mark: Mark) -> Result<Duration> {
         let living = self.living();
-        Ok(self.probe()?.wait_until_calm(mark, CALM, TIMEOUT, |flow| living(flow))?)
+        Ok(self.probe.wait_until_calm(mark, CALM, TIMEOUT, |flow| living(flow))?)
     }
 
     /// Probe results since `before`, for VMs on running hosts.
@@ -96,7 +108,7 @@ impl Testbed {
     /// Like [`Self::probes_since`], for the pairs that `which` selects.
     pub(super) fn probes_of(&self, before: &Baseline, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
         let living = self.living();
-        let report = self.probe()?.report(before.mark);
+        let report = self.probe.report(before.mark);
         Ok(report.only(|flow| living(flow) && which(flow)))
     }
 
@@ -124,10 +136,6 @@ impl Testbed {
             .flat_map(RowDiff::with_host)
             .partition(|(host, row)| had_to(*host) || row.only_forgets());
         Ok((needed.len(), needless.iter().map(|(host, row)| format!("{host}: {row}")).collect()))
-    }
-
-    pub(super) fn show_controller_logs(&self) {
-        crate::cli::show_logs(&self.lab);
     }
 
     /// Copies configurations, logs and databases out of the sandbox.

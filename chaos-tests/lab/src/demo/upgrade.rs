@@ -5,6 +5,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    process::ExitCode,
     time::Instant,
 };
 
@@ -22,8 +23,8 @@ use super::{
 /// The replica on whose data the older version is started after finalization.
 const LEFT_BEHIND: u8 = 3;
 
-/// Runs the test in a new laboratory, inside the sandbox. Returns whether all checks passed.
-pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
+/// Runs the test in a new laboratory, inside the sandbox.
+pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<ExitCode> {
     let start = Instant::now();
     let newer = find_program("asterismd")?;
     let builder = Lab::builder().pools(2).hosts(2).controllers(3).asterismd(older.to_owned());
@@ -47,7 +48,8 @@ pub(crate) fn run(older: &Path, keep: Option<PathBuf>) -> Result<bool> {
              remains possible",
         );
     }
-    run_steps(testbed, &steps, start, keep)
+    // A finalized upgrade cannot be repeated.
+    run_steps(testbed, &[&steps], 1, start, keep)
 }
 
 /// Whether the running, older version has a lower feature level. Only then must the upgrade be finalized.
@@ -69,7 +71,6 @@ fn open(testbed: &mut Testbed) -> Result<StepResult> {
         testbed.add_vm(&format!("blue-{}", host.flat()), BLUE, host, number)?;
     }
     testbed.probe_all()?;
-    testbed.wait_until_calm_since(testbed.probe()?.mark())?;
     let before = testbed.before()?;
     let versions = testbed.lab.asterctl_ok(&["upgrade", "status"])?;
     untouched(testbed, &before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use asterism_lab::probe::DEVICE_CHANGE_GAP;
 
 use super::{
@@ -13,9 +13,11 @@ use super::{
 
 /// The VM is unreachable only between unplugging and plugging. Only the rows of its ports may change.
 pub(super) fn move_to_another_pool(testbed: &mut Testbed) -> Result<StepResult> {
-    let (from, to) = (leaf(testbed, 1)?, leaf(testbed, 3)?);
-    let vm = testbed.lab.vms().find(|vm| vm.host() == from && vm.spec().network == BLUE);
-    let name = vm.context("there is no VM to move")?.name().to_owned();
+    let (home, away) = (leaf(testbed, 1)?, leaf(testbed, 3)?);
+    let name = format!("{BLUE}-{}", home.flat());
+    // A repetition moves it back.
+    let from = testbed.lab.vm(&name)?.host();
+    let to = if from == home { away } else { home };
     let before = testbed.before()?;
     testbed.lab.move_vm(&name, to)?;
     testbed.wait_until_calm(&before)?;

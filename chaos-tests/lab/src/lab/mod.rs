@@ -12,11 +12,13 @@ use std::{
     collections::BTreeMap,
     net::Ipv4Addr,
     path::{Path, PathBuf},
+    sync::OnceLock,
 };
 
 use crate::{
     address::HostName,
     builder::{LabBuilder, OvsdbAuthority},
+    control::ControlPair,
     controller::Controller,
     error::{LabError, Result},
     fabric::Fabric,
@@ -49,6 +51,8 @@ pub struct Lab {
     pub(crate) authority: Authority,
     pub(crate) operator: Operator,
     pub(crate) intruder: Intruder,
+    /// Built for the first probes that need it.
+    pub(crate) control: OnceLock<ControlPair>,
 }
 
 /// How the OVSDBs of hosts listen.

@@ -9,6 +9,7 @@ use super::Lab;
 use crate::{
     address::HostName,
     broadcast_probe::BroadcastProbe,
+    control::ControlPair,
     error::Result,
     host::HostState,
     probe::{Endpoint, Probe, ProbePlan},
@@ -39,12 +40,17 @@ impl Lab {
     /// When the plan names an unknown VM.
     pub fn probe(&self, plan: &ProbePlan) -> Result<Probe> {
         let names: BTreeSet<&String> = plan.flows().iter().flat_map(|flow| [&flow.from, &flow.to]).collect();
-        let endpoint = |name: &String| {
-            let vm = self.vm(name)?;
-            Ok(Endpoint { name: name.clone(), netns: vm.netns().clone(), address: vm.address() })
-        };
-        let endpoints = names.into_iter().map(endpoint).collect::<Result<Vec<_>>>()?;
-        Probe::start(plan, &endpoints)
+        let endpoints = names.into_iter().map(|name| self.vm(name).map(Endpoint::from));
+        let endpoints = endpoints.collect::<Result<_>>()?;
+        Probe::start(plan, endpoints, plan.has_control().then(|| self.control_pair()).transpose()?)
+    }
+
+    fn control_pair(&self) -> Result<[Endpoint; 2]> {
+        if let Some(pair) = self.control.get() {
+            return Ok(pair.endpoints());
+        }
+        let built = ControlPair::build(&self.fabric, &self.dir)?;
+        Ok(self.control.get_or_init(|| built).endpoints())
     }
 
     /// Starts counting broadcasts in the named VMs.

@@ -94,7 +94,7 @@ impl Engine {
             self.due.pop();
             let flow = &self.flows[index];
             let log = &mut logs[index];
-            let sequence = log.sent(now);
+            let sequence = log.sent(if log.is_control { due } else { now });
             let packet = encode(Kind::Probe, index, sequence);
             drop(self.sockets[flow.socket].send_to(&packet, flow.to));
             // Count missed intervals as skipped instead of sending a burst.

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::{Flow, GRACE, report::FlowReport};
+use super::{CONTROL_GRACE, Flow, GRACE, report::FlowReport};
 
 /// One probe. At 100 probes per second and flow, keeping every record costs little memory.
 #[derive(Clone, Copy, Debug)]
@@ -19,6 +19,7 @@ struct Record {
 #[derive(Debug)]
 pub(super) struct FlowLog {
     pub(super) flow: Flow,
+    pub(super) is_control: bool,
     records: Vec<Record>,
     /// (when, how many) probes the prober was too late to send.
     skips: Vec<(Duration, u32)>,
@@ -26,7 +27,11 @@ pub(super) struct FlowLog {
 
 impl FlowLog {
     pub(super) fn new(flow: Flow) -> Self {
-        Self { flow, records: Vec::new(), skips: Vec::new() }
+        Self { flow, is_control: false, records: Vec::new(), skips: Vec::new() }
+    }
+
+    pub(super) fn of_control(flow: Flow) -> Self {
+        Self { is_control: true, ..Self::new(flow) }
     }
 
     /// Records a probe and returns its sequence number.
@@ -46,7 +51,7 @@ impl FlowLog {
         let index = usize::try_from(sequence).unwrap_or(usize::MAX);
         let Some(record) = self.records.get_mut(index) else { return };
         let round_trip = at.saturating_sub(record.sent);
-        if round_trip <= GRACE {
+        if round_trip <= if self.is_control { CONTROL_GRACE } else { GRACE } {
             record.answers += 1;
             record.round_trip.get_or_insert(round_trip);
         }

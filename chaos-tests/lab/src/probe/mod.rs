@@ -3,6 +3,9 @@
 //! One thread serves the sockets of all VMs (a socket stays in the namespace that it was opened in), which
 //! leaves the CPU to the switches. A probe is a UDP datagram and its answer. Probes that the prober itself
 //! was too late to send are counted as *skipped*, never as lost.
+//!
+//! A plan can add the *control pair*, which Asterism does not manage. A failed check counts only if that pair
+//! lost nothing. Otherwise the step is repeated, and after [`ATTEMPTS`] it is reported as [`NOT_MEASURED`].
 
 mod engine;
 mod flow_log;
@@ -10,6 +13,7 @@ mod report;
 
 use std::{
     net::{Ipv4Addr, UdpSocket},
+    panic::{self, AssertUnwindSafe},
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -29,12 +33,24 @@ use engine::{Engine, EngineFlow};
 use flow_log::FlowLog;
 pub use report::{DEVICE_CHANGE_GAP, FlowReport, OUTAGE, ProbeReport, ProbeTotals};
 
-/// UDP port of the probes inside the VMs.
-const PROBE_PORT: u16 = 7401;
 /// Number of flows in a batch. Their probes must fit into a socket's default buffer several times.
 const BATCH: usize = 40;
 /// An answer that is later than this counts as lost.
 pub const GRACE: Duration = Duration::from_secs(1);
+/// The same for the control pair, counted from the time at which the probe was due. Its tunnel has no BFD,
+/// so a switch without CPU time only delays the probes, whereas our tunnels go down.
+const CONTROL_GRACE: Duration = Duration::from_millis(100);
+/// Time between two probes of the control pair.
+const CONTROL_INTERVAL: Duration = Duration::from_millis(25);
+/// How long a stall affects a network: BFD that went down restarts with one packet per second.
+const AFTERMATH: Duration = Duration::from_secs(3);
+
+/// How often a step runs if the machine is too busy.
+pub const ATTEMPTS: u32 = 3;
+/// The verdict beside passed and failed.
+pub const NOT_MEASURED: &str = "not measured: this machine is too busy";
+/// The exit code for that verdict: `EX_TEMPFAIL`.
+pub const NOT_MEASURED_CODE: u8 = 75;
 
 /// Probes from one VM to another, and their answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,6 +75,7 @@ pub struct Gap {
 pub struct ProbePlan {
     flows: Vec<Flow>,
     is_batched: bool,
+    has_control: bool,
 }
 
 impl ProbePlan {
@@ -72,6 +89,16 @@ impl ProbePlan {
     #[must_use]
     pub fn batched(self) -> Self {
         Self { is_batched: true, ..self }
+    }
+
+    /// Also probes the control pair.
+    #[must_use]
+    pub fn with_control(self) -> Self {
+        Self { has_control: true, ..self }
+    }
+
+    pub(crate) fn has_control(&self) -> bool {
+        self.has_control
     }
 
     /// One pair. The answer goes back the same way, so one direction shows losses of both.
@@ -124,6 +151,12 @@ pub(crate) struct Endpoint {
     pub(crate) address: Ipv4Addr,
 }
 
+impl From<&Vm> for Endpoint {
+    fn from(vm: &Vm) -> Self {
+        Self { name: vm.name().to_owned(), netns: vm.netns().clone(), address: vm.address() }
+    }
+}
+
 /// A point in time during probing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mark(Instant);
@@ -149,23 +182,30 @@ impl Probe {
     ///
     /// # Errors
     /// When a socket cannot be opened.
-    pub(crate) fn start(plan: &ProbePlan, endpoints: &[Endpoint]) -> Result<Self> {
+    pub(crate) fn start(
+        plan: &ProbePlan,
+        mut endpoints: Vec<Endpoint>,
+        control: Option<[Endpoint; 2]>,
+    ) -> Result<Self> {
+        let mut logs: Vec<FlowLog> = plan.flows.iter().cloned().map(FlowLog::new).collect();
+        if let Some([from, to]) = control {
+            let flow = Flow { from: from.name.clone(), to: to.name.clone(), interval: CONTROL_INTERVAL };
+            logs.push(FlowLog::of_control(flow));
+            endpoints.extend([from, to]);
+        }
+        let sockets = endpoints.iter().map(|endpoint| open(endpoint, 0)).collect::<Result<Vec<_>>>()?;
         let position = |name: &str| {
             let found = endpoints.iter().position(|endpoint| endpoint.name == name);
             found.expect("each VM of a plan is an endpoint")
         };
-        let flows = plan
-            .flows
-            .iter()
-            .map(|flow| EngineFlow {
-                socket: position(&flow.from),
-                to: (endpoints[position(&flow.to)].address, PROBE_PORT).into(),
-                interval: flow.interval,
-            })
-            .collect();
-        let sockets =
-            endpoints.iter().map(|endpoint| open(endpoint, PROBE_PORT)).collect::<Result<Vec<_>>>()?;
-        let logs = Arc::new(Mutex::new(plan.flows.iter().cloned().map(FlowLog::new).collect::<Vec<_>>()));
+        let route = |FlowLog { flow, .. }: &FlowLog| {
+            let to = position(&flow.to);
+            let port = sockets[to].local_addr().expect("the socket is bound").port();
+            let to = (endpoints[to].address, port).into();
+            EngineFlow { socket: position(&flow.from), to, interval: flow.interval }
+        };
+        let flows = logs.iter().map(route).collect();
+        let logs = Arc::new(Mutex::new(logs));
         let ending = Arc::new(AtomicBool::new(false));
         let start = Instant::now();
         let batch = if plan.is_batched { BATCH } else { 1 };
@@ -198,7 +238,30 @@ impl Probe {
     pub fn report_between(&self, since: Mark, until: Mark) -> ProbeReport {
         let window = (self.offset(since), self.offset(until));
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
-        ProbeReport { flows: logs.iter().map(|log| log.report(window)).collect() }
+        let flows = logs.iter().filter(|log| !log.is_control).map(|log| log.report(window)).collect();
+        // Younger probes of the control pair may still be answered in time.
+        let decided = window.1.min(self.start.elapsed().saturating_sub(CONTROL_GRACE));
+        let control = logs.iter().filter(|log| log.is_control);
+        let control_lost =
+            control.map(|log| log.report((window.0.saturating_sub(AFTERMATH), decided)).lost());
+        ProbeReport { flows, control_lost: control_lost.sum() }
+    }
+
+    /// Runs checks of what happened since the mark.
+    ///
+    /// # Errors
+    /// [`LabError::Busy`] in place of their error or panic, if the control pair lost probes in that time.
+    pub fn judge<T>(&self, since: Mark, checks: impl FnOnce() -> Result<T>) -> Result<T> {
+        let outcome = panic::catch_unwind(AssertUnwindSafe(checks));
+        let lost = self.report_between(since, self.mark()).control_lost;
+        match outcome {
+            Ok(Ok(value)) => Ok(value),
+            Ok(Err(error @ LabError::Busy { .. })) => Err(error),
+            Ok(Err(error)) if lost > 0 => Err(LabError::Busy { what: error.chain(), lost }),
+            Err(_) if lost > 0 => Err(LabError::Busy { what: "an assertion failed".into(), lost }),
+            Ok(Err(error)) => Err(error),
+            Err(panic) => panic::resume_unwind(panic),
+        }
     }
 
     /// All gaps since the mark that lasted at least `least`, ordered by pair.
@@ -214,14 +277,14 @@ impl Probe {
             };
             log.gaps(window, least).into_iter().map(pair).collect::<Vec<_>>()
         };
-        logs.iter().flat_map(of).collect()
+        logs.iter().filter(|log| !log.is_control).flat_map(of).collect()
     }
 
     /// Waits until the selected flows have been loss-free for `calm` after `since`. Returns the time from
     /// `since` to the start of that period.
     ///
     /// # Errors
-    /// [`LabError::Deadline`] naming flows that still lose.
+    /// [`LabError::Deadline`] naming flows that still lose, or [`LabError::Busy`].
     pub fn wait_until_calm(
         &self,
         since: Mark,
@@ -229,9 +292,9 @@ impl Probe {
         deadline: Duration,
         which: impl Fn(&Flow) -> bool,
     ) -> Result<Duration> {
-        until("all chosen pairs answer one another", deadline, || {
+        let is_calm = || {
             let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
-            let chosen = logs.iter().filter(|log| which(&log.flow));
+            let chosen = logs.iter().filter(|log| !log.is_control && which(&log.flow));
             let from = self.offset(since);
             let mut worst = from;
             for log in chosen {
@@ -241,7 +304,8 @@ impl Probe {
                 worst = worst.max(calm_from);
             }
             Ok(worst.saturating_sub(from))
-        })
+        };
+        self.judge(since, || until("all chosen pairs answer one another", deadline, is_calm))
     }
 
     fn offset(&self, mark: Mark) -> Duration {

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Flow;
 
 /// Shortest gap that counts as an outage. A tunnel failure costs this much, because BFD detects it after two
-/// to three intervals of 100 ms. A busy machine also drops short runs of frames in its queues, so zero loss
-/// is required only on an idle machine: in the demo and in benchmarks.
+/// to three intervals of 100 ms.
 pub const OUTAGE: Duration = Duration::from_millis(250);
 
 /// Longest gap that a new, changed or removed network device may cause in the tunnels of its host.
@@ -56,6 +55,8 @@ impl fmt::Display for FlowReport {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProbeReport {
     pub flows: Vec<FlowReport>,
+    /// Probes that the control pair lost in this time, or just before it.
+    pub control_lost: u64,
 }
 
 /// The figures of all pairs together.
@@ -66,6 +67,8 @@ pub struct ProbeTotals {
     pub lost: u64,
     pub duplicates: u64,
     pub skipped: u64,
+    #[serde(default)]
+    pub control_lost: u64,
     pub longest_gap: Duration,
     pub round_trip_max: Duration,
 }
@@ -110,6 +113,7 @@ impl ProbeReport {
             lost: self.lost(),
             duplicates: self.duplicates(),
             skipped: self.flows.iter().map(|flow| flow.skipped).sum(),
+            control_lost: self.control_lost,
             longest_gap: self.longest_gap(),
             round_trip_max: self
                 .flows
@@ -134,7 +138,10 @@ impl fmt::Display for ProbeTotals {
             self.round_trip_max.as_secs_f64() * 1e3
         )?;
         if self.skipped > 0 {
-            write!(f, " ({} probes not sent: this machine was too busy)", self.skipped)?;
+            write!(f, ", {} not sent in time", self.skipped)?;
+        }
+        if self.control_lost > 0 {
+            write!(f, "; the control pair lost {}", self.control_lost)?;
         }
         Ok(())
     }

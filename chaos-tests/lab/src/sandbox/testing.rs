@@ -2,11 +2,20 @@
 //!
 //! The outer half of such a test starts its own test binary again, in the sandbox, for this one test; the
 //! inner half runs the body. If the system cannot run the laboratory, the test prints a warning, or fails if
-//! `CI` is set.
+//! `CI` is set. A body that ends with [`LabError::Busy`] is repeated, and then treated likewise.
 
-use std::{fs::File, io::Write as _, path::PathBuf, process::Command};
+use std::{
+    fs::File,
+    io::Write as _,
+    path::PathBuf,
+    process::{Command, Output},
+};
 
 use super::{SandboxError, check, open_vswitch::OpenVswitch, require};
+use crate::{
+    LabError,
+    probe::{ATTEMPTS, NOT_MEASURED, NOT_MEASURED_CODE},
+};
 
 /// Outcome of the outer half of a test.
 #[derive(Debug, PartialEq, Eq)]
@@ -45,28 +54,52 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
         }
     };
     let own = std::env::current_exe().expect("a running test has an executable");
-    let status = Command::new(program)
-        .args(["internal", "sandbox", "--"])
-        .arg(own)
-        .args([test, "--exact", "--nocapture"])
-        .status()
-        .expect("the laboratory's program starts");
-    assert!(status.success(), "{test} failed inside the sandbox ({status}); see its output above");
-    Isolation::Passed
+    for attempt in 1..=ATTEMPTS {
+        let Output { status, stdout, stderr } = Command::new(&program)
+            .args(["internal", "sandbox", "--"])
+            .arg(&own)
+            .args([test, "--exact", "--nocapture"])
+            .output()
+            .expect("the laboratory's program starts");
+        // Printed here, so that the test harness shows it only for a failure.
+        eprint!("{}{}", String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
+        if status.code() != Some(NOT_MEASURED_CODE.into()) {
+            assert!(status.success(), "{test} failed inside the sandbox ({status}); see its output above");
+            return Isolation::Passed;
+        }
+        report(&format!("{test}: the control pair lost probes in attempt {attempt} of {ATTEMPTS}"));
+    }
+    cannot_run(test, NOT_MEASURED);
+    Isolation::CannotRunHere
 }
 
-/// Warns that a test did not run, with the reason. Test runners hide the output of tests that pass, so the
-/// warning is also appended to the file that `ASTERISM_SKIPPED_TESTS` names.
+/// Ends the inner half of a test whose body returned this error.
 ///
 /// # Panics
-/// When `CI` is set, because a skipped test counts as failed there.
+/// Unless the machine was too busy.
+pub fn fail(error: &LabError) -> ! {
+    assert!(matches!(error, LabError::Busy { .. }), "{}", error.chain());
+    eprintln!("{error}");
+    std::process::exit(NOT_MEASURED_CODE.into())
+}
+
+/// Warns that a test has no verdict, with the reason.
+///
+/// # Panics
+/// When `CI` is set, because such a test counts as failed there.
 pub fn cannot_run(test: &str, why: &str) {
-    let banner = format!("\n!!!! {test} DID NOT RUN.\n!!!! {why}\n");
+    let banner = format!("!!!! NO VERDICT from {test}: {why}");
     assert!(std::env::var_os("CI").is_none(), "{banner}");
-    eprintln!("{banner}");
+    report(&banner);
+}
+
+/// Test runners hide the output of tests that pass, so the line is also appended to the file that
+/// `ASTERISM_SKIPPED_TESTS` names.
+fn report(line: &str) {
+    eprintln!("{line}");
     let Some(path) = std::env::var_os("ASTERISM_SKIPPED_TESTS") else { return };
     let file = File::options().create(true).append(true).open(path);
-    if let Err(error) = file.and_then(|mut file| file.write_all(banner.as_bytes())) {
+    if let Err(error) = file.and_then(|mut file| file.write_all(format!("{line}\n").as_bytes())) {
         eprintln!("ASTERISM_SKIPPED_TESTS: {error}");
     }
 }
@@ -108,7 +141,7 @@ macro_rules! in_sandbox {
             $crate::sandbox::Isolation::RunBodyNow => {
                 let body: fn() -> ::std::result::Result<(), $crate::LabError> = $body;
                 if let Err(error) = body() {
-                    panic!("{}", error.chain());
+                    $crate::sandbox::fail(&error);
                 }
             }
             $crate::sandbox::Isolation::Passed | $crate::sandbox::Isolation::CannotRunHere => {}

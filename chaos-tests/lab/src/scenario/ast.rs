@@ -4,7 +4,7 @@
 
 use std::{fmt, time::Duration};
 
-use crate::{address::HostName, probe::OUTAGE};
+use crate::address::HostName;
 
 /// One file: the laboratory's size, the steps and the promises.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,18 +25,6 @@ impl Scenario {
         self.steps
             .iter()
             .filter_map(|step| if let Verb::Measure(measure) = &step.verb { Some(measure) } else { None })
-    }
-
-    /// Removes the promises that depend on the machine's speed. Only benchmarks check those.
-    #[must_use]
-    pub fn without_figures(mut self) -> Self {
-        for step in &mut self.steps {
-            if let Verb::Measure(measure) = &mut step.verb {
-                measure.promises.retain(|promise| !promise.is_figure());
-                measure.promises.iter_mut().for_each(Promise::allow_drops);
-            }
-        }
-        self
     }
 }
 
@@ -185,28 +173,10 @@ pub enum Promise {
     RowsOnlyOf(Vec<Place>),
     /// A frame arrives at most once at each VM, at none of another network, and some of each arrive.
     BroadcastsOnce,
+    /// The same, but a few frames may arrive twice, as they do when a bond switches between live uplinks.
+    NoLoop,
     /// All roles are filled and all tunnels are up within this time from the start of the event.
     Settled { within: Duration },
-}
-
-impl Promise {
-    /// Whether a slow machine can violate the promise. The absence of outages must hold on any machine.
-    fn is_figure(&self) -> bool {
-        match self {
-            Self::Gap { .. } | Self::Settled { .. } => true,
-            Self::Lost { at_most } => *at_most > 0,
-            // A frame may arrive twice while a switch changes uplinks. A loop delivers thousands of copies.
-            Self::BroadcastsOnce => true,
-            Self::NoRows | Self::RowsOnlyOf(_) => false,
-        }
-    }
-
-    /// Relaxes a loss limit to the absence of an [`OUTAGE`], which must hold on any machine.
-    fn allow_drops(&mut self) {
-        if matches!(self, Self::Lost { .. }) {
-            *self = Self::Gap { below: OUTAGE };
-        }
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -64,9 +64,8 @@ impl Broadcasters {
         let (mut sockets, mut names) = (Vec::new(), Vec::new());
         for vm in vms {
             let name = vm.name().to_owned();
-            let endpoint = Endpoint { name: name.clone(), netns: vm.netns().clone(), address: vm.address() };
             let to = (vm.spec().cidr.broadcast(), PORT).into();
-            sockets.push(Broadcaster { socket: open(&endpoint, PORT)?, to });
+            sockets.push(Broadcaster { socket: open(&Endpoint::from(vm), PORT)?, to });
             names.push((name, vm.spec().network.clone()));
         }
         let shared = Arc::new(Mutex::new(Shared { tally: Tally::new(names), stall: Duration::ZERO }));

@@ -42,6 +42,11 @@ pub struct Measured {
     pub switch_percent: f64,
     /// Promises that did not hold, as text.
     pub broken: Vec<String>,
+    /// Promises that did not hold while the control pair lost probes too.
+    #[serde(default)]
+    pub not_measured: Vec<String>,
+    #[serde(default)]
+    pub control_lost: u64,
 }
 
 impl Measured {
@@ -59,24 +64,19 @@ pub(super) struct Writes {
     pub(super) transactions: Vec<(HostName, String)>,
 }
 
-/// Describes each violated promise. `concerned` returns whether a host is in the given places.
-///
-/// The scheduling stall is subtracted from each time, because the monitors measure nothing during a stall.
-pub(super) fn broken(
+/// Number of copies of one frame that indicates a loop.
+const LOOP_COPIES: u8 = 5;
+
+/// Records each violated promise. `concerned` returns whether a host is in the given places.
+pub(super) fn judge(
     measure: &Measure,
-    seen: &Measured,
+    seen: &mut Measured,
     writes: &Writes,
     concerned: impl Fn(&[Place], HostName) -> bool,
-) -> Vec<String> {
-    let judge = |promise: &Promise| {
-        let stalled = if seen.stall_ms > 0 {
-            format!(" (the machine stalled for {} ms)", seen.stall_ms)
-        } else {
-            String::new()
-        };
+) {
+    let violation = |promise: &Promise| {
         let late = |what: &str, ms: u64, limit: u128| {
-            (u128::from(ms.saturating_sub(seen.stall_ms)) >= limit)
-                .then(|| format!("{what} {ms} ms, promised less than {limit} ms{stalled}"))
+            (u128::from(ms) >= limit).then(|| format!("{what} {ms} ms, promised less than {limit} ms"))
         };
         match promise {
             Promise::Gap { below } => late("a gap of", seen.gap_ms, below.as_millis()),
@@ -95,10 +95,16 @@ pub(super) fn broken(
                 first(&writes.rows, |_| true).or_else(|| first(&writes.transactions, |_| true))
             }
             Promise::RowsOnlyOf(places) => first(&writes.rows, |host| !concerned(places, host)),
-            Promise::BroadcastsOnce => broadcasts(&seen.broadcasts, seen.answered_twice),
+            Promise::BroadcastsOnce => duplicates(seen, seen.broadcasts.twice + seen.answered_twice > 0),
+            Promise::NoLoop => duplicates(seen, seen.broadcasts.most >= LOOP_COPIES),
         }
     };
-    measure.promises.iter().filter_map(judge).collect()
+    let violated = measure.promises.iter().filter_map(violation).collect();
+    *(if seen.control_lost > 0 { &mut seen.not_measured } else { &mut seen.broken }) = violated;
+    // No load excuses this.
+    if let strange @ 1.. = seen.broadcasts.strange {
+        seen.broken.push(format!("{strange} broadcasts were received in another network"));
+    }
 }
 
 /// How many rows there are on hosts that `which` chooses, and the first few.
@@ -109,17 +115,13 @@ fn first(rows: &[(HostName, String)], which: impl Fn(HostName) -> bool) -> Optio
     (!needless.is_empty()).then(|| format!("{} unexpected writes: {}", needless.len(), some.join("; ")))
 }
 
-fn broadcasts(received: &Received, answered_twice: u64) -> Option<String> {
+fn duplicates(seen: &Measured, are_too_many: bool) -> Option<String> {
+    let received = &seen.broadcasts;
     if received.expected > 0 && received.heard == 0 {
         return Some(format!("none of {} broadcasts was received", received.expected));
     }
-    let twice = received.twice + answered_twice;
-    if twice > 0 {
-        let worst = received.worst.as_deref().unwrap_or("a probe was answered twice");
-        return Some(format!("{twice} frames arrived twice: {worst}"));
-    }
-    (received.strange > 0)
-        .then(|| format!("{} broadcasts were received in another network", received.strange))
+    let worst = received.worst.as_deref().unwrap_or("a probe was answered twice");
+    are_too_many.then(|| format!("{} frames arrived twice: {worst}", received.twice + seen.answered_twice))
 }
 
 #[cfg(test)]
@@ -128,21 +130,26 @@ mod tests {
 
     use super::*;
 
-    fn judge(promise: Promise, seen: &Measured, writes: &Writes) -> Vec<String> {
+    fn judged(promise: Promise, mut seen: Measured, writes: &Writes) -> Measured {
         let measure = Measure { title: "x".into(), at: None, steps: Vec::new(), promises: vec![promise] };
-        broken(&measure, seen, writes, |_, host| host.pool == 2)
+        super::judge(&measure, &mut seen, writes, |_, host| host.pool == 2);
+        seen
+    }
+
+    fn judge(promise: Promise, seen: &Measured, writes: &Writes) -> Vec<String> {
+        judged(promise, seen.clone(), writes).broken
     }
 
     #[test]
-    fn a_gap_is_judged_without_the_machines_own_stall() {
-        let promise = || Promise::Gap { below: Duration::from_millis(500) };
-        let seen = |gap_ms, stall_ms| Measured { gap_ms, stall_ms, ..Measured::default() };
-        assert!(judge(promise(), &seen(499, 0), &Writes::default()).is_empty());
-        assert!(judge(promise(), &seen(700, 300), &Writes::default()).is_empty());
-        assert_eq!(
-            judge(promise(), &seen(800, 300), &Writes::default()),
-            ["a gap of 800 ms, promised less than 500 ms (the machine stalled for 300 ms)"]
-        );
+    fn a_gap_is_not_measured_only_if_the_control_pair_lost_probes() {
+        let verdicts = |gap_ms, control_lost, strange| {
+            let broadcasts = Received { strange, ..Received::default() };
+            let seen = Measured { gap_ms, control_lost, broadcasts, stall_ms: 300, ..Measured::default() };
+            let seen = judged(Promise::Gap { below: Duration::from_millis(500) }, seen, &Writes::default());
+            (seen.broken.len(), seen.not_measured.len())
+        };
+        assert_eq!([verdicts(499, 1, 0), verdicts(500, 0, 0), verdicts(500, 1, 0)], [(0, 0), (1, 0), (0, 1)]);
+        assert_eq!(verdicts(0, 1, 1), (1, 0), "isolation holds under any load");
     }
 
     #[test]
@@ -166,6 +173,11 @@ mod tests {
         assert_eq!(judge(promise(), &seen(deaf), &Writes::default()), ["none of 9 broadcasts was received"]);
         let fine = Received { expected: 9, heard: 9, ..Received::default() };
         assert!(judge(promise(), &seen(fine.clone()), &Writes::default()).is_empty());
-        assert_eq!(judge(promise(), &seen(Received { twice: 2, ..fine }), &Writes::default()).len(), 1);
+        let copies = |most| seen(Received { twice: 9, most, ..fine.clone() });
+        assert_eq!(judge(promise(), &copies(2), &Writes::default()).len(), 1);
+        assert_eq!(
+            [2, 5].map(|most| judge(Promise::NoLoop, &copies(most), &Writes::default()).len()),
+            [0, 1]
+        );
     }
 }

@@ -245,11 +245,12 @@ fn promise(words: &mut Cursor<'_>, names: &Names) -> Parsed<Promise> {
             words.expect("once")?;
             Ok(Promise::BroadcastsOnce)
         }
+        "no" => words.expect("loop").map(|()| Promise::NoLoop),
         "settled" => {
             words.expect("within")?;
             Ok(Promise::Settled { within: time(&words.next("a time")?)? })
         }
-        other => Err(format!("`{other}`: expected gap, lost, rows, broadcasts or settled")),
+        other => Err(format!("`{other}`: expected gap, lost, rows, broadcasts, no loop or settled")),
     }
 }
 

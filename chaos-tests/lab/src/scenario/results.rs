@@ -48,6 +48,9 @@ pub struct Results {
     pub series: Vec<Series>,
     /// Messages of the runs that did not finish.
     pub failures: Vec<String>,
+    /// The runs for which the machine was too busy in every attempt.
+    #[serde(default)]
+    pub not_measured: Vec<String>,
 }
 
 impl Limits {
@@ -58,7 +61,7 @@ impl Limits {
                 Promise::Gap { below } => limits.gap_ms = u64::try_from(below.as_millis()).ok(),
                 Promise::Settled { within } => limits.settled_ms = u64::try_from(within.as_millis()).ok(),
                 Promise::Lost { at_most } => limits.lost = Some(*at_most),
-                Promise::NoRows | Promise::RowsOnlyOf(_) | Promise::BroadcastsOnce => {}
+                Promise::NoRows | Promise::RowsOnlyOf(_) | Promise::BroadcastsOnce | Promise::NoLoop => {}
             }
         }
         limits
@@ -94,7 +97,7 @@ impl Series {
 
     /// Runs in which every promise held.
     pub fn held(&self) -> usize {
-        self.runs.iter().filter(|run| run.broken.is_empty()).count()
+        self.runs.iter().filter(|run| run.broken.is_empty() && run.not_measured.is_empty()).count()
     }
 
     /// Frames that came twice, in all runs.
@@ -126,11 +129,6 @@ impl Results {
                 }),
             }
         }
-    }
-
-    /// Whether every run finished and kept every promise.
-    pub fn all_held(&self) -> bool {
-        self.failures.is_empty() && self.series.iter().all(|series| series.held() == series.runs.len())
     }
 
     /// Promises that did not hold, and runs that did not end, one sentence each.
@@ -187,7 +185,6 @@ pub(super) mod tests {
         assert_eq!(death.spread(Figure::Settled), None);
         assert_eq!((death.held(), death.runs.len()), (3, 4));
         assert_eq!(results.broken(), ["death: a center dies, run 4: a gap"]);
-        assert!(!results.all_held());
         assert_eq!(results.series[1].spread(Figure::Gap), None, "no pair was probed");
         assert_eq!(results.series[1].label(), "it returns (4)");
     }

@@ -11,7 +11,7 @@ use nix::time::{ClockId, clock_gettime};
 use super::{
     ast::{HostVerb, Measure, Place, Scenario, Verb},
     broadcasters::Broadcasters,
-    outcome::{Measured, Writes, broken},
+    outcome::{Measured, Writes, judge},
     testbed::{TIMEOUT, Testbed},
 };
 use crate::{
@@ -96,7 +96,11 @@ impl Run<'_> {
                     progress(&format!("--- c{}:\n{}", controller.node(), controller.log_tail(15)));
                 }
                 let what = format!("{}:{}: {}", scenario.name, step.line, error.chain());
-                return Err(LabError::Invalid { what });
+                return Err(if matches!(error, LabError::Busy { .. }) {
+                    error
+                } else {
+                    LabError::Invalid { what }
+                });
             }
         }
         Ok(())
@@ -135,7 +139,7 @@ impl Run<'_> {
         let (mark, start, began) = (probe.mark(), Instant::now(), time_of_day()?);
         let mut settled_ms = None;
         for step in &measure.steps {
-            self.testbed.take(&step.verb)?;
+            probe.judge(mark, || self.testbed.take(&step.verb))?;
             if step.verb == Verb::WaitSettled {
                 settled_ms = Some(milliseconds(start.elapsed()));
             }
@@ -169,13 +173,14 @@ impl Run<'_> {
             settled_ms,
             stall_ms: milliseconds(stall),
             switch_percent: before.switch_percent(&self.testbed, took),
-            broken: Vec::new(),
+            control_lost: report.control_lost,
+            ..Measured::default()
         };
         self.testbed.look()?;
         let named = &self.testbed.named;
         let roles = [&roles_before, &self.testbed.roles];
         let concerned = |places: &[Place], host| roles.iter().any(|roles| roles.is_in(host, places, named));
-        seen.broken = broken(measure, &seen, &writes, concerned);
+        judge(measure, &mut seen, &writes, concerned);
         Ok(seen)
     }
 
@@ -199,7 +204,8 @@ impl Run<'_> {
 impl Monitors {
     fn start(lab: &Lab, options: &RunOptions) -> Result<Self> {
         let interval = options.probe_interval.unwrap_or(TICK);
-        let plan = if options.is_long { ProbePlan::new() } else { ProbePlan::new().batched() };
+        let plan = ProbePlan::new().with_control();
+        let plan = if options.is_long { plan } else { plan.batched() };
         let plan = if lab.vms().count() <= PAIRS_UP_TO {
             plan.all_pairs(lab.vms(), interval)
         } else {

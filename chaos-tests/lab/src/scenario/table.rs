@@ -4,6 +4,7 @@ use super::{
     outcome::Measured,
     results::{Figure, Results, Series},
 };
+use crate::probe::NOT_MEASURED;
 
 const HEAD: [&str; 9] =
     ["SCENARIO", "EVENT", "RUNS", "GAP MS", "LOST", "ROWS", "SETTLED MS", "TWICE", "PROMISES"];
@@ -26,6 +27,7 @@ pub fn table(results: &Results) -> String {
      worst pair,\nsent every 10 ms. ROWS: OVSDB rows changed on all hosts, excluding fences. SETTLED: \
      time until roles were\nfilled and tunnels up. TWICE: duplicate frames in all runs.\n";
     text.extend(results.broken().iter().map(|broken| format!("BROKEN  {broken}\n")));
+    text.extend(results.not_measured.iter().map(|run| format!("{run}: {NOT_MEASURED}\n")));
     let stall = results.series.iter().flat_map(|series| &series.runs).map(|run| run.stall_ms).max();
     text + &format!("Longest stall of this machine during an event: {} ms.\n", stall.unwrap_or(0))
 }
@@ -63,6 +65,9 @@ pub(super) fn sentence(seen: &Measured) -> String {
     }
     for broken in &seen.broken {
         text += &format!("\n   BROKEN: {broken}");
+    }
+    for doubt in &seen.not_measured {
+        text += &format!("\n   not measured, the control pair lost {} probes: {doubt}", seen.control_lost);
     }
     text
 }

@@ -6,7 +6,6 @@ use std::{
     time::Duration,
 };
 
-use asterism_lab::probe::{Mark, Probe};
 use asterism_lab::{BridgeRef, HostName, Lab, Result, TRANSPORT_BRIDGE, VmSpec, wait};
 use asterism_xapi_sim::Value;
 
@@ -118,13 +117,6 @@ fn key(lab: &Lab, pool: u8, key: &str) -> Result<Option<String>> {
     Ok(database.get("network", &network, "other_config").get(key).map(|value| value.as_text().to_owned()))
 }
 
-/// A switch may drop a frame while it applies new settings.
-fn assert_no_gap(what: &str, probe: &Probe, since: Mark) {
-    let report = probe.report(since);
-    eprintln!("ADOPTION {what}: {} lost of {}", report.lost(), report.sent());
-    stage::assert_no_outage(probe, since, |_| true);
-}
-
 #[test]
 fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
     end_to_end!(|| {
@@ -163,7 +155,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         eprintln!("{}", lab.asterctl_ok(&taken)?);
         let end = probe.mark();
         probe.wait_until_calm(end, stage::CALM, PATIENCE, |_| true)?;
-        assert_no_gap("adopted", &probe, start);
+        stage::assert_no_outage(&probe, start, |_| true)?;
         assert_eq!(rows(&lab)?, before, "no port or interface was made or removed");
         let id = lab.network(LABEL)?.id;
         let ours = format!("external_ids:asterism-network={id}");
@@ -190,7 +182,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         let mark = probe.mark();
         lab.asterctl_ok(&["network", "update", LABEL, "--resilience", "dual", "--wait", "verified"])?;
         probe.wait_until_calm(probe.mark(), stage::CALM, PATIENCE, |_| true)?;
-        assert_no_gap("dual", &probe, mark);
+        stage::assert_no_outage(&probe, mark, |_| true)?;
         assert!(rows(&lab)?.is_superset(&before), "existing tunnels are kept");
         let refused = lab.asterctl(&["release", LABEL])?;
         assert!(refused.stderr.contains("--resilience single"), "{}", refused.stderr);
@@ -205,7 +197,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
             if networks.contains(LABEL) { Err(networks) } else { Ok(()) }
         })?;
         probe.wait_until_calm(probe.mark(), stage::CALM, PATIENCE, |_| true)?;
-        assert_no_gap("single and released", &probe, mark);
+        stage::assert_no_outage(&probe, mark, |_| true)?;
         assert_eq!(rows(&lab)?, before, "as the plugin left it");
         for host in stage::hosts(&lab) {
             let ports = if host == CENTER { 3 } else { 1 };

@@ -10,7 +10,7 @@ const UUID: &str = "5c1a0000-0000-4000-8000-000000000001";
 const MAC: &str = "52:54:00:00:00:01";
 
 #[test]
-fn libvirt_attaches_a_vm_by_the_name_of_the_network() {
+fn external_libvirt_attaches_a_vm_by_the_name_of_the_network() {
     if !stage::are_installed(&["libvirtd", "virsh", "qemu-system-x86_64"]) {
         return;
     }

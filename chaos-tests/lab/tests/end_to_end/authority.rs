@@ -72,7 +72,7 @@ fn exclusive_xapi_hosts_stay_connected_while_the_controllers_ca_changes() {
         wait_for_trust(&lab, "ours again", &new)?;
         stage::replace_leader(&mut lab)?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-        stage::assert_nothing_lost(&probe, calm);
+        stage::assert_nothing_lost(&probe, calm)?;
         stage::wait_until_verified(&lab)?;
         Ok(())
     });

@@ -17,7 +17,7 @@ const TOOLS: &str = env!("CARGO_TARGET_TMPDIR");
 const DEADLINE: Duration = Duration::from_secs(240);
 
 #[test]
-fn requests_follow_the_protocol_and_the_roles() {
+fn external_requests_follow_the_protocol_and_the_roles() {
     if !install("python") {
         return;
     }
@@ -31,7 +31,7 @@ fn requests_follow_the_protocol_and_the_roles() {
 }
 
 #[test]
-fn a_generated_client_manages_all_resources() {
+fn external_a_generated_client_manages_all_resources() {
     if !install("python") {
         return;
     }
@@ -50,21 +50,21 @@ fn a_generated_client_manages_all_resources() {
 }
 
 #[test]
-fn the_examples_for_curl_and_ansible_work() {
+fn external_the_examples_for_curl_and_ansible_work() {
     if install("python") {
         end_to_end!(|| run(checks(&stage::replicated_cluster(1, 2)?, "examples.Scripts")?));
     }
 }
 
 #[test]
-fn the_example_for_opentofu_works() {
+fn external_the_example_for_opentofu_works() {
     if install("python") && install("opentofu") {
         end_to_end!(|| run(checks(&stage::replicated_cluster(1, 2)?, "examples.OpenTofu")?));
     }
 }
 
 #[test]
-fn the_configured_limits_apply() {
+fn external_the_configured_limits_apply() {
     if !install("python") {
         return;
     }
@@ -77,7 +77,7 @@ fn the_configured_limits_apply() {
 }
 
 #[test]
-fn streams_and_the_proxy_survive_the_leader() {
+fn external_streams_and_the_proxy_survive_the_leader() {
     if !install("python") {
         return;
     }

@@ -29,13 +29,13 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
         })?;
         let refused = lab.asterctl(&["pool", "add", "p9"])?;
         assert_ne!(refused.status.code(), Some(0), "{}", refused.stdout);
-        before.assert_untouched(&lab)?;
+        probe.judge(reverted, || before.assert_untouched(&lab))?;
 
         let shown = lab.asterctl(&["cluster", "accept-data-loss"])?;
         assert!(shown.stdout.contains("--yes") || shown.stderr.contains("--yes"), "{shown:?}");
-        before.assert_untouched(&lab)?;
+        probe.judge(reverted, || before.assert_untouched(&lab))?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-        stage::assert_nothing_lost(&probe, reverted);
+        stage::assert_nothing_lost(&probe, reverted)?;
 
         lab.asterctl_ok(&["cluster", "accept-data-loss", "--yes"])?;
         lab.asterctl_ok(&["pool", "add", "p9", "--wait", "committed"])?;
@@ -44,7 +44,7 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
         assert!(networks.contains("blue") && !networks.contains("lost"), "{networks}");
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         // This period includes the creation and removal of the lost network's bridges.
-        stage::assert_no_outage(&probe, began, |_| true);
+        stage::assert_no_outage(&probe, began, |_| true)?;
         Ok(())
     });
 }

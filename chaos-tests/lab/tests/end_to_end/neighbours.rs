@@ -67,7 +67,7 @@ fn assert_conflict_is_reported(lab: &Lab, host: HostName, peer: HostName) -> Res
 /// One has a key for each network, as Xen Orchestra's plugin does, and the other has flows choose keys, as
 /// OVN does. Both count from 1.
 #[test]
-fn networks_of_two_other_controllers_lose_nothing_while_ours_comes_changes_and_goes() {
+fn networks_of_two_other_controllers_have_no_outage_while_ours_comes_changes_and_goes() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
         let hosts = stage::hosts(&lab);
@@ -91,11 +91,8 @@ fn networks_of_two_other_controllers_lose_nothing_while_ours_comes_changes_and_g
         lab.asterctl_ok(&["network", "update", "blue", "--detection", "fast", "--wait", "verified"])?;
         lab.asterctl_ok(&["host", "drain", "p1/h1", "--wait", "verified"])?;
         lab.asterctl_ok(&["network", "delete", "blue", "--wait", "verified"])?;
-        // On a busy machine single probes are lost without us, too.
-        let report = probe.report(since);
-        eprintln!("NEIGHBOURS: {} lost of {}", report.lost(), report.sent());
-        stage::assert_no_outage(&probe, since, |_| true);
-        Ok(())
+        // Each new or removed bridge may cost the userspace switch a few probes.
+        stage::assert_no_outage(&probe, since, |_| true)
     });
 }
 

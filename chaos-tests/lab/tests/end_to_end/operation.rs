@@ -86,7 +86,7 @@ impl Site {
         let gap = |of: bool| report.clone().only(|flow| touched(flow) == of).longest_gap().as_millis();
         let (touched_ms, others_ms) = (gap(true), gap(false));
         eprintln!("OPERATION {what}: longest gap {touched_ms} ms, of others {others_ms} ms");
-        stage::assert_no_outage(&self.probe, mark, |flow| runs(flow) && !touched(flow));
+        stage::assert_no_outage(&self.probe, mark, |flow| runs(flow) && !touched(flow))?;
         self.check()
     }
 
@@ -395,6 +395,6 @@ fn delete_with_a_halted_vm(site: &mut Site) -> Result<()> {
         gone.extend(site.clients.iter().flat_map(Client::take_gone));
         if gone == [BLUE, BLUE] { Ok(()) } else { Err(format!("{gone:?}")) }
     })?;
-    stage::assert_no_outage(&site.probe, mark, |flow| flow.from.starts_with(RED));
+    stage::assert_no_outage(&site.probe, mark, |flow| flow.from.starts_with(RED))?;
     stage::wait_until_verified(&site.lab)
 }

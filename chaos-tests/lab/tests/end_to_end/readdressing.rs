@@ -13,7 +13,7 @@ const NETWORK: &str = "blue";
 const LONGEST: Duration = Duration::from_millis(500);
 
 #[test]
-fn exclusive_vms_stay_connected_while_each_host_changes_its_address() {
+fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
         let id = stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
@@ -22,19 +22,16 @@ fn exclusive_vms_stay_connected_while_each_host_changes_its_address() {
         let probe = stage::probe(&lab)?;
         let centers = lab.star_centers(NETWORK)?;
 
-        let mut worst = Duration::ZERO;
         for host in &hosts {
             let now = moved(*host);
             lab.add_address(*host, now)?;
             let began = probe.mark();
             update(&lab, *host, &["--transport", &format!("{TRANSPORT}={now}"), "--wait", "verified"])?;
             lab.host_mut(*host)?.remove_address(host.transport())?;
-            let report = probe.report(began);
-            eprintln!("{host}: {:?} at most; {}", report.longest_gap(), report.totals());
-            worst = worst.max(report.longest_gap());
+            stage::assert_report(&probe, began, |report| {
+                assert!(report.longest_gap() < LONGEST, "{report}")
+            })?;
         }
-        eprintln!("longest silence of any pair: {worst:?}");
-        assert!(worst < LONGEST, "{worst:?}");
         assert_eq!(lab.star_centers(NETWORK)?, centers, "nobody was replaced");
         let all: Vec<Ipv4Addr> = hosts.iter().map(|host| moved(*host)).collect();
         for (host, rows) in lab.rows()? {
@@ -59,9 +56,7 @@ fn exclusive_vms_stay_connected_while_each_host_changes_its_address() {
             &["--ovsdb", &format!("tcp:{place}"), "--transport", &transport, "--wait", "verified"],
         )?;
         lab.host_mut(host)?.remove_address(moved(host))?;
-        let report = probe.report(began);
-        eprintln!("{host}, and its OVSDB: {:?} at most; {}", report.longest_gap(), report.totals());
-        assert!(report.longest_gap() < LONGEST, "{report}");
+        stage::assert_report(&probe, began, |report| assert!(report.longest_gap() < LONGEST, "{report}"))?;
         let shown = lab.asterctl_ok(&["host", "show", &host.to_string()])?;
         assert!(shown.contains(&place), "{shown}");
         Ok(())

@@ -20,7 +20,7 @@ echo "MTU $mtu, gateway $router, DNS $dns"
 "#;
 
 #[test]
-fn vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fails() {
+fn external_vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fails() {
     if !stage::are_installed(&["dnsmasq", "keepalived", "busybox"]) {
         return;
     }

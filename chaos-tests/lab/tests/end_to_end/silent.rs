@@ -63,7 +63,7 @@ fn a_silent_vm_is_reached_after_its_bond_switches_between_working_uplinks() {
 /// The same happens when a planned move removes the old uplink. Without a flush, some drains cut off one of
 /// these VMs for seconds. The planner's scenario `dual_drain_flushes` checks the flush itself.
 #[test]
-fn silent_vms_are_reached_while_their_star_center_is_drained() {
+fn silent_vms_pause_under_half_a_second_while_their_star_center_is_drained() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 2)?;
         let id = stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
@@ -77,7 +77,7 @@ fn silent_vms_are_reached_while_their_star_center_is_drained() {
             plan = plan.pair(&format!("ask{pair}"), &format!("silent{pair}"), TICK);
         }
         lab.pin_neighbours(NETWORK)?;
-        let probe = lab.probe(&plan.batched())?;
+        let probe = lab.probe(&plan.batched().with_control())?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
 
         let mark = probe.mark();
@@ -86,9 +86,7 @@ fn silent_vms_are_reached_while_their_star_center_is_drained() {
             lab.ctl(&format!("host drain {center}"))?;
             lab.ctl(&format!("host undrain {center} --wait verified"))?;
         }
-        let report = probe.report(mark);
-        assert!(report.longest_gap() < 2 * OUTAGE, "{report}");
-        Ok(())
+        stage::assert_report(&probe, mark, |report| assert!(report.longest_gap() < 2 * OUTAGE, "{report}"))
     });
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan};
+use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan, ProbeReport};
 use asterism_lab::rows::Journal;
 use asterism_lab::sandbox::cannot_run;
 use asterism_lab::{
@@ -48,7 +48,7 @@ pub(crate) fn are_installed(programs: &[&str]) -> bool {
     let is_installed = |program: &str| std::env::split_paths(&path).any(|dir| dir.join(program).is_file());
     let missing = programs.iter().find(|program| !is_installed(program));
     if let Some(program) = missing {
-        let why = format!("{program} is not installed; `make test` installs or names its package");
+        let why = format!("{program} is not installed; `make test-all` installs or names its package");
         cannot_run(std::thread::current().name().unwrap_or("an end-to-end test"), &why);
     }
     missing.is_none()
@@ -145,7 +145,7 @@ fn is_exclusive() -> bool {
 pub(crate) fn probe(lab: &Lab) -> Result<Probe> {
     let (plan, interval) =
         if is_exclusive() { (ProbePlan::new(), TICK) } else { (ProbePlan::new().batched(), 2 * TICK) };
-    let probe = lab.probe(&plan.all_pairs(lab.vms(), interval))?;
+    let probe = lab.probe(&plan.with_control().all_pairs(lab.vms(), interval))?;
     probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
     Ok(probe)
 }
@@ -187,26 +187,28 @@ impl Before {
     }
 }
 
-/// No probe was lost or answered twice. If the machine was too busy to send all probes, only outages count.
+/// No probe was lost or answered twice.
 ///
 /// Not for periods in which a host gains or loses a bridge or a VM: see
 /// [`DEVICE_CHANGE_GAP`](asterism_lab::probe::DEVICE_CHANGE_GAP).
-pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) {
+pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) -> Result<()> {
     assert!(is_exclusive(), "the name of a test that asserts zero loss must start with `exclusive_`");
-    let report = probe.report(since);
-    let totals = report.totals();
-    if totals.skipped == 0 {
-        assert_eq!((totals.lost, totals.duplicates), (0, 0), "{report}");
-    } else {
-        eprintln!("THE MACHINE WAS BUSY, only outages count: {totals}");
-        assert_no_outage(probe, since, |_| true);
-    }
+    assert_report(probe, since, |report| assert_eq!((report.lost(), report.duplicates()), (0, 0), "{report}"))
 }
 
-/// Asserts that the selected pairs had no [`OUTAGE`] and saw no forwarding loop.
-pub(crate) fn assert_no_outage(probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) {
+/// The selected pairs had no [`OUTAGE`] and saw no forwarding loop.
+pub(crate) fn assert_no_outage(probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) -> Result<()> {
     const DUPLICATES_MAX: u64 = 10;
-    let report = probe.report(since).only(which);
-    assert!(report.longest_gap() < OUTAGE, "{report}");
-    assert!(report.duplicates() < DUPLICATES_MAX, "{report}");
+    assert_report(probe, since, |report| {
+        let report = report.only(which);
+        assert!(report.longest_gap() < OUTAGE && report.duplicates() < DUPLICATES_MAX, "{report}");
+    })
+}
+
+/// Checks the probes since the mark. The test is repeated if a check fails on a machine that is too busy.
+pub(crate) fn assert_report(probe: &Probe, since: Mark, check: impl FnOnce(ProbeReport)) -> Result<()> {
+    probe.judge(since, || {
+        check(probe.report(since));
+        Ok(())
+    })
 }

@@ -126,8 +126,8 @@ fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_xapi_object() {
         lab.controller_mut(leader)?.kill()?;
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
         probe.wait_until_calm(calm, CALM, PATIENCE, |_| true)?;
-        before.assert_untouched(&lab)?;
-        stage::assert_nothing_lost(&probe, calm);
+        probe.judge(calm, || before.assert_untouched(&lab))?;
+        stage::assert_nothing_lost(&probe, calm)?;
         for pool in [1, 2] {
             assert_eq!(writes(&lab, pool)?, Vec::<String>::new(), "p{pool}");
         }
@@ -212,8 +212,8 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         let mark = probe.mark();
         xapi.hand_over_mastership("h2");
         quiet(&lab, "planned change of master", mark)?;
-        before.assert_untouched(&lab)?;
-        stage::assert_nothing_lost(&probe, start);
+        probe.judge(start, || before.assert_untouched(&lab))?;
+        stage::assert_nothing_lost(&probe, start)?;
 
         // A second network, which the backup does not know; then a slave seizes the mastership with that
         // backup.
@@ -225,7 +225,7 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         xapi.recover_slaves();
         Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 }.wait(&lab, 1)?;
         print_losses("a slave seizes the mastership with an old database", &probe, mark, |_| true);
-        stage::assert_no_outage(&probe, mark, |_| true);
+        stage::assert_no_outage(&probe, mark, |_| true)?;
         lab.asterctl_ok(&["network", "delete", "green"])?;
         Ok(())
     });
@@ -250,7 +250,7 @@ fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
             let seen = Objects::of(&lab, 2).map_err(|error| error.chain())?;
             if seen == Objects::whole(2) { Ok(()) } else { Err(format!("{seen:?}")) }
         })?;
-        stage::assert_no_outage(&probe, mark, |_| true);
+        stage::assert_no_outage(&probe, mark, |_| true)?;
         before.assert_fences_kept(&lab)?;
         xapi.thaw_host("h2");
         xapi.start_toolstack("h1");
@@ -372,7 +372,7 @@ fn hosts_join_and_are_ejected() {
         stage::add_vms(&mut lab, BLUE, &[joined])?;
         lab.wait_for_ping(&format!("{BLUE}-{}", joined.flat()), &format!("{BLUE}-p3h1"), PATIENCE)?;
         print_losses("a host joins", &probe, mark, |_| true);
-        stage::assert_no_outage(&probe, mark, |_| true);
+        stage::assert_no_outage(&probe, mark, |_| true)?;
 
         let mark = probe.mark();
         lab.eject_host(joined)?;
@@ -404,7 +404,7 @@ fn a_pool_leaves_a_network_and_the_cluster_and_comes_back() {
         let removed = lab.asterctl_ok(&["pool", "remove", "p1"])?;
         let pools = lab.asterctl_ok(&["pool", "list"])?;
         assert!(removed.starts_with("pool p1 removed (") && !pools.contains("p1"), "{removed}{pools}");
-        stage::assert_no_outage(&probe, mark, others);
+        stage::assert_no_outage(&probe, mark, others)?;
 
         lab.register_xapi_pool(1)?;
         let attached = lab.attachment(1);

@@ -1,7 +1,5 @@
 //! Conversions of a network in use: no frame arrives twice, and all VMs are reached afterwards.
 
-use std::time::Duration;
-
 use asterism_lab::probe::{Flow, Mark, Probe};
 use asterism_lab::scenario::Broadcasters;
 use asterism_lab::{Cidr, Daemons, HostName, Lab, Result, Underlay, VmSpec};
@@ -11,9 +9,6 @@ use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
 
 /// Label of further VMs in the network, which never broadcast. The last of them only answers.
 const SILENT: &str = "mute";
-/// A delay after which BFD may report a working tunnel as down. The failover in stars can duplicate a frame.
-const FALSE_ALARM: Duration = Duration::from_millis(200);
-const LOOP_COPIES: u8 = 5;
 
 #[test]
 fn exclusive_dual_stars_become_a_mesh_and_stars_again() {
@@ -143,15 +138,9 @@ impl Traffic {
             assert_eq!(lab.star_centers(NETWORK)?.len(), 2);
         }
         self.wait_for_answers(|_| true)?;
-        let report = self.probe.report_between(self.start, self.probe.mark());
-        eprintln!("after the conversion to {shape}: {}", report.totals());
         let received = count_broadcasts(&self.broadcasters)?;
-        if report.totals().round_trip_max < FALSE_ALARM {
+        stage::assert_report(&self.probe, self.start, |report| {
             assert_eq!((report.duplicates(), received.twice), (0, 0), "{report}\n{received:?}");
-        } else {
-            eprintln!("THE MACHINE WAS BUSY, only loops count: {received:?}");
-            assert!(received.most < LOOP_COPIES, "{received:?}");
-        }
-        Ok(())
+        })
     }
 }

@@ -94,7 +94,7 @@ fn exclusive_other_pairs_lose_nothing_when_a_host_is_drained_frozen_killed_or_re
         lab.reboot_host(FIRST)?;
         lab.replug_vms(FIRST)?;
         wait_for_vm(&lab)?;
-        stage::assert_nothing_lost(&probe, start);
+        stage::assert_nothing_lost(&probe, start)?;
         Ok(())
     });
 }

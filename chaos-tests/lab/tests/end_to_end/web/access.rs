@@ -9,7 +9,7 @@ use super::{browser_is_installed, inspect};
 use crate::end_to_end::stage::{PATIENCE, end_to_end};
 
 #[test]
-fn other_origins_other_host_names_and_wrong_or_used_tokens_are_refused() {
+fn external_other_origins_other_host_names_and_wrong_or_used_tokens_are_refused() {
     if !browser_is_installed() {
         return;
     }

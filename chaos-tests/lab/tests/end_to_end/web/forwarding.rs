@@ -11,7 +11,7 @@ use super::browser_is_installed;
 use crate::end_to_end::stage::programs_are_built;
 
 #[test]
-fn the_pages_of_a_laboratory_are_served_on_the_machine_until_it_stops() {
+fn external_the_pages_of_a_laboratory_are_served_on_the_machine_until_it_stops() {
     if let Some(problem) = sandbox::check().into_iter().find_map(|finding| finding.problem) {
         return sandbox::cannot_run("the test of asterism-lab web", &problem);
     }

@@ -7,7 +7,7 @@ use super::{ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect};
 use crate::end_to_end::stage::{self, PATIENCE, end_to_end};
 
 #[test]
-fn an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
+fn external_an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
     if !browser_is_installed() {
         return;
     }

@@ -26,7 +26,7 @@ const VIEWS: [(&str, &str, &str); 11] = [
 ];
 
 #[test]
-fn a_viewer_sees_names_as_text_and_no_controls_for_changes() {
+fn external_a_viewer_sees_names_as_text_and_no_controls_for_changes() {
     if !browser_is_installed() {
         return;
     }

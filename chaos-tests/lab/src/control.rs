@@ -1,0 +1,61 @@
+//! The control pair: two VMs on hosts of their own, joined by a plain tunnel that no controller knows.
+//!
+//! No fault and no change reaches these hosts. If the pair loses probes, the machine is too busy, and losses
+//! of other pairs at that time say nothing about Asterism.
+
+use std::path::Path;
+
+use crate::{
+    address::{HostName, POOLS_MAX},
+    error::Result,
+    fabric::Fabric,
+    host::{BridgeRef, Host, OvsdbListen},
+    probe::Endpoint,
+    vm::{Cidr, MTU_DEFAULT, Vm, VmSpec},
+};
+
+/// Above the numbers of pools, controllers and the operator in the address plan.
+const POOL: u8 = POOLS_MAX + 3;
+const BRIDGE: &str = "control";
+
+#[derive(Debug)]
+pub(crate) struct ControlPair {
+    /// Their daemons end with them.
+    _hosts: [Host; 2],
+    vms: [Vm; 2],
+}
+
+impl ControlPair {
+    pub(crate) fn build(fabric: &Fabric, dir: &Path) -> Result<Self> {
+        let names = [HostName::new(POOL, 1), HostName::new(POOL, 2)];
+        let build = |name: HostName| {
+            let mut host =
+                Host::build(name, fabric, &dir.join(format!("control{}", name.host)), OvsdbListen::Tcp)?;
+            host.introduce(names).map(|()| host)
+        };
+        let [one, other] = [build(names[0])?, build(names[1])?];
+        let vms = [connect(&one, &other)?, connect(&other, &one)?];
+        Ok(Self { _hosts: [one, other], vms })
+    }
+
+    pub(crate) fn endpoints(&self) -> [Endpoint; 2] {
+        self.vms.each_ref().map(Endpoint::from)
+    }
+}
+
+/// Adds the host's end of the tunnel, and its VM.
+fn connect(host: &Host, peer: &Host) -> Result<Vm> {
+    host.vsctl().add_bridge(BRIDGE)?;
+    host.vsctl().add_tunnel(BRIDGE, "tunnel", "vxlan", peer, 1)?;
+    let number = host.name().host;
+    let spec = VmSpec {
+        name: format!("control-vm{number}"),
+        host: host.name(),
+        network: BRIDGE.into(),
+        bridge: BridgeRef::Named(BRIDGE.into()),
+        cidr: Cidr::new([192, 168, 0, number].into(), 24),
+        mtu: MTU_DEFAULT,
+    };
+    let vm = Vm::build(spec, u16::MAX - u16::from(number))?;
+    vm.plug(host).map(|()| vm)
+}

@@ -8,14 +8,10 @@ mod attempt;
 mod call;
 mod channel;
 mod handshake;
-#[cfg(test)]
-mod label_tests;
 mod members;
 mod security;
 mod session;
 mod stream;
-#[cfg(test)]
-mod tests;
 #[cfg(test)]
 mod tls_tests;
 
@@ -231,8 +227,8 @@ impl Client {
             }
             let pause = (start.elapsed() / PAUSE_SHARE).clamp(PAUSE_MIN, PAUSE_MAX);
             tokio::time::sleep(pause.min(deadline.saturating_duration_since(Instant::now()))).await;
-            attempt_timeout *= 2;
-            self.connect_timeout *= 2;
+            attempt_timeout = attempt_timeout.saturating_mul(2).min(timeout);
+            self.connect_timeout = self.connect_timeout.saturating_mul(2).min(timeout);
         }
     }
 

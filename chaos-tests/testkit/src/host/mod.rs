@@ -140,7 +140,7 @@ impl FakeHost {
     }
 
     /// The switch's active configuration.
-    fn carried_out(&self) -> &ObservedHost {
+    pub(crate) fn carried_out(&self) -> &ObservedHost {
         self.switch.as_ref().unwrap_or(&self.rows)
     }
 
@@ -177,12 +177,6 @@ impl FakeHost {
         ports.find_map(|port| Some((port, port.interfaces.get(&row)?)))
     }
 
-    /// The local and the remote address of the tunnel to a peer.
-    pub fn addresses(&self, network: NetworkId, peer: HostId) -> Option<(String, String)> {
-        let options = &self.tunnel(network, peer)?.1.options;
-        Some((options.get("local_ip")?.to_owned(), options.get("remote_ip")?.to_owned()))
-    }
-
     /// The peers, grouped by port.
     pub fn layout(&self, network: NetworkId) -> Layout {
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
@@ -204,15 +198,6 @@ impl FakeHost {
     pub fn protected_ports(&self, network: NetworkId) -> impl Iterator<Item = &ObservedPort> {
         let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
         ports.filter(move |port| port.network == Some(network) && port.is_protected == Some(true))
-    }
-
-    /// Whether the host drains its tunnel to the peer.
-    pub fn drains(&self, network: NetworkId, peer: HostId) -> bool {
-        let ports = self.carried_out().bridges.values().flat_map(|bridge| bridge.ports.values());
-        let ports = ports.filter(|port| port.network == Some(network));
-        let mut interfaces = ports.flat_map(|port| port.interfaces.values());
-        let name = tunnel_name(network, peer);
-        interfaces.any(|it| it.name == name && it.bfd.contains_key("cpath_down"))
     }
 
     /// The networks that it has any port of. No frame passes by carriers.

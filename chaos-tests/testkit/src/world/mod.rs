@@ -9,14 +9,14 @@ mod time;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
     sync::Arc,
     time::Duration,
 };
 
 use asterism_model::{
     BfdState, ClusterId, Command, HostId, NetworkId, NetworkState, NodeId, ObservedHost, Operation, Outcome,
-    Reply, RowUuid, Stamp,
-    target::{tunnel_name, tunnel_peer},
+    Reply, Stamp,
 };
 use asterism_planner::{
     Event, Reconciler, Settings, Tick,
@@ -24,6 +24,7 @@ use asterism_planner::{
 };
 
 use super::{
+    fabric::Fabric,
     host::FakeHost,
     leader::{Leader, Order, Request, Session},
     model,
@@ -46,10 +47,9 @@ pub struct World {
     pub cut_links: BTreeSet<[HostId; 2]>,
     /// Hosts whose database server has restarted, and whose switch has not reconnected yet.
     pub switch_disconnected: BTreeSet<HostId>,
-    /// Which uplink each host forwards over: it stays with it as long as that is up and may be used.
-    pub active: BTreeMap<(HostId, NetworkId), HostId>,
-    /// Interfaces whose BFD was up at some time.
-    pub was_up: BTreeSet<(HostId, RowUuid)>,
+    /// The host that last got each transport address.
+    addresses: BTreeMap<IpAddr, HostId>,
+    fabric: Fabric<HostId>,
     /// Whether a network may have changed its shape without a conversion.
     pub allows_duplicates: bool,
     /// A readable log of the writes.
@@ -88,8 +88,8 @@ impl World {
             cut: BTreeSet::new(),
             cut_links: BTreeSet::new(),
             switch_disconnected: BTreeSet::new(),
-            active: BTreeMap::new(),
-            was_up: BTreeSet::new(),
+            addresses: BTreeMap::new(),
+            fabric: Fabric::default(),
             allows_duplicates: false,
             write_log: Vec::new(),
         };
@@ -115,8 +115,9 @@ impl World {
         let mut state = NetworkState::clone(self.state());
         let at = asterism_model::Timestamp(self.now.0);
         let reply = state.apply(&Command { caller: None, request: None, at, operation });
-        for host in state.hosts().keys() {
-            self.hosts.entry(*host).or_insert_with(|| FakeHost::new(*host));
+        for (id, host) in state.hosts() {
+            self.hosts.entry(*id).or_insert_with(|| FakeHost::new(*id));
+            self.addresses.extend(host.transports.values().map(|transport| (transport.address, *id)));
         }
         self.log.push(Arc::new(state));
         reply
@@ -371,7 +372,7 @@ impl World {
 
     /// Notes that a host and those with a tunnel to it may have something new to show.
     pub fn changed(&mut self, host: HostId) {
-        self.remember_who_is_up(host);
+        self.rewire();
         let its: BTreeSet<HostId> = self.hosts[&host]
             .networks()
             .into_iter()
@@ -427,6 +428,7 @@ impl World {
     pub fn empty(&mut self, host: HostId) {
         self.changed(host);
         self.hosts.get_mut(&host).unwrap().empty();
+        self.rewire();
         self.drop_orders(host);
         for leader in 0..self.leaders.len() {
             let is_up = self.leaders[leader].sessions.get(&host).is_some_and(|session| session.is_up);

@@ -55,8 +55,8 @@ fn check_data_plane(world: &World) -> usize {
     let mut on_their_own = 0;
     for host in &living {
         let mut uplinks = world.hosts[host].uplinks(NETWORK).into_iter();
-        let in_use = world.active.get(&(*host, NETWORK)).filter(|peer| world.is_up(NETWORK, *host, **peer));
-        match in_use {
+        let in_use = world.active_uplink(NETWORK, *host).filter(|peer| world.is_up(NETWORK, *host, *peer));
+        match &in_use {
             Some(peer) => {
                 assert!(world.carries(NETWORK, *host, *peer), "{host}'s uplink in use carries nothing");
                 assert!(groups.join(*host, *peer), "the links in use close a ring:\n{}", world.describe());

@@ -71,7 +71,15 @@ impl Snapshot {
             hosts: world.hosts.iter().map(|(host, it)| (*host, rows(it))).collect(),
             writes: world.hosts.values().map(|it| it.writes).sum(),
             names,
-            active: stage.world.active.clone(),
+            active: world
+                .hosts
+                .iter()
+                .flat_map(|(host, it)| {
+                    it.networks()
+                        .into_iter()
+                        .filter_map(|network| Some(((*host, network), world.active_uplink(network, *host)?)))
+                })
+                .collect(),
         }
     }
 }

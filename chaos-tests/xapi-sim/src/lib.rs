@@ -6,13 +6,12 @@
 //! on hosts is left to a [`HostAgent`].
 //!
 //! In layers, from the inside out: [`datamodel`] (which fields and calls there are), [`database`] (rows,
-//! relations, generations; pure), `calls` (what a call checks and does), `wire` (JSON-RPC, XML-RPC, HTTP,
+//! relations, generations; pure), `calls` (what a call checks and does), `wire` (JSON-RPC, HTTP,
 //! TLS), [`Simulator`] (hosts as machines, faults, time). There is no async runtime: each connection has a
 //! thread.
 //!
-//! Two tests check its fidelity: every exchange of a recording of a real xapi is replayed against it
-//! (`tests/wire`), and the official Python client is driven against it. What it does not model is listed in
-//! its README.
+//! Tests replay the recordings of a real xapi against it (`tests/wire`). Its README lists what it does not
+//! model.
 
 mod agent;
 mod calls;

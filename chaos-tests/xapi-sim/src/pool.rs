@@ -41,8 +41,6 @@ pub(crate) struct State {
     pub(crate) password: String,
     /// The delay before a wrong password is rejected.
     pub(crate) wrong_password_delay: Duration,
-    /// Whether `event.from` looks at its timeout every ten seconds only, as old versions do.
-    pub(crate) overshoots: bool,
     pub(crate) faults: Vec<Fault>,
     /// Sessions of `slave_local_login_with_password`.
     pub(crate) local_sessions: Vec<String>,

@@ -2,6 +2,5 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod python_client;
 mod replay;
 mod trouble;

@@ -14,8 +14,6 @@ use crate::{
 
 /// How long xapi waits after the first change for others that belong to it.
 const BATCH: Duration = Duration::from_millis(50);
-/// How often old versions look at the timeout.
-const OVERSHOOT: Duration = Duration::from_secs(10);
 /// How long a call waits at most; a real one waits as long as is asked, or for ever.
 const LONGEST: Duration = Duration::from_secs(3600);
 
@@ -77,11 +75,7 @@ fn look(
 
 fn timeout(call: &Call<'_>) -> Duration {
     let asked = Duration::try_from_secs_f64(call.argument(2).as_float()).unwrap_or_default();
-    let timeout = asked.min(LONGEST);
-    if timeout.is_zero() || !call.pool.lock().overshoots {
-        return timeout;
-    }
-    timeout.max(call.pool.clock.scaled(OVERSHOOT))
+    asked.min(LONGEST)
 }
 
 /// A token holds the generations of the database and of messages. An empty token or a negative generation

@@ -124,11 +124,6 @@ impl Simulator {
         self.0.pool.change(|state| password.clone_into(&mut state.password));
     }
 
-    /// Has `event.from` look at its timeout on a tick of 10 s only, as 8.2 and 23.4 do.
-    pub fn set_overshoot(&self, overshoots: bool) {
-        self.0.pool.change(|state| state.overshoots = overshoots);
-    }
-
     /// Destroys all sessions: the next call of each one gets SESSION_INVALID, and waiting ones get it at
     /// once.
     pub fn expire_sessions(&self) {
@@ -209,7 +204,6 @@ fn state(spec: &PoolSpec, database: Database, hosts: &[String]) -> State {
         user: spec.user.clone(),
         password: spec.password.clone(),
         wrong_password_delay: Duration::ZERO,
-        overshoots: false,
         faults: Vec::new(),
         local_sessions: Vec::new(),
         registered: BTreeMap::new(),

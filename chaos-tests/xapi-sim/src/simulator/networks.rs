@@ -41,14 +41,6 @@ impl Simulator {
         self.edit(|database| rows::set_address(database, &pif, address));
     }
 
-    /// Plugs a PIF.
-    ///
-    /// # Errors
-    /// The error of `PIF.plug`.
-    pub fn plug_pif(&self, host: &str, network: &str) -> Result<(), Failure> {
-        pif::plug(&self.0.pool, &self.pif(host, network))
-    }
-
     /// Unplugs a PIF, which removes its bridge and all ports.
     ///
     /// # Errors

@@ -75,9 +75,8 @@ pub(crate) fn answer(body: &super::Body, keep_alive: bool, thumbprint: Option<&s
     let connection = if keep_alive { "keep-alive" } else { "close" };
     let mut text = format!(
         "HTTP/1.1 200 OK\r\ncontent-length: {}\r\nconnection:{connection}\r\ncache-control:no-cache, no-store\r\n\
-         content-type:{}\r\n",
+         content-type:application/json\r\n",
         body.text.len(),
-        body.content_type
     );
     if let Some(thumbprint) = thumbprint {
         text.push_str(&format!("x-xenapi-response-host-certificate-thumbprint: {thumbprint}\r\n"));

@@ -1,7 +1,6 @@
-//! The wire: HTTP/1.1 with or without TLS, and over it JSON-RPC 1.0, JSON-RPC 2.0 and XML-RPC.
+//! The wire: HTTP/1.1 with or without TLS, and over it JSON-RPC 1.0 and 2.0.
 //!
 //! Reads a request, has it answered (`calls`), and writes the answer with the headers that a real xapi sends.
-//! Which protocol is meant follows from the path: what begins with `/jsonrpc` is JSON-RPC, all else XML-RPC.
 
 pub(crate) mod connection;
 pub(crate) mod http;
@@ -27,14 +26,12 @@ pub(crate) struct Request {
 enum Protocol {
     Json1(serde_json::Value),
     Json2(serde_json::Value),
-    Xml,
 }
 
 /// The body of an answer.
 #[derive(Debug)]
 pub(crate) struct Body {
     pub text: String,
-    pub content_type: &'static str,
     /// Whether any web page may read it: the one answer that says otherwise is the one about bad characters.
     pub is_open: bool,
 }
@@ -42,7 +39,7 @@ pub(crate) struct Body {
 impl Request {
     /// Reads the body of a POST; `None` is what xapi answers with HTTP 500.
     pub(crate) fn read(path: &str, body: &[u8]) -> Option<Request> {
-        if path.starts_with("/jsonrpc") { json::read(body) } else { xml::read(body) }
+        json::read(body).filter(|_| path.starts_with("/jsonrpc"))
     }
 
     /// Writes what the call answered; `None` where the connection ends without an answer.
@@ -51,28 +48,14 @@ impl Request {
             Ok(value) => Ok(value),
             Err(Refusal::Failure(failure)) => Err(failure),
             Err(Refusal::BadCharacter(failure)) => {
-                let text = match self.protocol {
-                    Protocol::Json1(_) | Protocol::Json2(_) => json::version_1(&0.into(), Err(failure)),
-                    Protocol::Xml => xml::answer(Err(failure)),
-                };
-                return Some(Body { text, content_type: self.content_type(), is_open: false });
+                return Some(Body { text: json::version_1(&0.into(), Err(failure)), is_open: false });
             }
             Err(Refusal::HangUp) => return None,
         };
         let text = match &self.protocol {
             Protocol::Json1(id) => json::version_1(id, answer),
             Protocol::Json2(id) => json::version_2(id, answer),
-            // The one method that is not XAPI's own answers plain XML-RPC.
-            Protocol::Xml if self.method == "system.listMethods" => xml::bare(answer),
-            Protocol::Xml => xml::answer(answer),
         };
-        Some(Body { text, content_type: self.content_type(), is_open: true })
-    }
-
-    fn content_type(&self) -> &'static str {
-        match self.protocol {
-            Protocol::Json1(_) | Protocol::Json2(_) => "application/json",
-            Protocol::Xml => "text/xml",
-        }
+        Some(Body { text, is_open: true })
     }
 }

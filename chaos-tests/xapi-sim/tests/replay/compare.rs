@@ -6,7 +6,6 @@ use super::{
     client::Answer,
     exceptions,
     names::{Kind, Names, kind},
-    xml,
 };
 
 /// The comparison of one answer.
@@ -50,31 +49,16 @@ impl<'a> Comparison<'a> {
         if line.get("headers").is_some() {
             self.headers(&line["headers"], answer);
         }
-        match line["response"].as_str() {
-            Some(text) => {
-                let (theirs, ours) = (xml::read(text), xml::read(&answer.body));
-                if line.get("response_trimmed").is_some() {
-                    self.listed(&theirs, &ours);
-                } else {
-                    let request = line["request"].as_str().unwrap();
-                    let method = request.split("methodName>").nth(1).unwrap().trim_end_matches("</");
-                    self.results(method, &theirs["Value"], &ours["Value"]);
-                    self.values("error", &theirs["ErrorDescription"], &ours["ErrorDescription"]);
-                }
-            }
-            None => {
-                let theirs = &line["response"];
-                let ours: Json = serde_json::from_str(&answer.body).unwrap();
-                self.values("id", &theirs["id"], &ours["id"]);
-                self.values("jsonrpc", &theirs["jsonrpc"], &ours["jsonrpc"]);
-                self.values("error", &theirs["error"], &ours["error"]);
-                let method = line["request"]["method"].as_str().unwrap();
-                if method == "system.listMethods" {
-                    self.listed(&theirs["result"], &ours["result"]);
-                } else if ours.get("error").is_none_or(Json::is_null) {
-                    self.results(method, &theirs["result"], &ours["result"]);
-                }
-            }
+        let theirs = &line["response"];
+        let ours: Json = serde_json::from_str(&answer.body).unwrap();
+        self.values("id", &theirs["id"], &ours["id"]);
+        self.values("jsonrpc", &theirs["jsonrpc"], &ours["jsonrpc"]);
+        self.values("error", &theirs["error"], &ours["error"]);
+        let method = line["request"]["method"].as_str().unwrap();
+        if method == "system.listMethods" {
+            self.listed(&theirs["result"], &ours["result"]);
+        } else if ours.get("error").is_none_or(Json::is_null) {
+            self.results(method, &theirs["result"], &ours["result"]);
         }
     }
 

@@ -4,6 +4,7 @@ use asterism_xapi_sim::{Simulator, Value};
 
 /// Exchanges whose answers are not compared.
 const WHOLE: &[(&str, u64, &str)] = &[
+    ("01-session.jsonl", 71, "its session was opened with XML-RPC"),
     ("05-events.jsonl", 133, "the parameter names xapi's own number of the session; ours names the session"),
     ("15-restart", 9, "it was under way when the toolstack stopped"),
 ];

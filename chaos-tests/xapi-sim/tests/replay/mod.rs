@@ -14,7 +14,6 @@ mod exceptions;
 mod imports;
 mod names;
 mod version_26;
-mod xml;
 
 use std::{fs, path::Path, sync::Arc};
 
@@ -61,11 +60,6 @@ fn sdn_controllers_are_as_recorded() {
 #[test]
 fn maps_and_tasks_are_as_recorded() {
     replay("09-other-config-tasks.jsonl");
-}
-
-#[test]
-fn xml_rpc_is_as_recorded() {
-    replay("11-xmlrpc.jsonl");
 }
 
 /// A simulator that is fed one recording.
@@ -135,6 +129,9 @@ impl Replay {
     fn exchange(&mut self, line: &Json) {
         let number = line["seq"].as_u64().unwrap();
         controls::prepare(&self.simulator, &mut self.names, self.file, number);
+        if line["protocol"] == "xmlrpc" {
+            return;
+        }
         let request = &line["request"];
         let request = request.as_str().map_or_else(|| request.to_string(), ToOwned::to_owned);
         let request = self.names.translate(&request);

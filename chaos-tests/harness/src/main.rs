@@ -24,7 +24,7 @@ enum Command {
     Run(cli::RunArguments),
     /// Repeat the fault plan of an earlier run.
     Replay(cli::ReplayArguments),
-    /// Print the results of an earlier run and regenerate its HTML page.
+    /// Print the results of an earlier run.
     Report(cli::ReportArguments),
     /// Replay a leader's recording and show the first decision that differs.
     Leadership(cli::LeadershipArguments),

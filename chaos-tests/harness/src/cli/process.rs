@@ -123,10 +123,9 @@ pub fn replay(arguments: &ReplayArguments) -> anyhow::Result<bool> {
     run_here(&options, Some(plan), &dir)
 }
 
-/// Regenerates a run's HTML page and prints its results.
+/// Prints a run's results.
 pub fn report(arguments: &ReportArguments) -> anyhow::Result<bool> {
     let run_report = RunReport::read(&arguments.run)?;
-    run_report.write(&arguments.run)?;
     print(&run_report, &arguments.run)?;
     Ok(run_report.has_kept_all())
 }
@@ -155,7 +154,7 @@ fn run_here(options: &Options, plan: Option<Vec<Planned>>, dir: &Path) -> anyhow
 }
 
 fn print(run_report: &RunReport, dir: &Path) -> io::Result<()> {
-    writeln!(io::stdout(), "{run_report}\npage:  {}", dir.join("index.html").display())
+    writeln!(io::stdout(), "{run_report}\nfiles: {}", dir.display())
 }
 
 fn run_many(arguments: &RunArguments, time: Duration) -> anyhow::Result<bool> {
@@ -169,7 +168,7 @@ fn run_many(arguments: &RunArguments, time: Duration) -> anyhow::Result<bool> {
         runs += 1;
         match run_apart(&arguments.options(seed), &arguments.out) {
             Ok(run_report) if run_report.has_kept_all() => {
-                // Keep the page. Databases are needed only to debug a failure.
+                // Keep the report. Databases are needed only to debug a failure.
                 let files = arguments.out.join(format!("seed-{seed}")).join(LABORATORY);
                 fs::remove_dir_all(&files).with_context(|| format!("removing {}", files.display()))?;
             }

@@ -13,7 +13,6 @@ pub mod disk;
 pub mod nemesis;
 mod options;
 mod oracle;
-mod page;
 mod plan;
 mod record;
 mod rest;

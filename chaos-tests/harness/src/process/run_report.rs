@@ -92,17 +92,14 @@ impl RunReport {
             .with_context(|| format!("{} is not a run of this version", file.display()))
     }
 
-    /// Writes the report and its HTML page.
+    /// Writes the report.
     ///
     /// # Errors
     /// When the directory can't be written to.
     pub fn write(&self, dir: &Path) -> anyhow::Result<()> {
-        let texts = [(FILE, serde_json::to_string(self)? + "\n"), ("index.html", super::page::draw(self))];
-        for (name, text) in texts {
-            let file = dir.join(name);
-            fs::write(&file, text).with_context(|| format!("writing {}", file.display()))?;
-        }
-        Ok(())
+        let file = dir.join(FILE);
+        fs::write(&file, serde_json::to_string(self)? + "\n")
+            .with_context(|| format!("writing {}", file.display()))
     }
 
     pub fn has_kept_all(&self) -> bool {

@@ -11,7 +11,7 @@ use openraft::{
 use openraft_rt_sim::SimRuntime;
 use tokio::sync::watch;
 
-use super::{Breakage, Types, recorder::Recorder, world::Cluster};
+use super::{Breakage, Types, cluster::Cluster, recorder::Recorder};
 use crate::{history::Done, sim::Rng};
 
 /// Timeout of one request.

@@ -13,6 +13,7 @@
 //! member are modelled.
 
 mod client;
+mod cluster;
 mod disk;
 mod faults;
 mod network;

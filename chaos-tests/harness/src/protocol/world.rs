@@ -2,22 +2,23 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use asterism_model::{ClusterId, Command, FeatureLevel, NodeId, Operation, Timestamp};
 use asterism_raft::{
     View,
-    parts::{Address, Fault as DiskFault, Proposal, StateMachine, Vote},
+    parts::{Address, Fault as DiskFault, Proposal, Vote},
 };
 use openraft::{AsyncRuntime as _, Instant as _, ServerState, async_runtime::watch::WatchReceiver as _};
 use openraft_rt_sim::{SimInstant, SimRuntime};
 use tokio::sync::watch;
 
 use super::{
-    FIRST_PHASE, Fault, FaultKind, Options, Raft, TIMEOUT,
+    FIRST_PHASE, Fault, FaultKind, Options, TIMEOUT,
     client::Client,
+    cluster::Cluster,
     network::{LinkQuality, Links},
     node::Node,
     recorder::Recorder,
@@ -34,40 +35,6 @@ const COPY: u64 = 100;
 const GATHERING: Duration = Duration::from_secs(5);
 /// Fault-free time in which the other nodes can detect the revert.
 const HEARING: Duration = Duration::from_millis(600);
-
-/// The clients' view of the replicas.
-pub(super) struct Cluster {
-    links: Links,
-    count: u64,
-    machines: Mutex<BTreeMap<u64, StateMachine>>,
-}
-
-impl Cluster {
-    /// Usually the leader as some replica knows it; otherwise a random replica.
-    pub fn some_replica(&self, rng: &mut Rng) -> Option<(u64, Raft)> {
-        let any = rng.between(1, self.count);
-        let raft = self.links.raft(any)?;
-        let known = raft.metrics().borrow_watched().current_leader;
-        let chosen = known.filter(|_| rng.chance(80)).unwrap_or(any);
-        Some((chosen, self.links.raft(chosen)?))
-    }
-
-    pub fn view(&self, node: u64) -> Option<View> {
-        self.machines().get(&node).map(StateMachine::view)
-    }
-
-    /// Waits until a replica has applied `index`; false if it stopped first.
-    pub async fn applied(&self, node: u64, index: u64) -> bool {
-        let Some(mut applied) = self.machines().get(&node).map(StateMachine::watch_applied) else {
-            return false;
-        };
-        applied.wait_for(|applied| applied.index >= index).await.is_ok()
-    }
-
-    fn machines(&self) -> MutexGuard<'_, BTreeMap<u64, StateMachine>> {
-        self.machines.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 struct World<'a> {
     cluster: Arc<Cluster>,

@@ -67,7 +67,9 @@ fn every_scenario_is_run_by_a_test_or_by_the_benchmark_alone() {
 
 /// Runs a scenario, inside of the sandbox.
 fn holds(name: &str) -> Result<()> {
-    let scenario = read(name)?;
+    let mut scenario = read(name)?;
+    // No scenario involves a follower, and heartbeats would compete with the switches.
+    scenario.size.controllers = 1;
     let options = RunOptions { probe_interval: Some(PROBE_INTERVAL), ..RunOptions::default() };
     let seen = scenario::run(&scenario, &options, &mut |text| eprintln!("{text}"))?;
     let broken: Vec<String> = seen

@@ -1,7 +1,7 @@
 //! What the tests of several crates share. No part of the product.
 //!
 //! [`model`] builds states from scripts. [`World`] runs real reconcilers against [`FakeHost`]s. The feature
-//! `generators` adds random states and pictures; `servers` adds what tests of real servers need.
+//! `generators` adds random states and pictures; `servers` adds a real `ovsdb-server`.
 //!
 //! Unit tests of the planner are compiled with their own copy of it. They can exchange only the model's types
 //! with this crate; a test that needs more belongs in the planner's `tests/`.
@@ -9,8 +9,7 @@
 #![allow(clippy::unwrap_used)]
 
 pub mod broadcast;
-#[cfg(feature = "servers")]
-pub mod certificates;
+pub mod fabric;
 pub mod host;
 pub mod leader;
 pub mod model;
@@ -20,7 +19,6 @@ pub mod oracle;
 #[cfg(feature = "servers")]
 pub mod ovsdb_server;
 pub mod pool;
-pub mod ports;
 pub mod world;
 pub mod xapi_recording;
 

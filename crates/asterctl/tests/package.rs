@@ -1,6 +1,5 @@
 //! Builds the packages from this build's programs, and installs them into a temporary root.
 
-// Clippy treats only #[test] functions as tests, not their helpers.
 use std::{
     fs,
     os::unix::fs::PermissionsExt as _,

@@ -1,96 +1,139 @@
-//! A cluster on loopback, and the program run against it.
+//! A replica behind a relay, and the program run against it.
 
 use std::{
+    fs,
     os::unix::fs::PermissionsExt as _,
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::{Command, Output},
 };
 
-use asterism_api::{SERVER_NAME, testing::FakeCluster};
-use asterism_pki::{Authority, Keys, Subject};
+use asterism_rig::{Cluster, Relay, pool};
+use asterism_testkit::ovsdb_server::Server;
+use asterism_xapi_sim::Simulator;
 use expect_test::Expect;
-use tempfile::TempDir;
-use tonic::transport::{Certificate, Identity, ServerTlsConfig};
 
-/// A cluster, and an operator's certificates in a directory.
 pub struct Setup {
-    pub cluster: FakeCluster,
-    files: TempDir,
+    pub cluster: Cluster,
+    pub relay: Relay,
+    pub hosts: Vec<Server>,
+    /// Placeholders in commands and transcripts, and their values.
+    variables: Vec<(String, String)>,
 }
 
 impl Setup {
-    pub async fn new(replicas: usize) -> Self {
-        let authority = Authority::create_timeless("a test's authority", Keys::Ecdsa).unwrap();
-        let issue = |name: &str| {
-            let names = vec![name.to_owned()];
-            let subject = Subject::Other { name: name.to_owned(), names, keys: Keys::Ecdsa };
-            let issued = authority.issue_timeless(&subject).unwrap();
-            (issued.certificate_pem, issued.key_pem)
-        };
-        let files = tempfile::tempdir().unwrap();
-        let (certificate, key) = issue("operator.asterism");
-        for (name, pem) in
-            [("ca.pem", authority.certificate_pem().to_owned()), ("cert.pem", certificate), ("key.pem", key)]
-        {
-            write_private(&files.path().join(name), &pem);
+    pub async fn new() -> Self {
+        Self::of(Cluster::start(1, pool::SETTINGS).await)
+    }
+
+    pub fn of(cluster: Cluster) -> Self {
+        let relay = Relay::with_tls(&cluster);
+        let password = cluster.dir().join("password");
+        fs::write(&password, format!("{}\n", pool::PASSWORD)).unwrap();
+        fs::set_permissions(password, fs::Permissions::from_mode(0o600)).unwrap();
+        let mut setup = Self { cluster, relay, hosts: Vec::new(), variables: Vec::new() };
+        setup.define("$DIR", setup.cluster.dir().display().to_string());
+        setup.define("$RELAY", setup.relay.address.clone());
+        setup.define("$NODE", setup.cluster.addresses[&1].to_string());
+        setup
+    }
+
+    fn define(&mut self, name: &str, value: String) {
+        self.variables.push((name.into(), value));
+    }
+
+    /// Starts an OVSDB server at `$OVSDB1`, then `$OVSDB2` and so on.
+    pub fn start_ovsdb(&mut self) -> usize {
+        let server = Server::start();
+        // In place of a switch, confirm all changes in advance.
+        server.vsctl(&["set", "Open_vSwitch", ".", "cur_cfg=1000000"]);
+        self.define(&format!("$OVSDB{}", self.hosts.len() + 1), server.endpoint().to_string());
+        self.hosts.push(server);
+        self.hosts.len()
+    }
+
+    /// Adds a pool with these hosts.
+    pub fn add_pool(&mut self, pool: &str, hosts: &[&str]) {
+        self.ok(&format!("pool add {pool}"));
+        for host in hosts {
+            let number = self.start_ovsdb();
+            self.ok(&format!(
+                "host add {pool}/{host} --ovsdb $OVSDB{number} --transport storage=10.20.1.{number}"
+            ));
         }
-        let (certificate, key) = issue(SERVER_NAME);
-        let tls = ServerTlsConfig::new()
-            .identity(Identity::from_pem(certificate, key))
-            .client_ca_root(Certificate::from_pem(authority.certificate_pem()));
-        Self { cluster: FakeCluster::start_with(replicas, Some(tls)).await, files }
     }
 
-    pub async fn run(&self, words: &str) -> Output {
-        self.run_with(words, &[]).await
-    }
-
-    /// Runs the program with additional environment variables.
-    pub async fn run_with(&self, words: &str, variables: &[(&str, &str)]) -> Output {
-        let mut command = self.command(words);
-        command.envs(variables.iter().copied());
-        tokio::task::spawn_blocking(move || command.output().unwrap()).await.unwrap()
-    }
-
-    /// The command with these arguments, and an operator's connection settings.
-    pub fn command(&self, words: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_asterctl"));
-        command
-            .args(words.split_whitespace())
-            .env("ASTERISM_ENDPOINTS", self.cluster.endpoints().join(","))
-            .env("ASTERISM_CA", self.path("ca.pem"))
-            .env("ASTERISM_CERT", self.path("cert.pem"))
-            .env("ASTERISM_KEY", self.path("key.pem"));
-        command
-    }
-
-    /// Runs the program and compares exit code, stdout and stderr, with placeholders for the replicas'
-    /// addresses.
-    pub async fn check(&self, words: &str, expected: Expect) {
-        let output = self.run(words).await;
-        let mut shown = format!("exit {}\n", output.status.code().unwrap());
-        for (name, bytes) in [("stdout", &output.stdout), ("stderr", &output.stderr)] {
-            if !bytes.is_empty() {
-                shown.push_str(&format!("{name}:\n{}", String::from_utf8_lossy(bytes)));
-            }
-        }
-        for (index, address) in self.cluster.endpoints().iter().enumerate() {
-            shown = shown.replace(address, &format!("REPLICA{}", index + 1));
-        }
-        expected.assert_eq(&shown);
+    /// Starts a pool whose master is at `$XAPI`, with the certificate `$FINGERPRINT`.
+    pub fn start_xapi(&mut self, seed: u8) -> Simulator {
+        let simulator = pool::pool(seed, 2);
+        let fingerprint: asterism_model::CertificateFingerprint =
+            simulator.fingerprint("h1").unwrap().parse().unwrap();
+        self.define("$XAPI", simulator.url("h1"));
+        self.define("$FINGERPRINT", fingerprint.to_string());
+        simulator
     }
 
     pub fn path(&self, name: &str) -> PathBuf {
-        self.files.path().join(name)
+        self.cluster.dir().join(name)
     }
 
-    /// Writes a file that only its owner can read, so that the program prints no note about it.
-    pub fn write_private(&self, name: &str, content: &str) {
-        write_private(&self.path(name), content);
+    /// The command with these arguments, and the admin's connection settings.
+    pub fn command(&self, words: &str) -> Command {
+        let words =
+            self.variables.iter().fold(words.to_owned(), |words, (name, value)| words.replace(name, value));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_asterctl"));
+        command.args(words.split_whitespace()).env("ASTERISM_ENDPOINTS", &self.relay.address);
+        let files =
+            [("ASTERISM_CA", "ca.pem"), ("ASTERISM_CERT", "admin.pem"), ("ASTERISM_KEY", "admin.key")];
+        command.envs(files.map(|(variable, file)| (variable, self.path(file))));
+        command
+    }
+
+    pub fn run(&self, words: &str) -> Output {
+        self.command(words).output().unwrap()
+    }
+
+    /// Checks the exit code, and returns stdout and stderr.
+    pub fn exits(&self, code: i32, words: &str) -> String {
+        let output = self.run(words);
+        assert_eq!(output.status.code(), Some(code), "{words}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    pub fn ok(&self, words: &str) -> String {
+        self.exits(0, words)
+    }
+
+    /// Runs the lines that begin with `$ `, and compares the transcript: stdout, stderr after `! `, and the
+    /// exit code unless it is 0. `[..]` in an expected line matches any text.
+    pub fn check(&self, expected: Expect) {
+        let lines: Vec<&str> = expected.data().lines().map(str::trim_start).collect();
+        let mut transcript = String::new();
+        for words in lines.iter().filter_map(|line| line.strip_prefix("$ ")) {
+            let output = self.run(words);
+            transcript += &format!("$ {words}\n");
+            for (prefix, bytes) in [("", output.stdout), ("! ", output.stderr)] {
+                let text = String::from_utf8(bytes).unwrap();
+                let text = self.variables.iter().fold(text, |text, (name, value)| text.replace(value, name));
+                for line in text.lines().map(|line| format!("{prefix}{line}")) {
+                    let shown = line.trim_start();
+                    let pattern = lines
+                        .iter()
+                        .filter(|it| matches(it, shown))
+                        .max_by_key(|it| it.replace("[..]", "").len())
+                        .unwrap_or(&shown);
+                    transcript += &format!("{}\n", line.replacen(shown, pattern, 1).trim_end());
+                }
+            }
+            if let code @ 1.. = output.status.code().unwrap() {
+                transcript += &format!("exit {code}\n");
+            }
+        }
+        expected.assert_eq(&transcript);
     }
 }
 
-fn write_private(path: &Path, content: &str) {
-    std::fs::write(path, content).unwrap();
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o600)).unwrap();
+fn matches(pattern: &str, text: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once("[..]") else { return pattern == text };
+    let Some(text) = text.strip_prefix(start) else { return false };
+    (0..=text.len()).filter_map(|at| text.get(at..)).any(|text| matches(rest, text))
 }

@@ -3,362 +3,228 @@
 use std::{
     fs::File,
     io::{Read as _, Write as _},
-    process::Command,
 };
 
 use asterism_api::v1;
+use asterism_rig::{pool::pool, until_true};
+use asterism_xapi_sim::Simulator;
 use expect_test::expect;
-use nix::pty::openpty;
+use nix::{
+    fcntl::{FcntlArg, OFlag, fcntl},
+    pty::openpty,
+};
 
 use crate::setup::Setup;
 
-async fn setup() -> Setup {
-    let setup = Setup::new(1).await;
-    let create = "network create blue --pool p1:storage --pool p2:storage --wait committed";
-    for words in ["pool add p1", "pool add p2", create] {
-        assert!(setup.run(words).await.status.success(), "{words}");
+/// The network `blue` over two XCP-ng pools. In `p1`, the VM `web` runs and `db` is halted.
+async fn xapi_pools(setup: &mut Setup) -> [Simulator; 2] {
+    let pools = [pool(91, 1), pool(92, 1)];
+    setup.cluster.add_xapi_pool("p1", &pools[0]).await;
+    setup.cluster.add_xapi_pool("p2", &pools[1]).await;
+    setup.ok("network create blue --pool p1:xenbr1 --pool p2:xenbr1 --wait committed");
+    let has_blue = |pool: &Simulator| pool.database().find_by_name("network", "blue").is_some();
+    until_true("both pools have the network", || pools.iter().all(has_blue)).await;
+    pools[0].create_vm("web", &["blue"]);
+    until_true("the VM starts", || pools[0].start_vm("web", "h1").is_ok()).await;
+    pools[0].create_vm("db", &["blue"]);
+    let has_both = |list: &v1::ListNetworksResponse| list.networks[0].vms.len() == 2;
+    setup.cluster.until_answer("the VMs are known", v1::ListNetworksRequest::default(), has_both).await;
+    pools
+}
+
+/// The network `blue` on the plain host `p1/a`, with these ports: names and further arguments of `add-port`.
+async fn plain_host(setup: &mut Setup, ports: &[(&str, &str)]) {
+    setup.add_pool("p1", &["a"]);
+    setup.ok("network create blue --pool p1:storage");
+    setup.ok("network create red --pool p1:storage");
+    for (port, settings) in ports {
+        let bridge = if port.starts_with("red") { "ast2" } else { "ast1" };
+        let line = format!("add-port {bridge} {port} {settings}");
+        setup.hosts[0].vsctl(&Vec::from_iter(line.split_whitespace()));
     }
-    let vm = |name: &str, is_plugged| v1::PoolVm {
-        pool: "p1".into(),
-        name: name.into(),
-        kind: v1::pool_vm::Kind::Vm.into(),
-        is_plugged,
-        ..Default::default()
-    };
-    setup.cluster.set_vms(vec![vm("web", true), vm("db", false)]);
-    setup
+    let has_all = |list: &v1::ListVmsResponse| list.interfaces.len() == ports.len();
+    setup.cluster.until_answer("the ports are known", v1::ListVmsRequest::default(), has_all).await;
 }
 
 /// Runs the program on a pseudo-terminal and types `answer`. Returns the exit code and the terminal's output.
-async fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String) {
+fn on_a_terminal(setup: &Setup, words: &str, answer: &str) -> (i32, String) {
     let terminal = openpty(None, None).unwrap();
-    let mut command: Command = setup.command(words);
-    command.stdin(terminal.slave.try_clone().unwrap()).stderr(terminal.slave);
-    let answer = answer.to_owned();
-    let run = move || {
-        let mut screen = File::from(terminal.master);
-        screen.write_all(answer.as_bytes()).unwrap();
-        let status = command.status().unwrap();
-        // Reading ends only when all handles of the slave side are closed.
-        drop(command);
-        let mut shown = Vec::new();
-        let _ = screen.read_to_end(&mut shown);
-        (status.code().unwrap(), String::from_utf8(shown).unwrap())
-    };
-    tokio::task::spawn_blocking(run).await.unwrap()
+    let mut screen = File::from(terminal.master);
+    screen.write_all(answer.as_bytes()).unwrap();
+    let status =
+        setup.command(words).stdin(terminal.slave.try_clone().unwrap()).stderr(terminal.slave).status();
+    // The output is complete. Children of other tests may keep the terminal open, so don't wait for more.
+    fcntl(&screen, FcntlArg::F_SETFL(OFlag::O_NONBLOCK)).unwrap();
+    let mut shown = Vec::new();
+    let _ = screen.read_to_end(&mut shown);
+    (status.unwrap().code().unwrap(), String::from_utf8(shown).unwrap())
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_script_is_warned_and_goes_on() {
-    let setup = setup().await;
-    setup.check("network update blue --remove-pool p2 --wait committed", expect![[r#"
-        exit 0
-        stdout:
-        network blue updated (committed, revision 4)
-        stderr:
-        note: pool p1 has no hosts yet, so the network does not reach it; add one with `asterctl host add p1/NAME ...`
-    "#]]).await;
-    setup.run("network update blue --pool p2:storage --wait committed").await;
-    setup.check("network update blue --remove-pool p1 --wait committed", expect![[r#"
-        exit 0
-        stdout:
-        network blue updated (committed, revision 6)
-        stderr:
-        warning: VMs have interfaces on network blue: web, db (unplugged) in pool p1; the interfaces stay, but no longer reach VMs on other hosts
-        note: pool p2 has no hosts yet, so the network does not reach it; add one with `asterctl host add p2/NAME ...`
-    "#]]).await;
-    setup.check("network delete blue --wait committed", expect![[r#"
-        exit 0
-        stdout:
-        network blue deleted (committed, revision 7)
-        stderr:
-        warning: VMs have interfaces on network blue: web, db (unplugged) in pool p1; the interfaces stay, but no longer reach VMs on other hosts
-    "#]]).await;
-}
+test!(a_script_is_warned_and_goes_on, |setup| {
+    let _pools = xapi_pools(&mut setup).await;
+    setup.check(expect![[r#"
+        $ network update blue --remove-pool p2 --wait committed
+        network blue updated (committed, revision [..])
+        $ network update blue --pool p2:xenbr1 --wait committed
+        network blue updated (committed, revision [..])
+        $ network update blue --remove-pool p1 --wait committed
+        network blue updated (committed, revision [..])
+        ! warning: VMs have interfaces on network blue: db (unplugged), web in pool p1; the interfaces stay, but no longer reach VMs on other hosts
+    "#]]);
+    setup.ok("network update blue --pool p1:xenbr1 --wait committed");
+    let has_vms = |list: &v1::ListNetworksResponse| list.networks[0].vms.len() == 2;
+    setup.cluster.until_answer("the VMs are known again", v1::ListNetworksRequest::default(), has_vms).await;
+    assert!(
+        setup
+            .ok("network delete blue --wait committed")
+            .contains("warning: VMs have interfaces on network blue")
+    );
+});
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_terminal_gets_a_confirmation_prompt() {
-    let setup = setup().await;
-    let delete = "network delete blue --wait committed";
-    let (code, shown) = on_a_terminal(&setup, delete, "\n").await;
-    assert!(code == 2 && shown.contains("web, db (unplugged) in pool p1"), "{code}: {shown}");
+test!(a_terminal_gets_a_confirmation_prompt, |setup| {
+    let _pools = xapi_pools(&mut setup).await;
+    let (code, shown) = on_a_terminal(&setup, "network delete blue --wait committed", "\n");
+    assert!(code == 2 && shown.contains("db (unplugged)"), "{code}: {shown}");
     assert!(shown.contains("Delete network blue? [y/N]") && shown.contains("nothing was changed"), "{shown}");
-    assert_eq!(setup.cluster.state().networks().len(), 1);
-    let (code, shown) = on_a_terminal(&setup, &format!("{delete} --yes"), "").await;
+    let (code, shown) = on_a_terminal(&setup, "network delete blue --wait committed --yes", "");
     assert!(code == 0 && !shown.contains("[y/N]"), "{code}: {shown}");
-    assert_eq!(setup.cluster.state().networks().len(), 0);
-}
+    setup.exits(4, "network show blue");
+});
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_yes_deletes() {
-    let setup = setup().await;
-    let (code, shown) = on_a_terminal(&setup, "network delete blue --wait committed", "y\n").await;
-    assert_eq!(code, 0, "{shown}");
-    assert_eq!(setup.cluster.state().networks().len(), 0);
-}
+test!(a_yes_deletes, |setup| {
+    let _pools = xapi_pools(&mut setup).await;
+    let (code, shown) = on_a_terminal(&setup, "network delete blue --wait committed", "y\n");
+    assert!(code == 0 && shown.contains("[y/N]"), "{code}: {shown}");
+    setup.exits(4, "network show blue");
+});
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_vif_map_is_printed_for_xe_and_xen_orchestra() {
-    let setup = setup().await;
-    let vif = |uuid: &str, to_network: &str, problem: &str| v1::MappedVif {
-        uuid: uuid.into(),
-        device: "0".into(),
-        snapshot: String::new(),
-        network: "blue".into(),
-        to_network: to_network.into(),
-        problem: problem.into(),
-    };
-    let mut map = v1::VifMap {
-        vm: "web".into(),
-        uuid: "a1".into(),
-        pool: "p1".into(),
-        to: "p2".into(),
-        vifs: vec![vif("b1", "c1", ""), vif("b2", "c2", "")],
-    };
-    setup.cluster.set_vif_map(map.clone());
-    setup
-        .check(
-            "pool vif-map web --to p2",
-            expect![[r#"
-        exit 0
-        stdout:
-        VM:    web (a1)
+test!(a_vif_map_is_printed_for_xe_and_xen_orchestra, |setup| {
+    let _pools = xapi_pools(&mut setup).await;
+    until_true("the network is known in both pools", || {
+        setup.run("pool vif-map web --to p2").status.success()
+    })
+    .await;
+    setup.check(expect![[r#"
+        $ pool vif-map web --to p2
+        VM:    web ([..])
         from:  p1
         to:    p2
-        DEVICE  NETWORK  VIF  TARGET NETWORK
-        0       blue     b1   c1
-        0       blue     b2   c2
+        DEVICE  NETWORK  VIF                                   TARGET NETWORK
+        0       blue     [..]  [..]
         for `xe vm-migrate`:
-        vif:b1=c1 vif:b2=c2
-    "#]],
-        )
-        .await;
-    setup
-        .check(
-            "pool vif-map web --to p2 -o json",
-            expect![[r#"
-        exit 0
-        stdout:
+        vif:[..]=[..]
+        $ pool vif-map web --to p2 -o json
         {
           "api": "asterism/v1",
           "kind": "VifMap",
           "vm": "web",
-          "uuid": "a1",
+          "uuid": "[..]",
           "pool": "p1",
           "to": "p2",
           "vifs": [
             {
-              "uuid": "b1",
+              "uuid": "[..]",
               "device": "0",
               "snapshot": "",
               "network": "blue",
-              "to_network": "c1",
-              "problem": ""
-            },
-            {
-              "uuid": "b2",
-              "device": "0",
-              "snapshot": "",
-              "network": "blue",
-              "to_network": "c2",
+              "to_network": "[..]",
               "problem": ""
             }
           ],
           "map": {
-            "b1": "c1",
-            "b2": "c2"
+            "[..]": "[..]"
           },
-          "xe": "vif:b1=c1 vif:b2=c2"
+          "xe": "vif:[..]=[..]"
         }
-    "#]],
-        )
-        .await;
-    map.vifs[1] = vif("b2", "", "network blue does not span pool p2");
-    setup.cluster.set_vif_map(map);
-    setup
-        .check(
-            "pool vif-map web --to p2",
-            expect![[r#"
-        exit 9
-        stdout:
-        VM:    web (a1)
+        $ network update blue --remove-pool p2 --wait committed
+        network blue updated (committed, revision [..])
+        $ pool vif-map web --to p2
+        VM:    web ([..])
         from:  p1
         to:    p2
-        DEVICE  NETWORK  VIF  TARGET NETWORK
-        0       blue     b1   c1
-        0       blue     b2   network blue does not span pool p2
-        for `xe vm-migrate`:
-        vif:b1=c1
-        stderr:
-        asterctl: interfaces without a network in the target pool: 1
-    "#]],
-        )
-        .await;
-}
+        DEVICE  NETWORK  VIF                                   TARGET NETWORK
+        0       blue     [..]  network blue does not span pool p2: `asterctl network update blue --pool p2:TRANSPORT`
+        ! asterctl: interfaces without a network in the target pool: 1
+        exit 9
+    "#]]);
+});
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn vms_are_listed_and_found() {
-    let setup = setup().await;
-    let interface = |name: &str, vm: &str, port: &str, mac: &str| v1::VmInterface {
-        network: "blue".into(),
-        host: "p1/a".into(),
-        port: port.into(),
-        mac: mac.into(),
-        vm: vm.into(),
-        name: name.into(),
-        ..Default::default()
-    };
-    setup.cluster.set_vm_list(v1::ListVmsResponse {
-        mark: None,
-        interfaces: vec![
-            interface("", "100", "tap100i0", ""),
-            interface("web", "5c1a", "vif1.0", "0a:00:00:00:00:01"),
-        ],
-        silent_hosts: vec!["p1/b".into()],
-    });
-    setup
-        .check(
-            "vm list",
-            expect![[r#"
-                exit 0
-                stdout:
-                VM   NETWORK  HOST  PORT      MAC                ADDRESSES
-                100  blue     p1/a  tap100i0  -                  -
-                web  blue     p1/a  vif1.0    0a:00:00:00:00:01  -
-                stderr:
-                warning: no answer from p1/b: VMs on these hosts are missing
-            "#]],
-        )
-        .await;
-    setup
-        .check(
-            "vm find web -o json",
-            expect![[r#"
-                exit 0
-                stdout:
-                {
-                  "api": "asterism/v1",
-                  "kind": "VmList",
-                  "index": 0,
-                  "items": [
-                    {
-                      "name": "web",
-                      "vm": "5c1a",
-                      "network": "blue",
-                      "host": "p1/a",
-                      "port": "vif1.0",
-                      "mac": "0a:00:00:00:00:01",
-                      "interface": "",
-                      "vlan": null,
-                      "addresses": [],
-                      "mtu": null,
-                      "link": "unknown",
-                      "error": ""
-                    }
-                  ]
-                }
-                stderr:
-                warning: no answer from p1/b: VMs on these hosts are missing
-            "#]],
-        )
-        .await;
-    setup.cluster.set_vm_list(v1::ListVmsResponse::default());
-    setup
-        .check(
-            "vm find nobody",
-            expect![[r#"
-                exit 4
-                stdout:
-                VM  NETWORK  HOST  PORT  MAC  ADDRESSES
-                stderr:
-                asterctl: no VM `nobody` is on a private network
-            "#]],
-        )
-        .await;
-}
+test!(vms_are_listed_and_found, |setup| {
+    let web = "-- set Interface vnet0 external_ids:vm-id=web external_ids:attached-mac=\"0a:00:00:00:00:01\"";
+    plain_host(&mut setup, &[("tap100i0", ""), ("vnet0", web)]).await;
+    setup.check(expect![[r#"
+        $ vm find nobody
+        VM  NETWORK  HOST  PORT  MAC  ADDRESSES
+        ! asterctl: no VM `nobody` is on a private network
+        exit 4
+    "#]]);
+    setup.ok("host add p1/b --ovsdb unix:$DIR/absent --transport storage=10.20.1.2");
+    setup.check(expect![[r#"
+        $ vm list
+        VM   NETWORK  HOST  PORT      MAC                ADDRESSES
+        100  blue     p1/a  tap100i0  -                  -
+        web  blue     p1/a  vnet0     0a:00:00:00:00:01  -
+        ! warning: no answer from p1/b: VMs on these hosts are missing
+        $ vm find web -o json
+        {
+          "api": "asterism/v1",
+          "kind": "VmList",
+          "index": [..],
+          "items": [
+            {
+              "name": "",
+              "vm": "web",
+              "network": "blue",
+              "host": "p1/a",
+              "port": "vnet0",
+              "mac": "0a:00:00:00:00:01",
+              "interface": "",
+              "vlan": null,
+              "addresses": [],
+              "mtu": null,
+              "link": "unknown",
+              "error": ""
+            }
+          ]
+        }
+        ! warning: no answer from p1/b: VMs on these hosts are missing
+    "#]]);
+});
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_path_between_two_vms_is_traced() {
-    let setup = setup().await;
-    let interface = |name: &str, vm: &str, network: &str| v1::VmInterface {
-        network: network.into(),
-        host: "p1/a".into(),
-        port: format!("vif{vm}.0"),
-        vm: vm.into(),
-        name: name.into(),
-        ..Default::default()
-    };
-    setup.cluster.set_vm_list(v1::ListVmsResponse {
-        interfaces: vec![
-            interface("web", "1", "blue"),
-            interface("db", "2", "blue"),
-            interface("mail", "3", "red"),
-            v1::VmInterface { vlan: Some(5), ..interface("log", "6", "blue") },
-            interface("twin", "4", "blue"),
-            interface("twin", "5", "blue"),
-        ],
-        ..Default::default()
-    });
-    setup.check("trace web db", expect![[r#"
-        exit 0
-        stdout:
+test!(the_path_between_two_vms_is_traced, |setup| {
+    let mail = "-- set Interface red0 external_ids:vm-id=mail";
+    plain_host(&mut setup, &[("tap1i0", ""), ("tap2i0", ""), ("tap3i0", "tag=5"), ("red0", mail)]).await;
+    setup.check(expect![[r#"
+        $ trace 1 2
         network blue
         VM OR HOST  HOST  PORT    MAC  LINK     MTU  VLAN
-        web         p1/a  vif1.0  -    unknown  -    -
-        db          p1/a  vif2.0  -    unknown  -    -
+        1           p1/a  tap1i0  -    unknown  -    -
+        2           p1/a  tap2i0  -    unknown  -    -
         path: p1/a
-        no problem on this path. If the VMs do not reach each other, check their addresses, firewalls and MTU (at most 1430; 1426 with a VLAN tag)
-    "#]]).await;
-    setup
-        .check(
-            "trace web mail",
-            expect![[r#"
+        no problem on this path. If the VMs do not reach each other, check their addresses, firewalls and MTU (at most 1450; 1446 with a VLAN tag)
+        $ trace 1 mail
+        ! asterctl: no network connects 1 (on blue) and mail (on red)
         exit 9
-        stderr:
-        asterctl: no network connects web (on blue) and mail (on red)
-    "#]],
-        )
-        .await;
-    setup.check("trace web log", expect![[r#"
-        exit 9
-        stdout:
+        $ trace 1 3
         network blue
         VM OR HOST  HOST  PORT    MAC  LINK     MTU  VLAN
-        web         p1/a  vif1.0  -    unknown  -    -
-        log         p1/a  vif6.0  -    unknown  -    5
+        1           p1/a  tap1i0  -    unknown  -    -
+        3           p1/a  tap3i0  -    unknown  -    5
         path: p1/a
         SEVERITY  WHAT
-        broken    port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5; give both the same tag: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`
-        stderr:
-        asterctl: port vif1.0 has no VLAN tag, and port vif6.0 VLAN tag 5
-    "#]]).await;
-    setup
-        .check(
-            "trace web twin",
-            expect![[r#"
-        exit 2
-        stderr:
-        asterctl: `twin` names several VMs: give one of 4, 5
-    "#]],
-        )
-        .await;
-    setup.check("trace web nobody", expect![[r#"
+        broken    port tap1i0 has no VLAN tag, and port tap3i0 VLAN tag 5; give both the same tag: `ovs-vsctl set port PORT tag=TAG`, or `clear port PORT tag`
+        ! asterctl: port tap1i0 has no VLAN tag, and port tap3i0 VLAN tag 5
+        exit 9
+        $ trace 1 nobody
+        ! asterctl: no VM `nobody` is on a private network: if it is running, its interface is not attached to one
         exit 4
-        stderr:
-        asterctl: no VM `nobody` is on a private network: if it is running, its interface is not attached to one
-    "#]]).await;
-    setup
-        .check(
-            "trace web p1/x",
-            expect![[r#"
+        $ trace 1 p1/x
+        ! asterctl: host: there is no host `p1/x`; hosts of that pool: a
         exit 4
-        stderr:
-        asterctl: host: there is no host `p1/x`; there are no hosts of that pool
-    "#]],
-        )
-        .await;
-    setup.cluster.set_verification(v1::Verification {
-        problems: vec![v1::Problem {
+    "#]]);
+    // A problem that only a switch reports.
+    setup.relay.edit_answers("Verify", |found: &mut v1::Verification| {
+        found.problems = vec![v1::Problem {
             network: Some("blue".into()),
             host: Some("p1/a".into()),
             kind: v1::problem::Kind::FramesLost.into(),
@@ -366,85 +232,76 @@ async fn the_path_between_two_vms_is_traced() {
             text: "host p1/a: bridge ast1 forwards nothing".into(),
             remedy: "set `fail_mode=standalone`".into(),
             ..Default::default()
-        }],
-        ..Default::default()
+        }];
     });
-    setup
-        .check(
-            "trace web db",
-            expect![[r#"
-                exit 9
-                stdout:
-                network blue
-                VM OR HOST  HOST  PORT    MAC  LINK     MTU  VLAN
-                web         p1/a  vif1.0  -    unknown  -    -
-                db          p1/a  vif2.0  -    unknown  -    -
-                path: p1/a
-                SEVERITY  WHAT
-                broken    host p1/a: bridge ast1 forwards nothing; set `fail_mode=standalone`
-                stderr:
-                asterctl: host p1/a: bridge ast1 forwards nothing
-            "#]],
-        )
-        .await;
-    setup
-        .check(
-            "trace web db -o json",
-            expect![[r#"
-                exit 9
-                stdout:
+    setup.check(expect![[r#"
+        $ trace 1 2
+        network blue
+        VM OR HOST  HOST  PORT    MAC  LINK     MTU  VLAN
+        1           p1/a  tap1i0  -    unknown  -    -
+        2           p1/a  tap2i0  -    unknown  -    -
+        path: p1/a
+        SEVERITY  WHAT
+        broken    host p1/a: bridge ast1 forwards nothing; set `fail_mode=standalone`
+        ! asterctl: host p1/a: bridge ast1 forwards nothing
+        exit 9
+        $ trace 1 2 -o json
+        {
+          "api": "asterism/v1",
+          "kind": "TraceList",
+          "index": [..],
+          "items": [
+            {
+              "network": "blue",
+              "from": {
+                "name": "1",
+                "host": "p1/a",
+                "port": "tap1i0",
+                "mac": "",
+                "vlan": null,
+                "mtu": null,
+                "link": "unknown"
+              },
+              "to": {
+                "name": "2",
+                "host": "p1/a",
+                "port": "tap2i0",
+                "mac": "",
+                "vlan": null,
+                "mtu": null,
+                "link": "unknown"
+              },
+              "path": [
+                "p1/a"
+              ],
+              "tunnels": [],
+              "problems": [
                 {
-                  "api": "asterism/v1",
-                  "kind": "TraceList",
-                  "index": 7,
-                  "items": [
-                    {
-                      "network": "blue",
-                      "from": {
-                        "name": "web",
-                        "host": "p1/a",
-                        "port": "vif1.0",
-                        "mac": "",
-                        "vlan": null,
-                        "mtu": null,
-                        "link": "unknown"
-                      },
-                      "to": {
-                        "name": "db",
-                        "host": "p1/a",
-                        "port": "vif2.0",
-                        "mac": "",
-                        "vlan": null,
-                        "mtu": null,
-                        "link": "unknown"
-                      },
-                      "path": [
-                        "p1/a"
-                      ],
-                      "tunnels": [],
-                      "problems": [
-                        {
-                          "severity": "broken",
-                          "kind": "frames_lost",
-                          "network": "blue",
-                          "host": "p1/a",
-                          "peer": null,
-                          "text": "host p1/a: bridge ast1 forwards nothing",
-                          "remedy": "set `fail_mode=standalone`"
-                        }
-                      ],
-                      "mtu": 1430
-                    }
-                  ]
+                  "severity": "broken",
+                  "kind": "frames_lost",
+                  "network": "blue",
+                  "host": "p1/a",
+                  "peer": null,
+                  "text": "host p1/a: bridge ast1 forwards nothing",
+                  "remedy": "set `fail_mode=standalone`"
                 }
-                stderr:
-                {
-                  "api": "asterism/v1",
-                  "kind": "Error",
-                  "class": "not_well",
-                  "message": "host p1/a: bridge ast1 forwards nothing"
-                }
-            "#]],
-        )
-        .await;
-}
+              ],
+              "mtu": 1450
+            }
+          ]
+        }
+        ! {
+        !   "api": "asterism/v1",
+        !   "kind": "Error",
+        !   "class": "not_well",
+        !   "message": "host p1/a: bridge ast1 forwards nothing"
+        ! }
+        exit 9
+    "#]]);
+    // Only XCP-ng pools have names, which need not be unique.
+    setup.relay.edit_requests("ListVms", |request: &mut v1::ListVmsRequest| request.find = None);
+    setup.relay.edit_answers("ListVms", |list: &mut v1::ListVmsResponse| {
+        list.interfaces.iter_mut().for_each(|interface| interface.name = "twin".into());
+    });
+    assert!(setup.exits(2, "trace twin 1").contains("`twin` names several VMs: give one of 1, 2, 3, mail"));
+});

@@ -13,8 +13,6 @@ mod failure;
 pub mod labels;
 mod reason;
 mod status;
-#[cfg(any(test, feature = "testing"))]
-pub mod testing;
 
 pub use client::{Client, ClientConfig, Security};
 pub use convert::FieldError;

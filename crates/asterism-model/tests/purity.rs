@@ -14,7 +14,7 @@ const OURS: &[(&str, &[&str])] = &[
     // asterism-raft and asterism-api use asterism-pki in tests only.
     ("asterism-raft", &["asterism-model", "asterism-pki"]),
     ("asterism-ovsdb", &["asterism-model", "asterism-pki"]),
-    ("asterism-xapi", &["asterism-model", "asterism-pki", "asterism-xapi-sim"]),
+    ("asterism-xapi", &["asterism-model", "asterism-pki"]),
     ("asterism-api", &["asterism-model", "asterism-pki"]),
     ("asterism-view", &["asterism-api", "asterism-model", "asterism-pki"]),
     ("asterism-http", &["asterism-api", "asterism-model", "asterism-view"]),
@@ -46,16 +46,17 @@ const OURS: &[(&str, &[&str])] = &[
             "asterism-raft",
             "asterism-recording",
             "asterism-xapi",
-            // In tests only.
-            "asterism-xapi-sim",
         ],
     ),
-    (TESTKIT, &["asterism-model", "asterism-pki", "asterism-planner"]),
+    (TESTKIT, &["asterism-model", "asterism-planner"]),
+    (RIG, &["asterism-api", "asterism-model", "asterism-pki", "asterism-xapi-sim"]),
     ("asterctl", &["asterism-api", "asterism-http", "asterism-model", "asterism-pki", "asterism-view"]),
 ];
 
-/// The tests of any crate may use it.
+/// The tests of any crate may use these.
+const FOR_TESTS: [&str; 3] = [TESTKIT, RIG, "asterism-xapi-sim"];
 const TESTKIT: &str = "asterism-testkit";
+const RIG: &str = "asterism-rig";
 
 /// What the pure crates may use of others' crates: values, their stored form and schema, and errors.
 const PURE: &[&str] = &["compact_str", "schemars", "serde", "serde_json", "sha2", "thiserror"];
@@ -127,7 +128,8 @@ fn no_edge_knows_another_and_none_knows_the_planner() {
             panic!("{name} is new: write an ADR on what it is for and what it knows, then name it in OURS");
         };
         for (kind, dependency) in Manifest::read(name).all() {
-            let is_for_tests = dependency == *name || (dependency == TESTKIT && kind == "dev-dependencies");
+            let is_for_tests =
+                dependency == *name || (FOR_TESTS.contains(&&*dependency) && kind == "dev-dependencies");
             assert!(
                 !is_ours(&dependency) || is_for_tests || allowed.contains(&dependency.as_str()),
                 "{name} has {dependency} in its {kind}. It may know {allowed:?} only: what joins two crates belongs in \

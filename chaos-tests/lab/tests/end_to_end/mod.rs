@@ -18,6 +18,7 @@ mod leftovers;
 mod losses;
 mod members;
 mod mesh;
+mod moves;
 mod mtu;
 mod neighbours;
 mod operation;

@@ -8,7 +8,7 @@ use tonic::{
 };
 
 use super::*;
-use crate::{SERVER_NAME, testing::FakeCluster, v1};
+use crate::{SERVER_NAME, v1};
 
 struct Authority(asterism_pki::Authority);
 
@@ -42,40 +42,36 @@ fn security(trusted: &Authority, issuer: &Authority) -> Security {
     Security::MutualTls { ca_pem: trusted.pem(), cert_pem, key_pem }
 }
 
-async fn list_pools(cluster: &FakeCluster, security: Security) -> Result<v1::ListPoolsResponse, Failure> {
-    let config = ClientConfig { security, ..cluster.config() };
-    Client::new(config).unwrap().call(v1::ListPoolsRequest::default()).await
-}
-
-#[tokio::test]
-async fn both_sides_know_each_other_by_one_authority() {
-    let authority = Authority::new();
-    let cluster = FakeCluster::start_with(1, Some(authority.server(SERVER_NAME))).await;
-    list_pools(&cluster, security(&authority, &authority)).await.unwrap();
+/// Calls a server with this certificate that has no service. Returns its address and the failure.
+async fn call(server: ServerTlsConfig, security: Security) -> (String, Failure) {
+    let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = incoming.local_addr().unwrap().to_string();
+    let server = Server::builder().tls_config(server).unwrap().add_routes(Routes::default());
+    tokio::spawn(server.serve_with_incoming(incoming));
+    let timeout = Duration::from_secs(20);
+    let config =
+        ClientConfig { endpoints: vec![address.clone()], security, timeout, attempt_timeout: timeout };
+    (address, Client::new(config).unwrap().call(v1::ListPoolsRequest::default()).await.unwrap_err())
 }
 
 #[tokio::test]
 async fn a_replica_of_another_authority_is_not_trusted() {
     let (ours, theirs) = (Authority::new(), Authority::new());
-    let cluster = FakeCluster::start_with(1, Some(theirs.server(SERVER_NAME))).await;
-    let failure = list_pools(&cluster, security(&ours, &theirs)).await.unwrap_err();
-    assert_eq!(failure.class, Class::NotPermitted, "{failure}");
-    assert!(failure.message.contains(&cluster.replicas[0].address), "{failure}");
+    let (address, failure) = call(theirs.server(SERVER_NAME), security(&ours, &theirs)).await;
+    assert!(failure.class == Class::NotPermitted && failure.message.contains(&address), "{failure}");
 }
 
 #[tokio::test]
 async fn a_certificate_for_another_name_is_no_replicas() {
     let authority = Authority::new();
-    let cluster = FakeCluster::start_with(1, Some(authority.server("elsewhere.example"))).await;
-    let failure = list_pools(&cluster, security(&authority, &authority)).await.unwrap_err();
+    let (_, failure) = call(authority.server("elsewhere.example"), security(&authority, &authority)).await;
     assert_eq!(failure.class, Class::NotPermitted, "{failure}");
 }
 
 #[tokio::test]
 async fn a_client_of_another_ca_gets_an_explanation() {
     let (ours, theirs) = (Authority::new(), Authority::new());
-    let cluster = FakeCluster::start_with(1, Some(ours.server(SERVER_NAME))).await;
-    let failure = list_pools(&cluster, security(&ours, &theirs)).await.unwrap_err();
+    let (_, failure) = call(ours.server(SERVER_NAME), security(&ours, &theirs)).await;
     assert_eq!(failure.class, Class::NotPermitted, "{failure}");
 }
 

@@ -15,7 +15,7 @@ use asterism_api::{
 };
 use asterism_model::NodeId;
 use asterism_pki::{InitialPki, Subject};
-use asterism_testkit::ports;
+use asterism_rig::ports;
 use asterismd::clock::Clock;
 
 use crate::{

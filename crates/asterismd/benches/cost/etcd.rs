@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::Context as _;
 use asterism_api::Security;
-use asterism_testkit::ports;
+use asterism_rig::ports;
 use prost::Message;
 use tonic::{Request, client::Grpc, codegen::http::uri::PathAndQuery, transport::Channel};
 use tonic_prost::ProstCodec;

@@ -1,31 +1,40 @@
 //! Tests authentication, roles, the audit trail and certificate reloads, with TLS replicas on loopback.
 
-// Clippy treats only #[test] functions as tests, not their helpers.
-mod cluster;
+mod calls;
 mod configuration;
 mod routing;
 
 use std::{
     fs,
     io::{ErrorKind, Read as _},
-    net::TcpStream,
+    net::{SocketAddr, TcpStream},
     time::Duration,
 };
 
 use asterism_api::{Class, v1};
 use asterism_model::{AccessRole, Caller, NodeId};
-use asterism_pki::{Authority, DAY, Issued, Keys, Subject, files};
-use asterism_testkit::certificates;
-use asterismd::access::caller;
-use cluster::{
-    Cluster, HEALTH, LIST, RAFT, STATUS, WRITE, add_pool, ask, client, is_denied, now, require, until,
-    was_answered,
+use asterism_pki::{Authority, DAY, Issued, Keys, Subject};
+use asterism_rig::{
+    Cluster, add_pool,
+    certificates::{self, now},
+    client, until,
 };
+use asterismd::access::caller;
+use calls::{HEALTH, LIST, RAFT, STATUS, WRITE, ask, is_denied, require, was_answered};
 use v1::audit_entry::Result as Outcome;
+
+fn all(cluster: &Cluster) -> Vec<SocketAddr> {
+    cluster.addresses.values().copied().collect()
+}
+
+async fn leader_and_follower(cluster: &mut Cluster) -> (SocketAddr, SocketAddr) {
+    let leader = cluster.leader().await;
+    (cluster.addresses[&leader], cluster.addresses[&(leader % 3 + 1)])
+}
 
 /// A summary of the audit trail: caller, role, operation, subject and result.
 async fn trail(cluster: &Cluster) -> Vec<String> {
-    let mut admin = cluster.client("admin", &cluster.addresses);
+    let mut admin = cluster.client.clone();
     let entries = admin.call(v1::ListAuditRequest::default()).await.unwrap().entries;
     let reported = entries.into_iter().map(|entry| {
         let result = match entry.result.unwrap() {
@@ -41,13 +50,13 @@ async fn trail(cluster: &Cluster) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
-    let cluster = Cluster::start(3, "").await;
+    let mut cluster = Cluster::start(3, "").await;
     cluster.issue("victor", AccessRole::Viewer);
     cluster.issue("olga", AccessRole::Operator);
-    let (leader, follower) = cluster.leader_and_follower().await;
+    let (leader, follower) = leader_and_follower(&mut cluster).await;
 
     for at in [leader, follower] {
-        let mut viewer = cluster.client("victor", &[at]);
+        let mut viewer = cluster.client_of("victor", &[at]);
         viewer.call(v1::ListPoolsRequest::default()).await.unwrap();
         for refused in [
             viewer.call(add_pool("p9")).await.map(drop),
@@ -57,12 +66,12 @@ async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
             assert_eq!(failure.class, Class::NotPermitted, "{failure}");
             assert!(failure.message.contains("victor has the role viewer"), "{failure}");
         }
-        let mut operator = cluster.client("olga", &[at]);
+        let mut operator = cluster.client_of("olga", &[at]);
         let init = operator.call(v1::InitClusterRequest::default()).await.unwrap_err();
         assert!(init.message.contains("expected admin"), "{init}");
     }
-    cluster.client("olga", &[follower]).call(add_pool("p1")).await.unwrap();
-    cluster.client("admin", &[leader]).call(add_pool("p1")).await.unwrap_err();
+    cluster.client_of("olga", &[follower]).call(add_pool("p1")).await.unwrap();
+    cluster.client_of("admin", &[leader]).call(add_pool("p1")).await.unwrap_err();
 
     let expected = [
         "admin admin 127.0.0.1 init_cluster test: applied",
@@ -85,7 +94,7 @@ async fn each_role_does_what_it_may_on_every_replica_and_the_trail_names_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_may_call_replicas_and_forward_but_not_act_as_a_user() {
     let cluster = Cluster::start(1, "").await;
-    let (at, ca, node) = (cluster.addresses[0], cluster.ca(), cluster.pair("node1"));
+    let (at, ca, node) = (cluster.addresses[&1], cluster.ca(), cluster.pair("node1"));
     assert!(ask(at, &ca, Some(&node), STATUS, |_| {}).await.is_ok());
     for path in [WRITE, LIST] {
         assert!(is_denied(&ask(at, &ca, Some(&node), path, |_| {}).await), "{path}");
@@ -117,7 +126,7 @@ async fn a_node_may_call_replicas_and_forward_but_not_act_as_a_user() {
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_foreign_expired_and_roleless_certificates_are_refused_everywhere() {
     let cluster = Cluster::start(1, "").await;
-    let (at, ca, authority) = (cluster.addresses[0], cluster.ca(), cluster.authority());
+    let (at, ca, authority) = (cluster.addresses[&1], cluster.ca(), cluster.authority());
     let admin = Subject::Caller { name: "eve".parse().unwrap(), role: AccessRole::Admin };
     let foreign =
         Authority::create("another", Keys::Ecdsa, now(), 10).unwrap().issue(&admin, now(), 5).unwrap();
@@ -154,7 +163,7 @@ async fn a_connection_does_not_outlive_its_certificate() {
     let cluster = Cluster::start(1, "").await;
     let subject = Subject::Caller { name: "brief".parse().unwrap(), role: AccessRole::Viewer };
     let pair = cluster.authority().issue_between(&subject, now() - DAY, now() + 3).unwrap();
-    let mut brief = client(&cluster.ca(), &pair, &cluster.addresses);
+    let mut brief = client(&cluster.ca(), &pair, &all(&cluster));
     brief.call(v1::ListPoolsRequest::default()).await.unwrap();
     until("the certificate has ended", async || match brief.call(v1::ListPoolsRequest::default()).await {
         Ok(_) => require(false, "it is still let in"),
@@ -172,17 +181,13 @@ async fn another_authority_takes_over_without_a_restart() {
     let (old_ca, new_ca) = (cluster.ca(), fs::read_to_string(new.path().join("ca.pem")).unwrap());
     let both = format!("{old_ca}{new_ca}");
     let copy = |name: &str| {
-        fs::copy(new.path().join(name), cluster.dir.path().join(name)).unwrap();
+        fs::copy(new.path().join(name), cluster.dir().join(name)).unwrap();
     };
-    let new_pair = |name: &str| Issued {
-        certificate_pem: fs::read_to_string(files::certificate_path(new.path(), name)).unwrap(),
-        key_pem: fs::read_to_string(files::key_path(new.path(), name)).unwrap(),
-    };
-    let new_admin = new_pair("admin");
+    let new_admin = certificates::read(new.path(), "admin");
 
-    assert!(ask(cluster.addresses[0], &old_ca, Some(&new_admin), STATUS, |_| {}).await.is_err());
-    fs::write(cluster.dir.path().join("ca.pem"), &both).unwrap();
-    for at in &cluster.addresses {
+    assert!(ask(cluster.addresses[&1], &old_ca, Some(&new_admin), STATUS, |_| {}).await.is_err());
+    fs::write(cluster.dir().join("ca.pem"), &both).unwrap();
+    for at in cluster.addresses.values() {
         until("the other authority is trusted", async || {
             require(ask(*at, &both, Some(&new_admin), STATUS, |_| {}).await.is_ok(), "not yet")
         })
@@ -190,7 +195,7 @@ async fn another_authority_takes_over_without_a_restart() {
     }
     // A key that does not match the certificate is not loaded, and is reported.
     copy("node1.key");
-    let mut admin = client(&both, &new_admin, &cluster.addresses[..1]);
+    let mut admin = client(&both, &new_admin, &[cluster.addresses[&1]]);
     until("what does not fit is reported", async || {
         let status = admin.call(v1::GetClusterStatusRequest { local: true }).await?;
         let reported = format!("{:?}", status.replicas);
@@ -200,21 +205,21 @@ async fn another_authority_takes_over_without_a_restart() {
     for name in ["node1.pem", "node2.key", "node2.pem", "node3.key", "node3.pem"] {
         copy(name);
     }
-    for at in &cluster.addresses {
+    for at in cluster.addresses.values() {
         until("the new certificate is shown", async || {
             require(ask(*at, &new_ca, Some(&new_admin), STATUS, |_| {}).await.is_ok(), "not yet")
         })
         .await;
     }
-    fs::write(cluster.dir.path().join("ca.pem"), &new_ca).unwrap();
-    for at in &cluster.addresses {
+    fs::write(cluster.dir().join("ca.pem"), &new_ca).unwrap();
+    for at in cluster.addresses.values() {
         until("the old authority is trusted no longer", async || {
             require(ask(*at, &new_ca, Some(&old_admin), STATUS, |_| {}).await.is_err(), "not yet")
         })
         .await;
     }
     // The replicas speak with one another by the new certificates: followers pass on, and a majority commits.
-    for (number, at) in cluster.addresses.iter().enumerate() {
+    for (number, at) in cluster.addresses.values().enumerate() {
         let mut admin = client(&new_ca, &new_admin, &[*at]);
         until("changes are committed", async || admin.call(add_pool(&format!("p{number}"))).await.map(drop))
             .await;
@@ -229,7 +234,7 @@ async fn another_authority_takes_over_without_a_restart() {
 }
 
 async fn admin_status(cluster: &Cluster, ca: &str, admin: &Issued) -> v1::ClusterStatus {
-    let mut admin = client(ca, admin, &cluster.addresses);
+    let mut admin = client(ca, admin, &all(cluster));
     until("all replicas answer one another, and none has a complaint", async || {
         let status = admin.call(v1::GetClusterStatusRequest { local: false }).await?;
         let is_well = status.replicas.iter().all(|replica| {
@@ -244,7 +249,7 @@ async fn admin_status(cluster: &Cluster, ca: &str, admin: &Issued) -> v1::Cluste
 async fn requests_beyond_the_limits_are_refused_with_the_reason() {
     let limits = "[limits]\nconnections_per_address = 16\nwrites_per_second = 3\nrequest_bytes = 65536\n";
     let cluster = Cluster::start(1, limits).await;
-    let mut admin = cluster.client("admin", &cluster.addresses);
+    let mut admin = cluster.client.clone();
     let large = admin.call(add_pool(&"x".repeat(70_000))).await.unwrap_err();
     assert!(large.message.contains("too large") && large.class == Class::Refused, "{large:?}");
 
@@ -256,7 +261,7 @@ async fn requests_beyond_the_limits_are_refused_with_the_reason() {
     assert_eq!((too_fast.reason.as_str(), too_fast.class), ("rate_limited", Class::Refused), "{too_fast}");
     admin.call(v1::ListPoolsRequest::default()).await.unwrap();
 
-    let open: Vec<TcpStream> = (0..40).map(|_| TcpStream::connect(cluster.addresses[0]).unwrap()).collect();
+    let open: Vec<TcpStream> = (0..40).map(|_| TcpStream::connect(cluster.addresses[&1]).unwrap()).collect();
     let is_closed = |mut stream: &TcpStream| {
         stream.set_read_timeout(Some(Duration::from_millis(20))).unwrap();
         match stream.read(&mut [0]) {

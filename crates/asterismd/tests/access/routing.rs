@@ -1,16 +1,20 @@
 //! Which replica answers a call that a follower receives.
 
 use asterism_api::{FORWARDED, Failure, Reason, v1};
+use asterism_rig::Cluster;
 
-use super::cluster::{Cluster, LIST, ask};
+use super::{
+    calls::{LIST, ask},
+    leader_and_follower,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_forwards_calls_as_the_access_table_says() {
-    let cluster = Cluster::start(3, "").await;
-    let (leader, follower) = cluster.leader_and_follower().await;
-    let node = |at| (1..).zip(&cluster.addresses).find(|(_, address)| **address == at).unwrap().0;
+    let mut cluster = Cluster::start(3, "").await;
+    let (leader, follower) = leader_and_follower(&mut cluster).await;
+    let node = |at| *cluster.addresses.iter().find(|(_, address)| **address == at).unwrap().0;
     let (ca, admin) = (cluster.ca(), cluster.pair("admin"));
-    let mut client = cluster.client("admin", &[follower]);
+    let mut client = cluster.client_of("admin", &[follower]);
 
     let list = |consistency| v1::ListPoolsRequest { consistency, pool: None };
     for (consistency, answers) in [(v1::Consistency::Unspecified, leader), (v1::Consistency::Stale, follower)]

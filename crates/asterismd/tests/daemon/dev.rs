@@ -11,7 +11,7 @@ use std::{
 };
 
 use asterism_api::{Client, ClientConfig, Security, client::ATTEMPT_TIMEOUT, v1};
-use asterism_testkit::ports;
+use asterism_rig::ports;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,

@@ -1,7 +1,5 @@
 //! Tests the daemon's interfaces to its supervisor, Prometheus and other replicas.
 
-// Clippy treats only #[test] functions as tests, not their helpers.
-mod cluster;
 mod dev;
 mod traces;
 
@@ -14,8 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use asterism_api::v1::{self, replica::Status, write_request};
-use cluster::{Cluster, TIMEOUT, eventually};
+use asterism_api::v1::{self, replica::Status};
+use asterism_rig::{Cluster, TIMEOUT, add_pool, ports, until};
 use nix::{fcntl::OFlag, sys::stat::Mode, unistd::mkfifo};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -24,18 +22,17 @@ async fn a_supervisor_gets_ready_watchdog_and_stopping_notifications() {
     let socket = UnixDatagram::bind(dir.path().join("notify")).unwrap();
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     let name = dir.path().join("notify").display().to_string();
-    let mut cluster = Cluster::new(1);
-    cluster.start(1, &[("NOTIFY_SOCKET", &name), ("WATCHDOG_USEC", "600000")]);
+    let (metrics, settings) = with_metrics();
+    let mut cluster = Cluster::prepare(&[1], &settings);
+    cluster.spawn_with(1, &[("NOTIFY_SOCKET", &name), ("WATCHDOG_USEC", "600000")]);
     let first = next_notification(&socket);
     assert!(first.starts_with("READY=1\nSTATUS=replica 1 of test serves 127."), "{first}");
     assert_eq!(next_notification(&socket), "WATCHDOG=1", "though it belongs to no cluster yet");
 
-    let metrics = cluster.metrics(1);
     assert!(get(&metrics, "/readyz").starts_with("HTTP/1.1 503"));
-    cluster.initialise().await;
+    cluster.initialise(&[1]).await;
     assert!(get(&metrics, "/healthz").starts_with("HTTP/1.1 200"));
-    let add = write_request::Operation::AddPool(v1::AddPool { name: "p1".into() });
-    cluster.client.call(v1::WriteRequest { operation: Some(add), request_id: None }).await.unwrap();
+    cluster.call(add_pool("p1")).await.unwrap();
     let wanted = [
         "asterism_raft_role{role=\"leader\"} 1.0",
         "asterism_receipt_seconds_count{stage=\"committed\"} 1",
@@ -43,7 +40,7 @@ async fn a_supervisor_gets_ready_watchdog_and_stopping_notifications() {
         "asterism_writes_total{outcome=\"applied\"} 1",
         "asterism_pool_hosts{pool=\"p1\"} 0.0",
     ];
-    eventually("the change in the metrics", async || {
+    until("the change in the metrics", async || {
         let text = get(&metrics, "/metrics");
         match wanted.iter().find(|line| !text.lines().any(|found| found == **line)) {
             None => Ok(()),
@@ -57,65 +54,50 @@ async fn a_supervisor_gets_ready_watchdog_and_stopping_notifications() {
     assert!(reported.openmetrics.contains("process_resident_memory_bytes"));
     assert!(cluster.client.call(v1::GetMetricsRequest { node: 9 }).await.is_err());
 
-    cluster.terminate(1);
+    assert!(cluster.terminate(1).await.success());
     let mut last = next_notification(&socket);
     while last == "WATCHDOG=1" {
         last = next_notification(&socket);
     }
     assert_eq!(last, "STOPPING=1");
-    assert!(cluster.ended(1).await.success());
 }
 
 /// As on a disk that does not answer: no thread that waits for it can be ended.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_ends_in_time_while_a_file_hangs() {
-    let mut cluster = Cluster::new(1);
-    cluster.start(1, &[]);
-    cluster.initialise().await;
-    let ca = cluster.file("ca.pem");
+    let mut cluster = Cluster::start(1, "").await;
+    let ca = cluster.dir().join("ca.pem");
     fs::remove_file(&ca).unwrap();
     mkfifo(&ca, Mode::S_IRUSR | Mode::S_IWUSR).unwrap();
     // This succeeds when the replica checks its certificates. Its read then blocks for ever.
-    let _never_written = eventually("the replica to read it", async || {
+    let _never_written = until("the replica to read it", async || {
         let mut options = fs::File::options();
         options.write(true).custom_flags(OFlag::O_NONBLOCK.bits());
         options.open(&ca).map_err(|error| error.to_string())
     })
     .await;
     let start = Instant::now();
-    cluster.terminate(1);
-    assert!(cluster.ended(1).await.success(), "{}", cluster.log(1));
+    assert!(cluster.terminate(1).await.success());
     assert!(start.elapsed() < Duration::from_secs(15), "{:?}", start.elapsed());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_whose_state_differs_ends_and_does_not_come_back() {
-    let mut cluster = Cluster::new(3);
-    for node in 1..=3 {
-        cluster.start(node, &[]);
-    }
-    cluster.initialise().await;
+    let mut cluster = Cluster::start(3, "raft.snapshot_every = 100").await;
     // Enough entries for a snapshot, in which the fault is planted.
     for number in 0..130 {
-        let name = format!("pool{number}");
-        let operation = Some(write_request::Operation::AddPool(v1::AddPool { name }));
-        cluster.client.call(v1::WriteRequest { operation, request_id: None }).await.unwrap();
+        cluster.call(add_pool(&format!("pool{number}"))).await.unwrap();
     }
-    eventually("a snapshot of replica 3", async || {
-        let status = cluster.status(3).await?;
-        if status.snapshot_index > 0 { Ok(()) } else { Err(format!("{status:?}")) }
-    })
-    .await;
-    let digests = cluster.status(1).await.unwrap().digests;
-    assert!(digests.len() < 40);
-    cluster.terminate(3);
-    assert!(cluster.ended(3).await.success());
+    let has_snapshot = |status: &v1::ClusterStatus| matches!(&status.replicas[2].status, Some(Status::Reachable(third)) if third.snapshot_index > 0);
+    let status = cluster.status_where("a snapshot of replica 3", has_snapshot).await;
+    assert!(matches!(&status.replicas[0].status, Some(Status::Reachable(first)) if first.digests.len() < 40));
+    assert!(cluster.terminate(3).await.success());
     corrupt_snapshots(&cluster.data_dir(3).join("snapshots"));
 
-    cluster.start(3, &[]);
+    cluster.spawn(3);
     assert_eq!(cluster.ended(3).await.code(), Some(2), "{}", cluster.log(3));
     assert!(cluster.log(3).contains("differs from the majority's"), "{}", cluster.log(3));
-    cluster.start(3, &[]);
+    cluster.spawn(3);
     assert_eq!(cluster.ended(3).await.code(), Some(1), "it has a note");
     assert!(cluster.log(3).contains("DIVERGED"), "{}", cluster.log(3));
 
@@ -129,12 +111,13 @@ async fn a_replica_whose_state_differs_ends_and_does_not_come_back() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_configuration_is_checked_beside_the_replica_that_runs_with_it() {
-    let mut cluster = Cluster::new(1);
-    let (is_valid, reported) = cluster.check(1);
+    let (metrics, settings) = with_metrics();
+    let mut cluster = Cluster::prepare(&[1], &settings);
+    let (is_valid, reported) = check(&cluster);
     assert!(is_valid && !reported.contains("runs"), "{reported}");
-    cluster.start(1, &[]);
-    cluster.initialise().await;
-    let (is_valid, reported) = cluster.check(1);
+    cluster.spawn(1);
+    cluster.initialise(&[1]).await;
+    let (is_valid, reported) = check(&cluster);
     assert!(
         is_valid && reported.contains("node c1 runs with this data directory now, as process"),
         "{reported}"
@@ -143,12 +126,23 @@ async fn a_configuration_is_checked_beside_the_replica_that_runs_with_it() {
 
     // A port of another process is still an error, since the next start would fail.
     let other = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let changed = format!("listen = \"{}\"", other.local_addr().unwrap());
-    cluster.reconfigure(1, &format!("listen = \"{}\"", cluster.metrics(1)), &changed);
-    let (is_valid, reported) = cluster.check(1);
+    let config = fs::read_to_string(cluster.config(1)).unwrap();
+    fs::write(cluster.config(1), config.replace(&metrics, &other.local_addr().unwrap().to_string())).unwrap();
+    let (is_valid, reported) = check(&cluster);
     assert!(!is_valid && reported.contains("metrics.listen: binding"), "{reported}");
-    cluster.terminate(1);
-    assert!(cluster.ended(1).await.success());
+    assert!(cluster.terminate(1).await.success());
+}
+
+/// A free address, and the setting that serves metrics there.
+fn with_metrics() -> (String, String) {
+    let address = ports::free(1)[0].to_string();
+    (address.clone(), format!("metrics.listen = \"{address}\"\n"))
+}
+
+/// Whether `--check` accepts the configuration of node 1, and its output.
+fn check(cluster: &Cluster) -> (bool, String) {
+    let output = cluster.command(1).arg("--check").output().unwrap();
+    (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
 
 /// Renames a pool and corrects the checksum, as faulty memory would.

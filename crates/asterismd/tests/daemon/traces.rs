@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use asterism_api::v1::{self, write_request::Operation};
+use asterism_rig::{Cluster, until};
 use asterism_testkit::ovsdb_server::Server as Ovsdb;
 use opentelemetry_proto::tonic::{
     collector::trace::v1::{
@@ -15,10 +16,7 @@ use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status, transport::Server};
 
-use super::{
-    cluster::{Cluster, eventually},
-    get,
-};
+use super::{get, with_metrics};
 
 #[derive(Clone, Default)]
 struct Collector {
@@ -48,39 +46,38 @@ async fn a_change_is_one_trace_from_the_request_to_the_rows_of_each_host() {
         Server::builder().add_service(service).serve_with_incoming(TcpListenerStream::new(listener)),
     );
 
-    let mut cluster = Cluster::new(1);
-    cluster.configure(1, &format!("[traces]\nendpoint = \"http://{address}\"\n"));
-    cluster.start(1, &[]);
-    cluster.initialise().await;
+    let (metrics, settings) = with_metrics();
+    let mut cluster = Cluster::start(1, &format!("{settings}traces.endpoint = \"http://{address}\"")).await;
     let databases = [Ovsdb::start(), Ovsdb::start()];
-    cluster.write(Operation::AddPool(v1::AddPool { name: "p1".into() })).await;
+    write(&mut cluster, Operation::AddPool(v1::AddPool { name: "p1".into() })).await;
     for (name, database) in ["a", "b"].into_iter().zip(&databases) {
         let address = format!("10.20.1.{}", name.as_bytes()[0]);
         let transport = v1::Transport { address, mtu: None, label: None };
-        cluster
-            .write(Operation::AddHost(v1::AddHost {
+        write(
+            &mut cluster,
+            Operation::AddHost(v1::AddHost {
                 pool: "p1".into(),
                 name: name.into(),
                 ovsdb: database.endpoint().to_string(),
                 transports: [("storage".to_owned(), transport)].into(),
                 ..Default::default()
-            }))
-            .await;
+            }),
+        )
+        .await;
     }
     let attachment = v1::PoolAttachment { transport: "storage".into(), preferred_host: None };
     let pools = [("p1".to_owned(), attachment)].into();
     let network = v1::CreateNetwork { name: "blue".into(), pools, ..Default::default() };
-    cluster.write(Operation::CreateNetwork(network)).await;
+    write(&mut cluster, Operation::CreateNetwork(network)).await;
     let measured = "asterism_receipt_seconds_count{stage=\"programmed\"} 4";
-    eventually("all four changes on the hosts", async || {
-        let metrics = get(&cluster.metrics(1), "/metrics");
+    until("all four changes on the hosts", async || {
+        let metrics = get(&metrics, "/metrics");
         if metrics.contains(measured) { Ok(()) } else { Err(metrics) }
     })
     .await;
     // Without switches the tunnels never come up: the trace ends with the replica, which sends all that is
     // left.
-    cluster.terminate(1);
-    assert!(cluster.ended(1).await.success(), "{}", cluster.log(1));
+    assert!(cluster.terminate(1).await.success());
 
     let spans = collector.spans.lock().unwrap();
     let root = spans.iter().find(|span| span.name == "CreateNetwork").unwrap();
@@ -94,4 +91,14 @@ async fn a_change_is_one_trace_from_the_request_to_the_rows_of_each_host() {
         assert!(of_it.iter().any(|span| span.name == name), "no `{name}` in {of_it:?}");
     }
     assert!(spans.iter().any(|span| span.name == "AddPool" && span.trace_id != root.trace_id));
+}
+
+/// Makes a change, and waits until all hosts have it.
+async fn write(cluster: &mut Cluster, operation: Operation) {
+    let request = v1::WriteRequest { operation: Some(operation), request_id: None };
+    let revision = cluster.call(request).await.unwrap().revision;
+    let request =
+        v1::AwaitRequest { revision, stage: v1::Stage::Programmed.into(), include_unreachable: true };
+    let mut progress = cluster.client.follow(request).await.unwrap();
+    while !progress.next().await.unwrap().expect("it ends when it is reached").is_reached {}
 }

@@ -1,28 +1,55 @@
 //! Replicas that come back at other addresses keep their ids.
 
-use super::{add_pool, nodes::Nodes};
+use asterism_api::v1;
+use asterism_rig::{Cluster, add_pool, ports};
 
 #[tokio::test]
 async fn one_member_after_another_moves_and_the_list_of_members_follows() {
-    let mut nodes = Nodes::start(&[1, 2, 3]);
-    nodes.initialise(&[1, 2, 3]).await;
+    let mut nodes = Cluster::start(3, "").await;
     let leader = nodes.leader().await;
     let follower = leader % 3 + 1;
     for node in [follower, leader] {
-        nodes.relocate(&[node], &[]);
+        relocate(&mut nodes, &[node], &[]);
         nodes.log_has(node, "the cluster knows this node at ").await;
-        nodes.addresses_follow().await;
+        addresses_follow(&mut nodes).await;
     }
     nodes.call(add_pool("p")).await.unwrap();
 }
 
 #[tokio::test]
 async fn all_members_move_at_once_and_one_knows_where_the_others_are() {
-    let mut nodes = Nodes::start(&[1, 2, 3]);
-    nodes.initialise(&[1, 2, 3]).await;
+    let mut nodes = Cluster::start(3, "").await;
     nodes.call(add_pool("kept")).await.unwrap();
-    nodes.relocate(&[1, 2, 3], &[1]);
-    nodes.addresses_follow().await;
+    relocate(&mut nodes, &[1, 2, 3], &[1]);
+    addresses_follow(&mut nodes).await;
     assert_eq!(nodes.pools().await, ["kept"]);
     nodes.call(add_pool("more")).await.unwrap();
+}
+
+/// Restarts replicas at other addresses. The configurations of `with_peers` say where all others are.
+fn relocate(nodes: &mut Cluster, moving: &[u64], with_peers: &[u64]) {
+    moving.iter().for_each(|node| nodes.kill(*node));
+    nodes.addresses.extend(moving.iter().copied().zip(ports::free(moving.len())));
+    let peers = Vec::from_iter(nodes.addresses.iter().map(|(node, address)| format!("{node}={address}")));
+    for node in moving {
+        let keys = if with_peers.contains(node) { format!("peers = {peers:?}") } else { String::new() };
+        nodes.configure(*node, *node, nodes.addresses[node], &keys);
+        nodes.spawn(*node);
+    }
+}
+
+/// Waits until each replica reaches all at their current addresses.
+async fn addresses_follow(nodes: &mut Cluster) {
+    let expected: Vec<String> = nodes.addresses.values().map(ToString::to_string).collect();
+    let is_there = |replica: &v1::Replica| matches!(replica.status, Some(v1::replica::Status::Reachable(_)));
+    let fits = |status: &v1::ClusterStatus| {
+        let known =
+            status.replicas.iter().filter(|replica| is_there(replica)).map(|replica| &replica.address);
+        status.leader.is_some() && known.eq(&expected)
+    };
+    for asked in 1..=3 {
+        nodes.ask(&[asked]);
+        nodes.status_where(&format!("node {asked} knows {expected:?}"), fits).await;
+    }
+    nodes.ask(&[1, 2, 3]);
 }

@@ -1,18 +1,31 @@
 //! Members whose machines were reverted, restored or copied: what they had acknowledged is kept, and they
 //! come back.
 
+use std::fs;
+
 use asterism_api::v1;
+use asterism_rig::{Cluster, add_pool, ports};
 
-use super::{add_pool, nodes::Nodes};
+use super::copy;
 
-async fn three() -> Nodes {
-    let mut nodes = Nodes::start(&[1, 2, 3]);
-    nodes.initialise(&[1, 2, 3]).await;
-    nodes
+/// The process and the directory of a copy of node 3.
+const COPY: u64 = 103;
+
+fn save_data(nodes: &Cluster) {
+    copy(&nodes.data_dir(3), &nodes.data_dir(COPY));
+}
+
+fn wipe_data(nodes: &Cluster) {
+    fs::remove_dir_all(nodes.data_dir(3)).unwrap();
+}
+
+fn revert_data(nodes: &Cluster) {
+    wipe_data(nodes);
+    copy(&nodes.data_dir(COPY), &nodes.data_dir(3));
 }
 
 /// All three vote, none is refused, and all have applied the same entries.
-async fn all_take_part(nodes: &mut Nodes) {
+async fn all_take_part(nodes: &mut Cluster) {
     nodes
         .status_where("all three take part", |status| {
             let applied = status.replicas.iter().map(|replica| match &replica.status {
@@ -31,20 +44,20 @@ async fn all_take_part(nodes: &mut Nodes) {
 
 #[tokio::test]
 async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
-    let mut nodes = three().await;
+    let mut nodes = Cluster::start(3, "").await;
     nodes.kill(3);
-    nodes.save_data(3);
+    save_data(&nodes);
     nodes.spawn(3);
     all_take_part(&mut nodes).await;
     nodes.call(add_pool("a")).await.unwrap();
     nodes.kill(3);
-    nodes.revert_data(3);
+    revert_data(&nodes);
     nodes.spawn(3);
     nodes.log_has(3, "starts with an empty directory").await;
     all_take_part(&mut nodes).await;
 
     nodes.kill(3);
-    nodes.wipe_data(3);
+    wipe_data(&nodes);
     nodes.spawn(3);
     nodes.call(add_pool("b")).await.unwrap();
     all_take_part(&mut nodes).await;
@@ -56,18 +69,19 @@ async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
 
 #[tokio::test]
 async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_is_stopped() {
-    let mut nodes = three().await;
+    let mut nodes = Cluster::start(3, "").await;
     nodes.kill(3);
-    nodes.save_data(3);
+    save_data(&nodes);
     // The others hear of the copy first.
-    nodes.spawn_copy(3);
+    nodes.configure(COPY, 3, ports::free(1)[0], "");
+    nodes.spawn(COPY);
     nodes.call(add_pool("a")).await.unwrap();
-    nodes.log_has(103, "replica started").await;
+    nodes.log_has(COPY, "replica started").await;
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     nodes.spawn(3);
     nodes.log_has(3, "this replica's data directory has lost data").await;
     nodes.call(add_pool("b")).await.unwrap();
-    nodes.kill_copy(3);
+    nodes.kill(COPY);
     all_take_part(&mut nodes).await;
     assert_eq!(nodes.pools().await, ["a", "b"]);
 }
@@ -75,21 +89,21 @@ async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_i
 /// The copy and the one that missed the change would be a majority.
 #[tokio::test]
 async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other_holder() {
-    let mut nodes = three().await;
+    let mut nodes = Cluster::start(3, "").await;
     nodes.kill(3);
-    nodes.save_data(3);
+    save_data(&nodes);
     nodes.spawn(3);
     all_take_part(&mut nodes).await;
     nodes.call(v1::TransferLeadershipRequest { to: Some(1) }).await.unwrap();
     nodes.kill(2);
     nodes.call(add_pool("kept")).await.unwrap();
     nodes.kill(3);
-    nodes.revert_data(3);
+    revert_data(&nodes);
     nodes.kill(1);
     nodes.spawn(2);
     nodes.spawn(3);
     nodes.log_has(3, "this replica's data directory has lost data").await;
-    nodes.ask(2);
+    nodes.ask(&[2]);
     let is_refused = |status: &v1::ClusterStatus| status.replicas.iter().any(|it| !it.refused.is_empty());
     let status = nodes.status_where("it is refused", is_refused).await;
     let leads = status.replicas.iter().any(|replica| match &replica.status {

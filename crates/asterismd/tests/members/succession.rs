@@ -1,6 +1,6 @@
 //! A leader whose process ends is followed at once.
 
-use super::{add_pool, nodes::Nodes};
+use asterism_rig::{Cluster, add_pool};
 
 /// An election by time would come after minutes.
 const LONG_TIMEOUTS: &str = "
@@ -11,8 +11,7 @@ election_timeout_max = \"400s\"
 
 #[tokio::test]
 async fn a_leader_whose_address_refuses_connections_is_replaced_at_once() {
-    let mut nodes = Nodes::start_with(&[1, 2, 3], LONG_TIMEOUTS);
-    nodes.initialise(&[1, 2, 3]).await;
+    let mut nodes = Cluster::start(3, LONG_TIMEOUTS).await;
     let ended = nodes.leader().await;
     nodes.kill(ended);
     let is_followed = |leader: Option<u64>| leader.is_some_and(|leader| leader != ended);

@@ -1,8 +1,6 @@
 //! XAPI pools, from an operator's request to what is stored: a replica as a process against
 //! simulated pools.
 
-// Clippy treats only #[test] functions as tests, not their helpers.
-mod replica;
 mod transports;
 mod trust;
 mod vms;
@@ -11,59 +9,48 @@ use std::{
     fs,
     io::{Read, Write},
     net::TcpListener,
+    path::{Path, PathBuf},
     sync::Arc,
     thread,
-    time::Duration,
 };
 
 use asterism_api::{
     Class, Failure,
     v1::{self, Severity, check_pool_request::Subject, xapi_trust::By},
 };
-use asterism_xapi_sim::{
-    Effect, Failure as Denial, Fault, HostSpec, InterfaceSpec, Listen, PoolSpec, RecordingAgent, Simulator,
-    Value,
+use asterism_rig::{
+    Cluster,
+    pool::{PASSWORD, SETTINGS, access, first_use, pool, pool_of},
+    until_true,
 };
-use replica::{Replica, until};
+use asterism_xapi_sim::{Effect, Failure as Denial, Fault, InterfaceSpec, RecordingAgent, Simulator, Value};
 
-/// In no other file, and in no log.
-const PASSWORD: &str = "correct-horse-battery-staple";
-
-/// A pool of hosts `h1` to `hN` on loopback addresses; `h1` is master, and all have a NIC for tunnels.
-fn pool(seed: u8, hosts: u8) -> Simulator {
-    pool_of(seed, hosts, Arc::new(RecordingAgent::default()))
+/// One replica that logs all that it can.
+async fn start() -> Cluster {
+    Cluster::start(1, &format!("{SETTINGS}log.level = \"trace,openraft=error\"")).await
 }
 
-fn pool_of(seed: u8, hosts: u8, agent: Arc<RecordingAgent>) -> Simulator {
-    let host = |number: u8| {
-        let address = [127, 0, seed, number].into();
-        HostSpec::new(&format!("h{number}"), address)
-            .with_interface("eth0", Some((address, 8)))
-            .with_interface("eth1", Some(([10, seed, 0, number].into(), 24)))
+/// A file below `path` that contains the text.
+fn has_written(path: &Path, text: &str) -> Option<PathBuf> {
+    match fs::read_dir(path) {
+        Ok(mut entries) => entries.find_map(|entry| has_written(&entry.unwrap().path(), text)),
+        Err(_) => {
+            String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).contains(text).then(|| path.into())
+        }
+    }
+}
+
+/// Waits until the replica has so many cluster keys.
+async fn keys(replica: &mut Cluster, count: usize) -> Vec<String> {
+    let keys = |status: &v1::ClusterStatus| match &status.replicas[0].status {
+        Some(v1::replica::Status::Reachable(status)) => status.secrets_keys.clone(),
+        Some(v1::replica::Status::Unreachable(_)) | None => Vec::new(),
     };
-    let mut spec = PoolSpec::new("lab", (1..=hosts).map(host).collect());
-    spec.password = PASSWORD.into();
-    spec.seed = seed.into();
-    let simulator = Simulator::start(spec, agent, Listen::https(0)).unwrap();
-    simulator.set_wrong_password_delay(Duration::ZERO);
-    simulator
+    keys(&replica.status_where("the keys are loaded", |status| keys(status).len() == count).await)
 }
 
 fn pinned(fingerprint: &str) -> By {
     By::Fingerprints(v1::Fingerprints { sha256: vec![fingerprint.into()] })
-}
-
-fn first_use() -> By {
-    By::FirstUse(v1::TrustOnFirstUse {})
-}
-
-fn access(address: &str, password: &str, by: By) -> v1::XapiAccess {
-    v1::XapiAccess {
-        addresses: vec![address.into()],
-        user: "root".into(),
-        password: Some(v1::Secret { text: password.into() }),
-        trust: Some(v1::XapiTrust { by: Some(by) }),
-    }
 }
 
 fn add(access: v1::XapiAccess) -> v1::AddXapiPoolRequest {
@@ -98,7 +85,7 @@ async fn a_pools_problem_is_reported_and_nothing_is_stored() {
     let pool = pool(41, 2);
     let (master, slave) = (pool.url("h1"), pool.url("h2"));
     let shown = pool.fingerprint("h1").unwrap();
-    let mut replica = Replica::start().await;
+    let mut replica = start().await;
 
     let wrong = replica.call(add(access(&master, "wrong", pinned(&shown)))).await.unwrap_err();
     assert_eq!(reported(&wrong), ("xapi_authentication", "access.password"));
@@ -125,15 +112,15 @@ async fn a_pools_problem_is_reported_and_nothing_is_stored() {
     assert_eq!(reported(&powerless), ("xapi_rights", "access.user"));
     assert!(powerless.message.contains("pool.certificate_list"), "{powerless}");
 
-    assert_eq!(replica.pools().await, Vec::new());
-    assert_eq!(replica.has_written(PASSWORD), None);
+    assert_eq!(replica.pools().await, [""; 0]);
+    assert_eq!(has_written(replica.dir(), PASSWORD), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pool_is_added_once_and_its_password_is_written_nowhere() {
     let pool = pool(42, 2);
     let master = pool.url("h1");
-    let mut replica = Replica::start().await;
+    let mut replica = start().await;
     let id = replica.client.next_request_id().await.unwrap();
     let request_id = Some(asterism_api::convert::request_id_to_proto(id));
     let request = v1::AddXapiPoolRequest { request_id, ..add(access(&master, PASSWORD, first_use())) };
@@ -149,7 +136,7 @@ async fn a_pool_is_added_once_and_its_password_is_written_nowhere() {
     );
     assert_eq!(again.survey, None, "nobody was asked again");
 
-    let pools = replica.pools().await;
+    let pools = replica.call(v1::ListPoolsRequest::default()).await.unwrap().pools;
     let [stored] = pools.as_slice() else { panic!("{pools:?}") };
     let xapi = stored.xapi.clone().unwrap();
     assert_eq!((xapi.user.as_str(), xapi.addresses.as_slice()), ("root", [master.clone()].as_slice()));
@@ -163,14 +150,14 @@ async fn a_pool_is_added_once_and_its_password_is_written_nowhere() {
     let refused = replica.call(v1::AddXapiPoolRequest { name: "other".into(), ..second }).await.unwrap_err();
     assert_eq!(refused.reason, "pool_known");
 
-    assert!(replica.log().contains("sealed with"), "what was applied is logged");
-    assert_eq!(replica.has_written(PASSWORD), None);
+    assert!(replica.log(1).contains("sealed with"), "what was applied is logged");
+    assert_eq!(has_written(replica.dir(), PASSWORD), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_access_is_tried_before_it_is_stored() {
     let pool = pool(43, 1);
-    let mut replica = Replica::start().await;
+    let mut replica = start().await;
     replica.call(add(access(&pool.url("h1"), PASSWORD, first_use()))).await.unwrap();
     let rotated = "another-horse-battery-staple";
     pool.set_password(rotated);
@@ -187,7 +174,7 @@ async fn an_access_is_tried_before_it_is_stored() {
     replica.call(password(rotated)).await.unwrap();
     let check = v1::CheckPoolRequest { subject: Some(Subject::Pool("xcp".into())) };
     replica.call(check).await.unwrap();
-    assert_eq!(replica.has_written(rotated), None);
+    assert_eq!(has_written(replica.dir(), rotated), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -195,7 +182,7 @@ async fn a_check_says_what_would_stop_a_network_and_keeps_nothing() {
     let pool = pool(44, 2);
     pool.set_address("h2", "Pool-wide network associated with eth1", None);
     pool.set_pool_key("xo:sdn-controller:of-method", Some("channel"));
-    let mut replica = Replica::start().await;
+    let mut replica = start().await;
     let subject = Some(Subject::Access(access(&pool.url("h1"), PASSWORD, first_use())));
     let check = replica.call(v1::CheckPoolRequest { subject }).await.unwrap();
     let of = |severity: Severity| -> Vec<String> {
@@ -210,14 +197,14 @@ async fn a_check_says_what_would_stop_a_network_and_keeps_nothing() {
     );
     let notes = of(Severity::Note).join("\n");
     assert!(notes.contains("sdn-controller has been used in this pool"), "{notes}");
-    assert_eq!(replica.pools().await, Vec::new());
+    assert_eq!(replica.pools().await, [""; 0]);
     assert!(pool.calls().iter().all(|call| !call.method.contains("create")), "nothing is made there");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pool_that_was_added_shows_its_hosts_and_its_health_and_goes_again() {
     let pool = pool(45, 2);
-    let mut replica = Replica::start().await;
+    let mut replica = start().await;
     replica.call(add(access(&pool.url("h1"), PASSWORD, first_use()))).await.unwrap();
     let is_read = |xapi: &v1::XapiPool| {
         let is_labelled = xapi.transports.iter().all(|transport| !transport.label.is_empty());
@@ -257,41 +244,41 @@ async fn a_pool_that_was_added_shows_its_hosts_and_its_health_and_goes_again() {
     let remove = v1::RemovePool { pool: "xcp".into(), force: true };
     let operation = Some(v1::write_request::Operation::RemovePool(remove));
     replica.call(v1::WriteRequest { request_id: None, operation }).await.unwrap();
-    assert_eq!(replica.pools().await, Vec::new());
-    assert_eq!(replica.has_written(PASSWORD), None);
+    assert_eq!(replica.pools().await, [""; 0]);
+    assert_eq!(has_written(replica.dir(), PASSWORD), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn passwords_go_from_one_key_to_the_next_while_the_replica_runs() {
     let pool = pool(46, 1);
-    let mut replica = Replica::start().await;
+    let mut replica = start().await;
     replica.call(add(access(&pool.url("h1"), PASSWORD, first_use()))).await.unwrap();
-    let old = replica.keys(1).await;
-    let first = fs::read_to_string(replica.key_file()).unwrap();
+    let old = keys(&mut replica, 1).await;
+    let first = fs::read_to_string(replica.dir().join("cluster.key")).unwrap();
     let second = "5b".repeat(32);
-    fs::write(replica.key_file(), format!("{first}\n{second}\n")).unwrap();
-    let keys = replica.keys(2).await;
-    assert_eq!(keys[0], old[0]);
+    fs::write(replica.dir().join("cluster.key"), format!("{first}\n{second}\n")).unwrap();
+    let both = keys(&mut replica, 2).await;
+    assert_eq!(both[0], old[0]);
 
     let rotated = replica.call(v1::RotateSecretsRequest {}).await.unwrap();
-    assert_eq!((&rotated.key_id, rotated.resealed, rotated.left), (&keys[1], 1, 0), "{rotated:?}");
+    assert_eq!((&rotated.key_id, rotated.resealed, rotated.left), (&both[1], 1, 0), "{rotated:?}");
     assert_eq!(rotated.lost, Vec::<String>::new());
     let again = replica.call(v1::RotateSecretsRequest {}).await.unwrap();
     assert_eq!(again.resealed, 0);
     let status = replica.call(v1::GetClusterStatusRequest { local: true }).await.unwrap();
     let secrets = status.secrets.unwrap();
-    assert_eq!((secrets.key_id.as_ref(), secrets.sealed), (Some(&keys[1]), [(keys[1].clone(), 1)].into()));
+    assert_eq!((secrets.key_id.as_ref(), secrets.sealed), (Some(&both[1]), [(both[1].clone(), 1)].into()));
 
     // The old one goes, and the password is known all the same.
-    fs::write(replica.key_file(), second).unwrap();
-    replica.keys(1).await;
+    fs::write(replica.dir().join("cluster.key"), second).unwrap();
+    keys(&mut replica, 1).await;
     let check = v1::CheckPoolRequest { subject: Some(Subject::Pool("xcp".into())) };
     replica.call(check).await.unwrap();
-    assert_eq!(replica.has_written(PASSWORD), None);
+    assert_eq!(has_written(replica.dir(), PASSWORD), None);
 }
 
 /// Creates a network over `eth1` of the pool `xcp`.
-async fn create_network(replica: &mut Replica, name: &str) {
+async fn create_network(replica: &mut Cluster, name: &str) {
     let attachment = v1::PoolAttachment { transport: "xenbr1".into(), preferred_host: None };
     let network = v1::CreateNetwork {
         name: name.into(),
@@ -303,10 +290,9 @@ async fn create_network(replica: &mut Replica, name: &str) {
 }
 
 /// A replica with the pool `xcp`, whose hosts it knows.
-async fn with_pool(pool: &Simulator) -> Replica {
-    let mut replica = Replica::start().await;
-    replica.call(add(access(&pool.url("h1"), PASSWORD, first_use()))).await.unwrap();
-    replica.pool_where("xcp", "the pool is read", |xapi| !xapi.transports.is_empty()).await;
+async fn with_pool(pool: &Simulator) -> Cluster {
+    let mut replica = start().await;
+    replica.add_xapi_pool("xcp", pool).await;
     replica
 }
 
@@ -344,7 +330,7 @@ async fn a_host_that_is_down_is_named_with_what_it_keeps_from_the_pool() {
         problems.into_iter().any(|text| text.contains("host xcp/h2 is down (HOST_OFFLINE)"))
     };
     replica.pool_where("xcp", "h2 is named", is_reported).await;
-    until("h1 has its part", || tunnels(&pool, "blue") == [("h1".to_owned(), true)]).await;
+    until_true("h1 has its part", || tunnels(&pool, "blue") == [("h1".to_owned(), true)]).await;
     assert!(!installed(&pool));
     // A client that waits for the network gets the same reason instead of success.
     let request = v1::AwaitRequest { revision: 0, stage: v1::Stage::Programmed.into(), ..Default::default() };
@@ -356,7 +342,7 @@ async fn a_host_that_is_down_is_named_with_what_it_keeps_from_the_pool() {
     }
     drop(progress);
     pool.boot_host("h2");
-    until("all have theirs", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
+    until_true("all have theirs", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
     let is_well = |xapi: &v1::XapiPool| xapi.status.as_ref().is_some_and(|status| status.problems.is_empty());
     replica.pool_where("xcp", "nothing is said against it", is_well).await;
 }
@@ -369,14 +355,14 @@ async fn a_master_that_loses_its_power_after_the_first_network_is_repaired() {
     let mut replica = with_pool(&pool).await;
     let before = pool.database();
     create_network(&mut replica, "blue").await;
-    until("the network is there", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
+    until_true("the network is there", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
     let is_saved = || pool.calls().iter().any(|call| call.method == "pool.sync_database");
-    until("the database is written to disk", is_saved).await;
+    until_true("the database is written to disk", is_saved).await;
 
     // As if it had not been.
     pool.restart_master_with(before);
     assert!(!installed(&pool));
-    until("all is made again", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
+    until_true("all is made again", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
 }
 
 /// As seen with a real pool, where each host without a running VM lost its bridge permanently.
@@ -388,7 +374,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
     create_network(&mut replica, "blue").await;
     let hosts = ["h1", "h2"];
     let is_whole = || tunnels(&pool, "blue") == hosts.map(|host| (host.to_owned(), true));
-    until("the network is there", is_whole).await;
+    until_true("the network is there", is_whole).await;
     pool.create_vm("web", &["blue"]);
     pool.start_vm("web", "h1").unwrap();
     agent.clear();
@@ -414,7 +400,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
         waits.into_iter().any(|text| text.contains("moved the tunnels of 2 of 2 hosts from"))
     };
     replica.pool_where("xcp", "the move is reported", is_moved).await;
-    until("all hosts have the network on the bond", is_whole).await;
+    until_true("all hosts have the network on the bond", is_whole).await;
 
     // The suggested command makes the move permanent.
     let transport = pool.database().text("network", network.as_text(), "bridge").to_owned();
@@ -432,7 +418,7 @@ async fn no_host_loses_a_network_when_the_nic_of_its_tunnels_is_bonded_or_no_lon
         pool.call("Bond.destroy", vec![bond]).unwrap();
     }
     replica.pool_where("xcp", "the move back is reported", is_moved).await;
-    until("all hosts have the network on the NIC", is_whole).await;
+    until_true("all hosts have the network on the NIC", is_whole).await;
 
     pool.migrate_vm("web", "h2").unwrap();
     assert!(pool.calls().iter().all(|call| call.method != "tunnel.destroy"), "XAPI moves them");
@@ -448,7 +434,7 @@ async fn deletions_blocked_by_ha_complete_when_ha_is_disabled() {
     let pool = pool(50, 2);
     let mut replica = with_pool(&pool).await;
     create_network(&mut replica, "blue").await;
-    until("the network is there", || tunnels(&pool, "blue").len() == 2).await;
+    until_true("the network is there", || tunnels(&pool, "blue").len() == 2).await;
     let set_ha = |is_enabled: bool| {
         pool.edit(|database| {
             let pool = database.pool();
@@ -468,5 +454,5 @@ async fn deletions_blocked_by_ha_complete_when_ha_is_disabled() {
     let refused = pool.calls().iter().filter(|call| call.method == "tunnel.destroy").count();
     assert!(refused <= 2, "{refused} calls for 2 tunnels");
     set_ha(false);
-    until("the network is gone", || pool.database().find_by_name("network", "blue").is_none()).await;
+    until_true("the network is gone", || pool.database().find_by_name("network", "blue").is_none()).await;
 }

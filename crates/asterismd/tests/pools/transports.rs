@@ -5,10 +5,9 @@ use asterism_api::{
     convert::request_id_to_proto,
     v1::{self, write_request::Operation},
 };
+use asterism_rig::{Cluster, pool::ETH1};
 
-use super::{pool, replica::Replica, with_pool};
-
-const ETH1: &str = "Pool-wide network associated with eth1";
+use super::{pool, with_pool};
 
 fn create(name: &str, label: &str) -> v1::WriteRequest {
     let network = v1::CreateNetwork {
@@ -20,7 +19,7 @@ fn create(name: &str, label: &str) -> v1::WriteRequest {
     v1::WriteRequest { request_id: None, operation: Some(Operation::CreateNetwork(network)) }
 }
 
-async fn transports(replica: &mut Replica) -> Vec<String> {
+async fn transports(replica: &mut Cluster) -> Vec<String> {
     let networks = replica.call(v1::ListNetworksRequest::default()).await.unwrap().networks;
     networks.iter().map(|network| network.pools["xcp"].transport.clone()).collect()
 }
@@ -30,7 +29,6 @@ async fn a_label_selects_the_transport_and_a_retry_needs_no_pool() {
     let pool = pool(61, 1);
     let mut replica = with_pool(&pool).await;
     let has_labels = |xapi: &v1::XapiPool| xapi.transports.iter().any(|it| it.label == ETH1);
-    replica.pool_where("xcp", "the labels are known", has_labels).await;
 
     let unknown = replica.call(create("blue", "Storage")).await.unwrap_err();
     assert!(unknown.class == Class::NotFound && unknown.message.contains(ETH1), "{unknown}");

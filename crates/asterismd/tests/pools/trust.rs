@@ -8,7 +8,7 @@ use asterism_pki::{Authority, Keys, Subject as Holder, files};
 use asterism_xapi::fingerprint_of_pem;
 use asterism_xapi_sim::{Simulator, Value};
 
-use super::{create_network, installed, pool, replica::until, tunnels, with_pool};
+use super::{create_network, installed, pool, tunnels, until_true, with_pool};
 
 const FILE: &str = "sdn-controller-ca.pem";
 
@@ -41,16 +41,16 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
     let mut replica = with_pool(&pool).await;
     let ours = fingerprint_in(&replica.dir().join("ca.pem"));
     create_network(&mut replica, "blue").await;
-    until("the network is there", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
+    until_true("the network is there", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
     let theirs = new_authority();
     for _ in 0..3 {
-        until("ours is there", || trusted(&pool) == Some(ours)).await;
+        until_true("ours is there", || trusted(&pool) == Some(ours)).await;
         // What was there is known before it is gone.
         replica.event("its hosts trust the cluster's CA").await;
         override_certificates(&pool, &theirs);
         replica.event("the cluster's CA was replaced").await;
     }
-    until("ours is there", || trusted(&pool) == Some(ours)).await;
+    until_true("ours is there", || trusted(&pool) == Some(ours)).await;
     replica.event("its hosts trust the cluster's CA").await;
     override_certificates(&pool, &theirs);
     let is_reported = |xapi: &v1::XapiPool| {
@@ -67,7 +67,7 @@ async fn a_ca_that_xen_orchestra_replaces_is_put_back_until_that_is_a_fight() {
 
     // The operator does what it says.
     pool.call("pool.certificate_uninstall", vec![Value::text(FILE)]).unwrap();
-    until("ours is there", || trusted(&pool) == Some(ours)).await;
+    until_true("ours is there", || trusted(&pool) == Some(ours)).await;
     replica.pool_where("xcp", "nothing is left to tell", |xapi| !is_reported(xapi)).await;
 }
 
@@ -98,21 +98,22 @@ async fn pools_follow_when_the_clusters_ca_is_changed() {
     let ca = replica.dir().join("ca.pem");
     let old = fingerprint_in(&ca);
     create_network(&mut replica, "blue").await;
-    until("the old one is there", || tunnels(&pool, "blue").len() == 2 && trusted(&pool) == Some(old)).await;
+    until_true("the old one is there", || tunnels(&pool, "blue").len() == 2 && trusted(&pool) == Some(old))
+        .await;
 
     let authority = new_authority();
     let new = fingerprint_of_pem(authority.certificate_pem()).unwrap();
     let both = fs::read_to_string(&ca).unwrap() + authority.certificate_pem();
     fs::write(&ca, both).unwrap();
-    replica.until("both are trusted", || replica.log().matches("certificates reloaded").count() == 1).await;
+    until_true("both are trusted", || replica.log(1).matches("certificates reloaded").count() == 1).await;
     assert_eq!(trusted(&pool), Some(old), "what the hosts are shown is of the old one yet");
     // A pool can be begun meanwhile, though XAPI takes one certificate only.
     pool.call("pool.certificate_uninstall", vec![Value::text(FILE)]).unwrap();
-    until("the old one is there again", || trusted(&pool) == Some(old)).await;
+    until_true("the old one is there again", || trusted(&pool) == Some(old)).await;
 
     let issued = authority.issue_timeless(&Holder::Ovsdb).unwrap();
     files::replace_pair(replica.dir(), "ovsdb", &issued).unwrap();
-    until("the new one is there", || trusted(&pool) == Some(new)).await;
+    until_true("the new one is there", || trusted(&pool) == Some(new)).await;
     for host in ["h1", "h2"] {
         assert_eq!(pool.certificates(host)[FILE], authority.certificate_pem(), "{host}");
     }

@@ -9,7 +9,7 @@ use asterism_model::{
 };
 use asterism_xapi_sim::{ImportOptions, Simulator};
 
-use super::{PASSWORD, access, first_use, pool, replica::Replica};
+use super::{Cluster, pool, start, until_true};
 
 /// Longer than a leader needs to destroy a leftover network.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -40,12 +40,10 @@ fn create(network: &str, pool: &str) -> Operation {
 }
 
 /// A replica that has these pools.
-async fn replica_with<const N: usize>(pools: [(&str, &Simulator); N]) -> Replica {
-    let mut replica = Replica::start().await;
+async fn replica_with<const N: usize>(pools: [(&str, &Simulator); N]) -> Cluster {
+    let mut replica = start().await;
     for (name, pool) in pools {
-        let access = Some(access(&pool.url("h1"), PASSWORD, first_use()));
-        replica.call(v1::AddXapiPoolRequest { request_id: None, name: name.into(), access }).await.unwrap();
-        replica.pool_where(name, "the pool is read", |xapi| !xapi.master.is_empty()).await;
+        replica.add_xapi_pool(name, pool).await;
     }
     replica
 }
@@ -72,11 +70,10 @@ async fn a_vm_that_is_copied_to_another_pool_keeps_its_interface_and_is_connecte
     let (one, other) = (pool(47, 2), pool(48, 2));
     let mut replica = replica_with([("one", &one), ("other", &other)]).await;
     replica.client.write(&create("blue", "one")).await.unwrap();
-    replica
-        .until("the network is made", || {
-            one.database().find_by_name("network", "blue").is_some_and(|it| tunnels(&one, &it) == 2)
-        })
-        .await;
+    until_true("the network is made", || {
+        one.database().find_by_name("network", "blue").is_some_and(|it| tunnels(&one, &it) == 2)
+    })
+    .await;
     one.create_vm("web", &["blue"]);
 
     let copy = other.import_vm(&one.export_vm("web"), ImportOptions { pause: PAUSE, ..Default::default() });
@@ -100,7 +97,7 @@ async fn a_vm_that_is_copied_to_another_pool_keeps_its_interface_and_is_connecte
 
     let change = NetworkChange { set_pools: [attachment("other")].into(), ..Default::default() };
     replica.client.write(&Operation::UpdateNetwork { network: name("blue"), change }).await.unwrap();
-    replica.until("the network that is there is taken over", || tunnels(&other, network) == 2).await;
+    until_true("the network that is there is taken over", || tunnels(&other, network) == 2).await;
     assert_eq!(interfaces(&other, "web"), had);
     replica.pool_where("other", "nothing is left over", |xapi| leftover(xapi, "blue").is_none()).await;
 
@@ -125,7 +122,7 @@ async fn auto_extend_connects_an_arriving_vm_but_does_not_undo_the_removal_of_a_
     };
     for (network, vm) in [("blue", "web"), ("red", "db")] {
         replica.client.write(&create(network, "one")).await.unwrap();
-        replica.until("the network is created", || has_tunnels(&one, network)).await;
+        until_true("the network is created", || has_tunnels(&one, network)).await;
         one.create_vm(vm, &[network]);
     }
     other.import_vm(&one.export_vm("web"), ImportOptions::default()).unwrap();
@@ -134,11 +131,11 @@ async fn auto_extend_connects_an_arriving_vm_but_does_not_undo_the_removal_of_a_
 
     let enable = SettingsChange { auto_extend: Some(true), ..Default::default() };
     replica.client.write(&Operation::ChangeSettings(enable)).await.unwrap();
-    replica.until("the waiting VM gets its network", || has_tunnels(&other, "blue")).await;
+    until_true("the waiting VM gets its network", || has_tunnels(&other, "blue")).await;
     assert_eq!(interfaces(&other, "web"), had);
     // The leader sees this VM after blue's tunnels.
     other.import_vm(&one.export_vm("db"), ImportOptions::default()).unwrap();
-    replica.until("the next VM gets its network", || has_tunnels(&other, "red")).await;
+    until_true("the next VM gets its network", || has_tunnels(&other, "red")).await;
 
     let change = NetworkChange { remove_pools: vec![name("other")], ..Default::default() };
     replica.client.write(&Operation::UpdateNetwork { network: name("blue"), change }).await.unwrap();
@@ -156,7 +153,7 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     let is_made = |network: &str| {
         pool.database().find_by_name("network", network).is_some_and(|it| tunnels(&pool, &it) == 2)
     };
-    replica.until("both networks are made", || is_made("red") && is_made("blue")).await;
+    until_true("both networks are made", || is_made("red") && is_made("blue")).await;
     pool.create_vm("halted", &["blue"]);
     let backup = pool.export_vm("halted");
     let had = interfaces(&pool, "halted");
@@ -172,7 +169,7 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
         replica.client.write(&Operation::DeleteNetwork { network: name(network) }).await.unwrap();
     }
     let is_there = |network: &str| pool.database().find_by_name("network", network).is_some();
-    replica.until("the network without VMs is gone", || !is_there("red")).await;
+    until_true("the network without VMs is gone", || !is_there("red")).await;
     assert_eq!(interfaces(&pool, "halted"), had);
     let is_reported = |xapi: &v1::XapiPool| {
         let problem = "network blue is deleted, and VM halted has an interface on it";
@@ -181,7 +178,7 @@ async fn a_deleted_network_goes_when_no_vm_has_an_interface_on_it() {
     replica.pool_where("xcp", "the pool says why it stays", is_reported).await;
 
     pool.call("VM.destroy", vec![asterism_xapi_sim::Value::text(pool.vm("halted"))]).unwrap();
-    replica.until("the network goes with its last VM", || !is_there("blue")).await;
+    until_true("the network goes with its last VM", || !is_there("blue")).await;
 
     // A backup brings its network along.
     let options = ImportOptions { pause: PAUSE, is_restore: true };

@@ -1,0 +1,211 @@
+//! Changes in general: output, refusals, lost answers, waiting and the audit trail.
+
+use asterism_rig::{Cluster, Fault};
+use expect_test::expect;
+
+use crate::setup::Setup;
+
+test!(an_operator_describes_pools_hosts_and_a_network, |setup| {
+    setup.start_ovsdb();
+    setup.check(expect![[r#"
+        $ pool add p1
+        pool p1 added (programmed, revision 1)
+        $ host add p1/a --ovsdb $OVSDB1 --transport storage=10.20.1.1
+        host p1/a added (programmed, revision 2)
+        $ network create blue --pool p1:storage --mtu 1400 --wait verified
+        network blue created (verified, revision 3)
+        $ pool list
+        POOL  KIND    HOSTS  NETWORKS  SESSION  REMARK
+        p1    static  1      blue      -        -
+        $ host list --pool p1
+        HOST  STANDING  OVSDB  [..]  TRANSPORTS         SESSION    TARGET   TUNNELS  REMARK
+        p1/a  enabled   $OVSDB1  storage=10.20.1.1  connected  reached  0/0      -
+        $ network list -o yaml
+        api: asterism/v1
+        kind: NetworkList
+        index: [..]
+        items:
+        - name: blue
+          id: 1
+          encapsulation: vxlan
+          mtu: 1400
+          vni: 1
+          requested_vni: null
+          shape: stars
+          conversion: null
+          resilience: dual
+          detection: normal
+          is_encrypted: false
+          authentication: keys
+          pools:
+            p1:
+              transport: storage
+              preferred_host: null
+              bridge: ast1
+          preferred_pool: null
+          pool_center: p1
+          root: p1/a
+          revision: 3
+          vm_count: 0
+          status:
+            hosts: 1
+            hosts_programmed: 1
+            links: 0
+            links_up: 0
+            pairs_disconnected: 0
+        $ network show blue -o libvirt
+        <network>
+          <name>blue</name>
+          <forward mode="bridge"/>
+          <bridge name="ast1"/>
+          <virtualport type="openvswitch"/>
+        </network>
+        $ topology blue
+        blue: vxlan, VNI 1, MTU 1400, dual
+        ★ p1/a  10.20.1.1  root of p1 (the first, since [..])
+        $ explain p1/a
+        p1/a: able
+        ready, waiting for: nothing
+        no encrypted networks: it reports no active IPsec guard; install IPsec and the guard (`cluster-config/host/README.md`)
+        network blue: root
+    "#]]);
+    let events = setup.ok("events -o json --after 3");
+    let added = r#""event":"host_added","fields":{"host":"a","pool":"p1"},"text":"host p1/a added"}"#;
+    assert!(events.starts_with(r#"{"api":"asterism/v1","kind":"Event","sequence":4,"at":""#), "{events}");
+    assert!(events.lines().any(|line| line.ends_with(added)), "{events}");
+});
+
+test!(a_refusal_tells_the_rule_and_changes_nothing, |setup| {
+    setup.check(expect![[r#"
+        $ pool add p1 --wait committed
+        pool p1 added (committed, revision 1)
+        $ pool add p1
+        ! asterctl: pool: the name `p1` is taken; choose another
+        exit 3
+        $ pool add p1 -o json
+        ! {
+        !   "api": "asterism/v1",
+        !   "kind": "Error",
+        !   "class": "refused",
+        !   "reason": "pool_name_taken",
+        !   "field": "name",
+        !   "message": "pool: the name `p1` is taken; choose another"
+        ! }
+        exit 3
+        $ cluster settings --bfd-budget 99
+        ! asterctl: bfd-budget: 99 is out of range; expected 100 to 1000000
+        exit 3
+        $ pool show p2
+        ! asterctl: pool: there is no pool `p2`; pools: p1
+        exit 4
+    "#]]);
+});
+
+test!(a_usage_error_sends_no_request, |setup| {
+    setup.check(expect![[r#"
+        $ network update blue
+        ! asterctl: nothing to change; see `asterctl network update --help`
+        exit 2
+        $ pool list --endpoints nowhere
+        ! asterctl: endpoint: `nowhere` is not HOST:PORT; expected HOST:PORT, for example 10.0.0.1:7400, node1.example:7400 or [fd00::1]:7400
+        exit 2
+        $ pool list --ca /nonexistent/ca.pem
+        ! asterctl: --ca: reading /nonexistent/ca.pem: No such file or directory (os error 2)
+        exit 7
+    "#]]);
+    assert!(setup.ok("completions bash").contains("_asterctl()"));
+    assert_eq!(setup.relay.calls(), [""; 0]);
+});
+
+test!(no_quorum_is_unavailable, |setup| {
+    setup.relay.fail(vec![Fault::no_quorum(); 1000]);
+    let message = setup.exits(5, "pool list --timeout 3s");
+    for part in ["retrying for 3s", "no quorum: 1 of 3 replicas answers", "reads with --stale need no quorum"]
+    {
+        assert!(message.contains(part), "{message}");
+    }
+});
+
+test!(an_unknown_outcome_is_learnt_with_the_request_id, |setup| {
+    // The session is opened; then every answer is lost.
+    setup.relay.fail([Fault::None].into_iter().chain(vec![Fault::LoseAnswer; 1000]));
+    let message = setup.exits(6, "pool add p1 --timeout 3s");
+    assert!(message.contains("no answer within 3s, and the request may have taken effect ("), "{message}");
+    assert!(message.contains("); run it again with --request-id 1:1 to learn the outcome"), "{message}");
+    setup.relay.fail([]);
+    assert_eq!(setup.ok("pool add p1 --request-id 1:1"), "pool p1 added (programmed, revision 1)\n");
+});
+
+test!(a_host_that_does_not_answer_is_named_and_waited_for_only_on_request, |setup| {
+    setup.check(expect![[r#"
+        $ pool add p1
+        pool p1 added (programmed, revision 1)
+        $ host add p1/b --ovsdb unix:$DIR/absent --transport storage=10.20.1.2
+        host p1/b added (programmed, revision 2)
+        ! warning: host p1/b does not answer and is brought up to date when it returns[..]
+    "#]]);
+    let message = setup.exits(8, "pool add p2 --wait verified --wait-unreachable --wait-timeout 1500ms");
+    assert!(
+        message.contains("committed as revision 3, but not verified within 1.5s: 0 of 1 host"),
+        "{message}"
+    );
+    assert_eq!(setup.cluster.pools().await, ["p1", "p2"]);
+});
+
+test!(a_certificate_that_does_not_fit_has_its_own_exit_code, |setup| {
+    setup.ok("pki init --dir $DIR/other --node 1=127.0.0.1");
+    setup.exits(7, "pool list --ca $DIR/other/ca.pem");
+});
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_cluster_is_made_by_its_first_member() {
+    let cluster = Cluster::waiting(&[1], "");
+    cluster.log_has(1, "asterctl cluster init").await;
+    Setup::of(cluster).check(expect![[r#"
+        $ cluster init --member 1=$NODE --name test --cluster-id 00000000000000000000000000000007
+        cluster test created with 1 replica, id 00000000000000000000000000000007
+        $ cluster init --member 1=$NODE --name test --cluster-id 00000000000000000000000000000008
+        ! asterctl: the cluster is already initialised, as `test`; `asterctl member add` adds replicas to it
+        exit 3
+    "#]]);
+}
+
+test!(settings_are_shown_and_changed, |setup| {
+    setup.check(expect![[r#"
+        $ cluster settings
+        BFD budget:   4000 packets/s per host
+        mode:         active
+        auto-extend:  off
+        $ cluster settings --mode read-only --wait committed
+        settings changed (committed, revision 1)
+        $ cluster settings -o json
+        {
+          "api": "asterism/v1",
+          "kind": "Settings",
+          "index": [..],
+          "bfd_budget": 4000,
+          "mode": "read_only",
+          "auto_extend": false
+        }
+    "#]]);
+});
+
+test!(changes_are_listed_with_caller_and_result, |setup| {
+    setup.ok("pool add p1");
+    setup.exits(4, "pool remove p9");
+    setup.check(expect![[r#"
+        $ audit
+        SEQUENCE  AT                    USER   ROLE   FROM       OPERATION     SUBJECT  RESULT
+        1         [..]  admin  admin  127.0.0.1  init_cluster  test     applied, revision 0
+        2         [..]  admin  admin  127.0.0.1  add_pool      p1       applied, revision 1
+        3         [..]  admin  admin  127.0.0.1  remove_pool   p9       refused: pool: there is no pool `p9`; pools: p1
+        $ audit --user nobody
+        SEQUENCE  AT  USER  ROLE  FROM  OPERATION  SUBJECT  RESULT
+    "#]]);
+    let last: serde_json::Value =
+        serde_json::from_str(&setup.ok("audit --user admin --limit 1 -o json")).unwrap();
+    assert!(
+        matches!(&last["items"].as_array().unwrap()[..], [only] if only["result"] == "refused"),
+        "{last}"
+    );
+});

@@ -1,0 +1,107 @@
+//! Encrypted networks, meshes, drains, moves and forecasts.
+
+use std::process::Stdio;
+
+use asterism_api::v1;
+use expect_test::expect;
+use serde_json::{Value, json};
+
+use crate::setup::Setup;
+
+/// The network `blue` over a pool of three hosts. Its star-center is `p1/a`, and its standby `p1/b`.
+fn create_blue(setup: &mut Setup) {
+    setup.add_pool("p1", &["a", "b", "c"]);
+    setup.ok("network create blue --pool p1:storage");
+}
+
+test!(a_drawing_needs_a_network, |setup| {
+    setup.check(expect![[r#"
+        $ topology -o svg
+        ! asterctl: there is no network to draw: create one first
+        exit 2
+    "#]]);
+});
+
+test!(whatif_sends_every_kill_argument, |setup| {
+    create_blue(&mut setup);
+    let forecast = setup.ok("whatif --kill host:p1/a");
+    assert!(forecast.contains("blue"), "{forecast}");
+    assert!(setup.exits(4, "whatif --kill host:p1/c --kill pool:p2").contains("there is no pool `p2`"));
+    assert!(setup.exits(4, "whatif --kill host:p1/x --kill pool:p1").contains("there is no host `p1/x`"));
+});
+
+test!(a_network_is_encrypted_and_its_keys_are_rotated, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    setup.ok("network rotate-keys --wait committed");
+    setup.ok("network create blue --pool p1:storage --encrypted --wait committed");
+    let shown = setup.ok("network show blue");
+    assert!(shown.contains("yes, by IPsec") && shown.contains("1413 bytes"), "{shown}");
+    assert!(setup.ok("host show p1/a").contains("no active IPsec guard"));
+    setup.ok("network update blue --encrypted off --mtu 1450 --wait committed");
+    let why = setup.exits(3, "network update blue --encrypted on --wait committed");
+    assert!(why.contains("87 bytes of vxlan and IPsec leaves 1413"), "{why}");
+});
+
+test!(a_mesh_is_not_requested_from_a_cluster_that_may_ignore_the_shape, |setup| {
+    create_blue(&mut setup);
+    setup.relay.edit_answers("GetClusterStatus", |status: &mut v1::ClusterStatus| status.feature_level = 2);
+    for words in ["network create red --pool p1:storage --shape mesh", "network update blue --shape mesh"] {
+        assert!(setup.exits(3, words).contains("--shape mesh needs feature level 3"));
+    }
+    setup.ok("network create red --pool p1:storage --shape stars --wait committed");
+});
+
+test!(an_update_waits_in_every_stage_of_a_conversion, |setup| {
+    setup.add_pool("p1", &["a"]);
+    setup.ok("network create blue --pool p1:storage");
+    setup.ok("network update blue --shape mesh");
+    let shown = setup.ok("network show blue");
+    assert!(shown.contains("dual (not used in a mesh)") && !shown.contains("root"), "{shown}");
+    assert!(setup.exits(3, "network move-center blue --to p1/a").contains("no centers"));
+    for (stage, shape, temporary_vni, names) in [
+        (v1::ConversionStage::Pending, v1::Shape::Stars, None, ["pending", "stars"]),
+        (v1::ConversionStage::Probing, v1::Shape::Stars, None, ["probing", "stars"]),
+        (v1::ConversionStage::Switched, v1::Shape::Mesh, Some(9), ["switched", "mesh"]),
+    ] {
+        let (stage, shape_in_use) = (stage.into(), shape.into());
+        let conversion =
+            move || Some(v1::Conversion { stage, shape_in_use, temporary_vni, ..Default::default() });
+        let relay = &setup.relay;
+        relay.edit_answers("ListNetworks", move |it: &mut v1::ListNetworksResponse| {
+            it.networks[0].conversion = conversion()
+        });
+        relay.edit_answers("GetTopology", move |it: &mut v1::GetTopologyResponse| {
+            it.topologies[0].conversion = conversion()
+        });
+        setup.exits(8, "network update blue --shape mesh --wait-timeout 500ms");
+        for words in ["network show blue -o json", "topology blue -o json"] {
+            let shown: Value = serde_json::from_str(&setup.ok(words)).unwrap();
+            let fields = ["stage", "shape_in_use", "temporary_vni"].map(|name| &shown["conversion"][name]);
+            assert_eq!(json!([shown["shape"], fields]), json!(["mesh", [names[0], names[1], temporary_vni]]));
+        }
+    }
+});
+
+test!(a_drain_that_only_commits_waits_for_nothing_and_one_that_times_out_names_the_roles, |setup| {
+    create_blue(&mut setup);
+    setup.check(expect![[r#"
+        $ host drain p1/a --wait committed
+        host p1/a is being drained (committed, revision [..])
+    "#]]);
+    let message = setup.exits(8, "host drain p1/a --wait-timeout 1s");
+    assert!(message.contains("committed, but not done within 1s; it continues: root of blue"), "{message}");
+});
+
+test!(a_cancelled_move_is_reported, |setup| {
+    create_blue(&mut setup);
+    let moving = setup.command("network move-center blue --to p1/c").stderr(Stdio::piped()).spawn().unwrap();
+    setup.cluster.event("moves to c").await;
+    setup.ok("host drain p1/c --wait committed");
+    let output = moving.wait_with_output().unwrap();
+    let message = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(8), "{message}");
+    assert!(
+        message.contains("but then cancelled: star-center of p1 is p1/a; see `asterctl events`"),
+        "{message}"
+    );
+});

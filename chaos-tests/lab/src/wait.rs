@@ -14,6 +14,8 @@ use crate::error::{LabError, Result};
 const PAUSE_FIRST: Duration = Duration::from_millis(2);
 /// Longest pause: short enough that a wait adds little to what it waits for.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
+/// A poll that starts a program is followed by a longer pause, up to this, to leave the CPU to others.
+const RELIEF_MAX: Duration = Duration::from_millis(150);
 
 /// Polls `look` until it returns `Ok`. An `Err` holds the reason to keep waiting.
 ///
@@ -56,13 +58,14 @@ fn poll<T>(
     let start = Instant::now();
     let mut pause = first;
     loop {
+        let asked = Instant::now();
         let expired = start.elapsed() >= deadline;
         match look() {
             Ok(value) => return Ok(value),
             Err(last) if expired => {
                 return Err(LabError::Deadline { what, deadline, last });
             }
-            Err(_) => thread::sleep(pause),
+            Err(_) => thread::sleep(pause.max((asked.elapsed() * 4).min(RELIEF_MAX))),
         }
         pause = (pause * 3 / 2).min(most);
     }

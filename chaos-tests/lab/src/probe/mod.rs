@@ -38,8 +38,9 @@ const BATCH: usize = 40;
 /// An answer that is later than this counts as lost.
 pub const GRACE: Duration = Duration::from_secs(1);
 /// The same for the control pair, counted from the time at which the probe was due. Its tunnel has no BFD,
-/// so a switch without CPU time only delays the probes, whereas our tunnels go down.
-const CONTROL_GRACE: Duration = Duration::from_millis(100);
+/// so a switch without CPU time only delays the probes, whereas our tunnels go down. Its switches have little
+/// to do, so the scheduler delays them less than the others.
+const CONTROL_GRACE: Duration = Duration::from_millis(40);
 /// Time between two probes of the control pair.
 const CONTROL_INTERVAL: Duration = Duration::from_millis(25);
 /// How long a stall affects a network: BFD that went down restarts with one packet per second.

@@ -14,15 +14,17 @@ EMULATION := mmdebstrap genext2fs
 VM_TOOLS := libvirt-daemon libvirt-daemon-driver-qemu optional:libvirt-daemon-driver-network libvirt-clients \
 	qemu-system-x86 ipxe-qemu dnsmasq-base keepalived busybox
 
-# For the tests of `asterctl web`.
-BROWSER_PACKAGES := chromium chromium-driver
+# For the tests of `asterctl web`, the HTTP API and the packages.
+CLIENTS := chromium chromium-driver python3-venv dpkg-dev rpm
+# For .ci/lint-scripts.sh.
+LINTERS := shellcheck python3-venv
 
 # The cargo profile of the programs in packages. PROFILE=dev is quicker, for trying the packages.
 PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb rpm demo check test upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm demo check test test-external test-all upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -43,17 +45,24 @@ rpm: ## build RPM packages with the same files, in target/rpm
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
 	cluster-config/packaging/rpm.sh --binaries $(PACKAGED)
 
+# With --examples, cargo selects the features that the tests need, so `make test` reuses this build.
+# Status 75 means that the machine was too busy for some steps, which the demo has said.
 demo: setup ## run three controllers and nine hosts in the laboratory, and inject failures
-	cargo build --bin asterismd --bin asterctl --bin asterism-lab
-	$(or $(CARGO_TARGET_DIR),target)/debug/asterism-lab demo
+	cargo build --workspace --bins --examples --locked
+	@$(or $(CARGO_TARGET_DIR),target)/debug/asterism-lab demo || { [ $$? = 75 ] && [ -z "$$CI" ]; }
 
-check: ## run lint and the tests that need no laboratory
-	@.ci/setup.sh dpkg-dev rpm
+check: lint ## run lint and the tests that need no laboratory
 	.ci/test.sh --quick
 
-test: ## run lint and all tests, as CI does
-	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(BROWSER_PACKAGES) dpkg-dev rpm
+test: setup ## run all tests of Asterism itself, including the laboratory
 	.ci/test.sh
+
+test-external: lint ## run lint and the tests that need other systems: Chromium, libvirt, an emulated kernel, ...
+	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(CLIENTS)
+	.ci/test.sh --external
+
+test-all: test ## run test and test-external, as CI does
+	@$(MAKE) --no-print-directory test-external
 
 upgrade-test: setup ## test a rolling upgrade and rollback while VMs send traffic: make upgrade-test FROM=COMMIT
 	chaos-tests/releases/upgrade-test.sh $(FROM)
@@ -65,7 +74,8 @@ install-test: deb ## as root: install, upgrade and purge the packages on new Deb
 audit: ## compare Cargo.lock with RustSec's advisories; ADVISORY_DB=DIR names a clone of them
 	.ci/audit.sh $(ADVISORY_DB)
 
-lint: setup ## check formatting, clippy, documentation, licences and the last audit
+lint: ## check formatting, clippy, documentation, scripts, licences and the last audit
+	@.ci/setup.sh $(LINTERS)
 	.ci/lint.sh
 
 fmt: ## format all code
@@ -77,7 +87,7 @@ e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, i
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale mesh web" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale pools mesh web" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

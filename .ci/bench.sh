@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost failures moves scale mesh web)
+sections=(planner vms cost failures moves scale pools mesh web)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -31,6 +31,7 @@ measure() {
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) .ci/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
+        pools) measure_pools ;;
         mesh) compare_shapes ;;
         web) .ci/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
     esac
@@ -38,21 +39,32 @@ measure() {
 
 # One selection of targets for all sections, so that they share the compiled dependencies.
 build() {
-    cargo build --release --workspace --bins --test end_to_end --bench web
+    cargo build --release --workspace --bins --test lab --bench web
 }
 
 time_vm_queries() {
     build || return
     printf '\nasterctl with 200 VMs in the laboratory, longest of three runs\n'
-    cargo test --release --workspace --test end_to_end -- inventory:: --nocapture 2>&1 |
+    cargo test --release --workspace --test lab -- inventory:: --nocapture 2>&1 |
         tee $out/vms.log | sed -n 's/.*QUERY //p'
 }
 
-# The controllers forward no traffic, so any build will do: ASTERISM_BIN_DIR=target/debug skips the release build.
-compare_shapes() {
-    .ci/setup.sh mmdebstrap genext2fs >&2 || return
+# Sets ASTERISM_BIN_DIR. The controllers forward no traffic, so ASTERISM_BIN_DIR=target/debug may replace the build.
+find_programs() {
     [ -n "${ASTERISM_BIN_DIR:-}" ] || build || return
-    local -x ASTERISM_BIN_DIR=$(realpath "${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}")
+    ASTERISM_BIN_DIR=$(realpath "${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}")
+    export ASTERISM_BIN_DIR
+    echo "${ASTERISM_BIN_DIR##*/} build"
+}
+
+measure_pools() {
+    find_programs &&
+        "$ASTERISM_BIN_DIR/asterism-lab" scale --pools 1 --hosts 16 --real --steady 10 && echo &&
+        "$ASTERISM_BIN_DIR/asterism-lab" scale --pools 50 --hosts 16 --steady 10
+}
+
+compare_shapes() {
+    .ci/setup.sh mmdebstrap genext2fs >&2 && find_programs || return
     local entry rounds benchmark status=0
     for entry in "240 traffic" "32 kernel" "5 interruptions" "5 broadcasts --hosts "{8,16,32} \
         "3 idle --hosts "{8,"8 --networks 4",16}; do
@@ -77,8 +89,8 @@ run_scenarios() {
         esac
         [ $section != "$1" ] || files+=("$file")
     done
-    build &&
-        "${CARGO_TARGET_DIR:-target}/release/asterism-lab" scenario "${files[@]}" --runs 10 --long --out "$out/$1"
+    find_programs &&
+        "$ASTERISM_BIN_DIR/asterism-lab" scenario "${files[@]}" --runs "${ROUNDS:-10}" --long --out "$out/$1"
 }
 
 # Replaces the lines between the section's marker and the next end marker.

@@ -11,6 +11,7 @@ for tool in fmt clippy; do
 done
 python3 -B -m doctest .ci/dependencies.py
 .ci/dependencies.py check
+.ci/lint-scripts.sh
 cargo fmt --all --check
 cargo clippy --workspace --all-targets --locked -- -D warnings
 RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked

@@ -8,9 +8,7 @@ cd "$(dirname "$0")/.."
 packages=(
     # to build
     g++ pkg-config libssl-dev libclang-dev python3
-    # to drive the official XAPI client against the simulator
-    python3-venv
-    # to run the examples of the HTTP API
+    # to run the tests
     curl jq
     # to run hosts in the laboratory
     openvswitch-switch openssl iproute2 nftables iputils-ping ethtool uidmap procps util-linux

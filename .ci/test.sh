@@ -1,119 +1,115 @@
 #!/usr/bin/env bash
-# Runs everything that CI runs. A test that can't run names what is missing, and fails if CI is set.
-# With --quick: only lint and the tests that need no laboratory.
+# Runs tests, in the same way with and without CI. A test without a verdict says why, and fails if CI is set.
+#
+#   test.sh             all tests that need only the packages of `make demo`
+#   test.sh --quick     the same without the laboratory
+#   test.sh --external  the tests that need other systems
 #
 # Tests with real timers run in the foreground. Pure computation runs beside them at idle priority.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-target=${CARGO_TARGET_DIR:-target}
-nextest=(cargo nextest run --workspace --locked --profile)
-cargo_test=(cargo test --workspace --locked --no-fail-fast)
-simulation=(cargo test --release --package asterism-simulation --test fresh --locked)
-install_nextest="cargo install --locked cargo-nextest"
-failed=()
-# The commands of background steps, by process id.
-declare -A running=()
+# A laboratory needs about half a core. More of them would starve each other's switches.
+laboratories=$(($(nproc) + 1))
+computing='^(asterism_)?(model|planner|simulation)$'
+# The directory and the file of each test program, by its name.
+declare -A directory program
 
 main() {
     logs=$(mktemp -d)
     export ASTERISM_SKIPPED_TESTS=$logs/skipped
-    trap 'kill "${!running[@]}" 2>/dev/null || true; rm -r "$logs"' EXIT
+    touch "$logs"/{skipped,failed,results}
+    trap 'stop_children $$; rm -r "$logs"' EXIT
     case "$*" in
-        "") all ;;
-        --quick) quick ;;
-        *) echo "test.sh: unknown argument \`$*\`; expected --quick or none" >&2; exit 2 ;;
+        "") build; compute & laboratory; components ;;
+        --quick) build; compute & components ;;
+        --external) build; external ;;
+        *) echo "test.sh: unknown argument \`$*\`; expected --quick, --external or none" >&2; exit 2 ;;
     esac
-    [ ! -e "$ASTERISM_SKIPPED_TESTS" ] || cat "$ASTERISM_SKIPPED_TESTS" >&2
+    wait
     echo "== done in $SECONDS s"
-    [ ${#failed[@]} -eq 0 ] || { printf '== FAILED: %s\n' "${failed[@]}" >&2; exit 1; }
+    cat "$logs/skipped" "$logs/failed"
+    awk -v skipped="$(grep -c 'NO VERDICT' "$logs/skipped")" '{ passed += $4; failed += $6 }
+        END { printf "%d passed, %d failed, %d skipped\n", passed - skipped, failed, skipped }' "$logs/results"
+    [ ! -s "$logs/failed" ]
 }
 
-quick() {
-    has_nextest || {
-        echo "test.sh: cargo nextest is missing; install it with: $install_nextest" >&2
-        exit 1
-    }
-    prepare
-    background "${nextest[@]}" compute
-    check "${nextest[@]}" components
-    finish_background
+# One selection of targets for all tests: cargo would compile some dependencies again for another one.
+build() {
+    local name manifest file
+    cargo build --workspace --bins --tests --locked --message-format json-render-diagnostics >"$logs/build"
+    while IFS=$'\t' read -r name manifest file; do
+        directory[$name]=${manifest%/*} program[$name]=$file
+    done < <(jq -r 'select(.profile.test) | [.target.name, .manifest_path, .executable] | @tsv' "$logs/build")
+    echo "== built in $SECONDS s"
 }
 
-all() {
-    prepare
-    step chaos-tests/lab/http-clients.sh "$target/tmp" python
-    step "${simulation[@]}" --no-run
-    check "${cargo_test[@]}" --doc
-    # 3,000 new seeds find a failure that occurs once in 1,000 with a probability of 95 %.
-    background env SIMULATION_SEEDS=3000 "${simulation[@]}" -- --nocapture
-    if has_nextest; then
-        background "${nextest[@]}" compute
-        # CI has the time, and its machines may be slower.
-        check "${nextest[@]}" laboratory ${CI:+--test-threads 1}
-        other_versions
-        check "${nextest[@]}" components
-    else
-        echo "test.sh: cargo nextest is missing, so tests run slower; install it with: $install_nextest"
-        check "${cargo_test[@]}" --tests -- --test-threads 1 exclusive_
-        check "${cargo_test[@]}" --tests -- --test-threads 2 --skip exclusive_
-        other_versions
-    fi
-    # The kernel datapath with real IPsec, in an emulated machine.
-    check env ASTERISM_BIN_DIR="$target/debug" chaos-tests/kernel/run.sh short
-    finish_background
+compute() {
+    local name
+    chrt --idle --pid 0 $BASHPID
+    for name in "${!program[@]}"; do
+        [[ ! $name =~ $computing ]] || tests "$name"
+    done
+    tests chaos --skip process::
 }
 
-# An older and a newer Open vSwitch than that of Debian 12. Outside of CI they run beside the next step.
-other_versions() {
-    local run=concurrent release
-    [ -z "${CI:-}" ] || run=check
-    for release in bullseye trixie; do
-        $run chaos-tests/lab/open-vswitch.sh $release centers
+laboratory() {
+    tests lab --test-threads 1 exclusive_
+    tests lab --test-threads $laboratories --skip exclusive_ --skip external_
+    tests chaos --test-threads $laboratories process::
+}
+
+# These tests wait most of the time. The daemon's take as long as all others together.
+components() {
+    local name
+    tests daemon --test-threads 3 &
+    for name in "${!program[@]}"; do
+        [[ $name =~ $computing|^(lab|chaos|daemon)$ ]] || tests "$name" --test-threads 4 --skip external_
     done
 }
 
-prepare() {
-    # The official client, for the tests of the XAPI simulator.
-    step chaos-tests/xapi-sim/xenapi-client.sh "$target/tmp"
-    step .ci/lint.sh
-    # Building programs and tests separately would select different features and compile dependencies twice.
-    step cargo build --profile test --workspace --bins --tests --locked
+external() {
+    local release seeds=(cargo test --release --package asterism-simulation --test simulation --locked)
+    # 3,000 new seeds find a failure that occurs once in 1,000 with a probability of 95 %.
+    check env SIMULATION_SEEDS=3000 chrt --idle 0 "${seeds[@]}" fresh:: -- --nocapture &
+    tests cli external_
+    tests lab --test-threads 2 external_
+    # An older and a newer Open vSwitch than that of Debian 12.
+    for release in bullseye trixie; do
+        check chaos-tests/lab/open-vswitch.sh $release centers::
+    done
+    # The kernel datapath with real IPsec, in an emulated machine.
+    check env ASTERISM_BIN_DIR="${CARGO_TARGET_DIR:-target}/debug" chaos-tests/kernel/run.sh short
 }
 
-has_nextest() {
-    cargo nextest --version >/dev/null 2>&1
+# tests PROGRAM ARGUMENT...: runs a test program as cargo does.
+tests() {
+    local title="tests $*" here=${directory[$1]}
+    check env --chdir "$here" CARGO_MANIFEST_DIR="$here" "${program[$1]}" "${@:2}"
 }
 
-# Runs a command whose failure ends the script.
-step() {
-    echo "== $* (after $SECONDS s)"
-    "$@"
-}
-
-# Runs a command whose failure is reported at the end.
+# Runs a command whose failure is reported at the end. Commands in the background print when they have ended.
 check() {
-    step "$@" || failed+=("$*")
+    local title=${title:-$*} log=$logs/$BASHPID start=$SECONDS status=0
+    if [ $BASHPID = $$ ]; then
+        echo "== $title"
+        timeout --foreground 1h "$@" 2>&1 | tee "$log" || status=$?
+    else
+        timeout --foreground 1h "$@" >"$log" 2>&1 || status=$?
+        echo "== in the background: $title"$'\n'"$(<"$log")"
+    fi
+    echo "== $title took $((SECONDS - start)) s"
+    grep '^test result:' "$log" >>"$logs/results" || true
+    [ $status -eq 0 ] || echo "== FAILED: $title" >>"$logs/failed"
 }
 
-# Starts a command that gets only unused CPU time.
-background() {
-    concurrent chrt --idle 0 "$@"
-}
-
-# Starts a command whose output and failure are reported at the end. `timeout` also forwards signals to its children.
-concurrent() {
-    (exec timeout 2h "$@" >"$logs/$BASHPID" 2>&1) &
-    running[$!]=$*
-}
-
-finish_background() {
-    local pid
-    for pid in "${!running[@]}"; do
-        echo "== in the background: ${running[$pid]} (after $SECONDS s)"
-        wait "$pid" || failed+=("${running[$pid]}")
-        unset "running[$pid]"
-        cat "$logs/$pid"
+# Background commands of a script ignore Ctrl-C.
+stop_children() {
+    local child
+    for child in $(pgrep --parent "$1"); do
+        kill -STOP "$child" 2>/dev/null || continue
+        stop_children "$child"
+        kill -KILL "$child"
     done
 }
 

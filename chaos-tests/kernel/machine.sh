@@ -15,6 +15,8 @@ packages=(
     linux-image-amd64 kmod iproute2 iputils-ping procps psmisc tcpdump nftables openssl
     openvswitch-switch python3-openvswitch
 )
+# An archived release has expired, and its key moves to another file in that directory.
+apt_options=(--aptopt='Acquire::Retries "5"' --aptopt='Acquire::Check-Valid-Until "false"' --keyring=/usr/share/keyrings)
 
 main() {
     [ $# -ge 2 ] || { echo "machine.sh: expected SETTING DIR [SECONDS]" >&2; exit 2; }
@@ -34,6 +36,10 @@ main() {
     touch "$emulator" "$disk"* "$booted"*
     find "$cache" -mindepth 1 -maxdepth 1 -mtime +14 -regex '.*/\(emulator\|disk\|booted\)-[0-9a-f]+[^/]*' -exec rm -rf {} +
     run "$share" "${3:-600}"
+}
+
+mirror() {
+    "$(dirname "$0")/../releases/debian-mirror.sh" "$1"
 }
 
 sum() {
@@ -56,7 +62,8 @@ timed() {
 unpack_emulator() {
     local tree=$emulator.unfinished program
     rm -rf "$tree" && mkdir "$tree"
-    mmdebstrap --quiet --variant=extract --format=tar --aptopt='Acquire::Retries "5"' --include=qemu-system-x86,qemu-utils bookworm - |
+    mmdebstrap --quiet --variant=extract --format=tar "${apt_options[@]}" --include=qemu-system-x86,qemu-utils \
+        bookworm - "$(mirror bookworm)" |
         tar -x -C "$tree" --exclude='./dev/*'
     # Run the programs with their own loader and libraries. The link in lib64 is absolute: it names the host's loader.
     for program in qemu-img qemu-system-x86_64; do
@@ -88,7 +95,7 @@ install_packages() {
     echo MODULES=list >"$files/initramfs"
     # Start no services: there is no service manager. The IPsec monitor's package is only unpacked, because it depends
     # on strongSwan although the monitor supports other daemons too.
-    mmdebstrap --quiet --variant=minbase --format=ext2 --aptopt='Acquire::Retries "5"' \
+    mmdebstrap --quiet --variant=minbase --format=ext2 "${apt_options[@]}" \
         "${paths[@]}" --include="$(IFS=,; echo "${packages[*]}")" \
         --essential-hook='printf "#!/bin/sh\nexit 101\n" >"$1/usr/sbin/policy-rc.d" && chmod +x "$1/usr/sbin/policy-rc.d"' \
         --essential-hook='mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/usr/share/initramfs-tools/modules.d"' \
@@ -101,7 +108,7 @@ install_packages() {
         --customize-hook='cp -L "$1"/boot/vmlinuz-* "$1/boot/kernel" && cp -L "$1"/boot/initrd.img-* "$1/boot/initrd"' \
         --customize-hook="download /boot/kernel '$disk.kernel'" \
         --customize-hook="download /boot/initrd '$disk.initrd'" \
-        "$suite" "$files/disk" >&2
+        "$suite" "$files/disk" "$(mirror "$suite")" >&2
     mv "$files/disk" "$disk"
     rm -r "$files"
 }

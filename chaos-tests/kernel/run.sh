@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a test in the emulated machine, with the programs in $ASTERISM_BIN_DIR or else a release build.
 #
-#   run.sh short                                        what `make test` runs: encrypted and plain networks, new keys, a lost root
+#   run.sh short                                        what `make test-all` runs: encrypted and plain networks, new keys, a lost root
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
 #   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions

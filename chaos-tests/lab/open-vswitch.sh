@@ -2,7 +2,6 @@
 # Runs tests with the Open vSwitch of a Debian release: chaos-tests/lab/open-vswitch.sh bullseye [TEST...]
 # TEST is part of the name of a laboratory test. The default is the conformance tests and all tests that start hosts.
 # The packages and their libraries are unpacked once into the build directory; nothing is installed.
-# DEBIAN_MIRROR selects another mirror, for releases that deb.debian.org no longer has.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -17,16 +16,17 @@ main() {
     [ -d "$tree" ] || unpack "$1" "$tree"
     shift
     # As .ci/test.sh does, so that nothing is compiled twice.
-    cargo build --profile test --workspace --bins --tests --locked
+    cargo build --workspace --bins --tests --locked
     # A test that can't run here fails.
     export CI=true ASTERISM_LAB_OPENVSWITCH=$tree
     "$target/debug/asterism-lab" internal sandbox -- ovs-vswitchd --version
     if [ $# -eq 0 ]; then
         # The conformance tests find the selected programs in the laboratory's sandbox.
         "$target/debug/asterism-lab" internal sandbox -- \
-            sh -c 'ip link set lo up && exec cargo test --workspace --test conformance --locked --offline'
+            sh -c 'ip link set lo up && exec cargo test --workspace --test ovsdb --locked --offline'
     fi
-    local tests=(cargo test --workspace --test end_to_end --test hosts --locked --no-fail-fast --)
+    local tests=(cargo test --workspace --test lab --locked --no-fail-fast --)
+    [ $# -gt 0 ] || set -- end_to_end:: hosts::
     if [[ $("${tests[@]}" --list "$@") != *": test"* ]]; then
         echo "open-vswitch.sh: no test has a name like $*" >&2
         exit 2
@@ -40,7 +40,10 @@ unpack() {
     rm -rf "$unfinished"
     mkdir -p "$apt/lists/partial" "$apt/archives/partial" "$unfinished/tree"
     : >"$apt/status"
-    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${DEBIAN_MIRROR:-http://deb.debian.org/debian} $release main" >"$apt/sources.list"
+    # An archived release has expired, and its key moves to another file.
+    local keys=/usr/share/keyrings/debian-archive mirror
+    mirror=$(chaos-tests/releases/debian-mirror.sh "$release")
+    echo "deb [check-valid-until=no signed-by=$keys-keyring.gpg,$keys-removed-keys.gpg] $mirror $release main" >"$apt/sources.list"
     cat >"$apt/apt.conf" <<CONFIGURATION
 Dir::State "$apt";
 Dir::State::status "$apt/status";

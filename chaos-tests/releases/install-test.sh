@@ -10,7 +10,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-mirror=${DEBIAN_MIRROR:-http://deb.debian.org/debian}
 # Debian 13 does not boot with cgroups of version 1.
 export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1
 
@@ -25,7 +24,8 @@ main() {
     trap clean_up EXIT
     create_cgroup
     for release in "$@"; do
-        local root=$scratch/$release packages=target/deb
+        local root=$scratch/$release packages=target/deb mirror
+        mirror=$(chaos-tests/releases/debian-mirror.sh "$release")
         echo "== $release: create the system (after $SECONDS s)"
         mmdebstrap --quiet --variant=apt --include=systemd-sysv,dbus --aptopt='Acquire::Retries "5"' \
             "$release" "$root" "$mirror"

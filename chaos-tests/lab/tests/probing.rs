@@ -88,9 +88,9 @@ fn exclusive_a_loss_fails_a_check_unless_the_control_pair_lost_probes_too() {
             let cut = probe.mark();
             let check =
                 || probe.wait_until_calm(cut, TICK, Duration::from_millis(500), |_| true).unwrap_err();
-            match check() {
-                LabError::Deadline { .. } => {}
-                busy_indeed => return Err(busy_indeed),
+            let error = check();
+            if !matches!(error, LabError::Deadline { .. }) {
+                return Err(error);
             }
             let switch = std::fs::read_to_string(lab.dir().join("control1/ovs-vswitchd.pid")).unwrap();
             kill(Pid::from_raw(switch.trim().parse().unwrap()), Signal::SIGSTOP).unwrap();

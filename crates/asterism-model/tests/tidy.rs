@@ -37,6 +37,19 @@ fn every_source_file_begins_with_what_it_owns() {
     });
 }
 
+/// A crate has one integration test program, so cargo would ignore a file that `main.rs` does not name.
+#[test]
+fn every_test_module_is_declared() {
+    check(files(), |file| {
+        let (package, module) = file.path.split_once("/tests/").filter(|_| !file.path.contains("/src/"))?;
+        let module = module.strip_suffix("/mod.rs").or(module.strip_suffix(".rs"))?;
+        let main = fs::read_to_string(root().join(package).join("tests/main.rs")).unwrap_or_default();
+        let is_declared =
+            module == "main" || module.contains('/') || main.contains(&format!("mod {module};"));
+        (!is_declared).then(|| format!("never runs: add `mod {module};` to tests/main.rs"))
+    });
+}
+
 #[test]
 fn nothing_is_left_for_later() {
     // Put together here, so that this file does not find itself.

@@ -156,7 +156,7 @@ impl<M: Copy + Ord> Fabric<M> {
         turning.into_iter().map(|(place, _)| place).collect()
     }
 
-    /// Fails each bond of a running switch over from an unusable member to the usable one that `choose` picks.
+    /// Fails each bond of a running switch over from an unusable member to the one that `choose` picks.
     /// Returns the machine of each bond that has changed.
     pub fn follow_bonds(
         &mut self,

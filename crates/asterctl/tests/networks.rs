@@ -24,8 +24,11 @@ test!(a_drawing_needs_a_network, |setup| {
 
 test!(whatif_sends_every_kill_argument, |setup| {
     create_blue(&mut setup);
-    let forecast = setup.ok("whatif --kill host:p1/a");
-    assert!(forecast.contains("blue"), "{forecast}");
+    setup.relay.edit_answers("WhatIf", |forecast: &mut v1::Forecast| {
+        forecast.networks =
+            vec![v1::NetworkForecast { network: "blue".into(), pairs: 3, ..Default::default() }];
+    });
+    assert_eq!(setup.ok("whatif --kill host:p1/a"), "blue:\n  no pair of live hosts loses a frame\n");
     assert!(setup.exits(4, "whatif --kill host:p1/c --kill pool:p2").contains("there is no pool `p2`"));
     assert!(setup.exits(4, "whatif --kill host:p1/x --kill pool:p1").contains("there is no host `p1/x`"));
 });

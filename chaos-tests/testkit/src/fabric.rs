@@ -163,8 +163,8 @@ impl<M: Copy + Ord> Fabric<M> {
         runs: impl Fn(M) -> bool,
         mut choose: impl FnMut(&[RowUuid]) -> Option<RowUuid>,
     ) -> Vec<M> {
-        // Each port's usable members, in the order of their peers. A plain port is used whatever BFD says, and
-        // stays in use when it becomes a bond.
+        // Each port's usable members, in the order of their peers. A plain port is used whatever BFD says,
+        // and stays in use when it becomes a bond.
         let mut ports: BTreeMap<Place<M>, BTreeSet<_>> = BTreeMap::new();
         for ((machine, row), end) in &self.ends {
             let is_usable = !end.is_bonded || end.reported == BfdState::Up;

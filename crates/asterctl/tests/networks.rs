@@ -28,7 +28,10 @@ test!(whatif_sends_every_kill_argument, |setup| {
         forecast.networks =
             vec![v1::NetworkForecast { network: "blue".into(), pairs: 3, ..Default::default() }];
     });
-    assert_eq!(setup.ok("whatif --kill host:p1/a"), "blue:\n  no pair of live hosts loses a frame\n");
+    assert_eq!(
+        setup.ok("whatif --kill host:p1/a"),
+        "blue:\n  no pair of live hosts loses a frame\n1 network stays as it is\n"
+    );
     assert!(setup.exits(4, "whatif --kill host:p1/c --kill pool:p2").contains("there is no pool `p2`"));
     assert!(setup.exits(4, "whatif --kill host:p1/x --kill pool:p1").contains("there is no host `p1/x`"));
 });

@@ -58,9 +58,11 @@ find_programs() {
 }
 
 measure_pools() {
-    find_programs &&
+    find_programs || return
+    {
         "$ASTERISM_BIN_DIR/asterism-lab" scale --pools 1 --hosts 16 --real --steady 10 && echo &&
-        "$ASTERISM_BIN_DIR/asterism-lab" scale --pools 50 --hosts 16 --steady 10
+            "$ASTERISM_BIN_DIR/asterism-lab" scale --pools 50 --hosts 16 --steady 10
+    } | grep -v ' calls, '
 }
 
 compare_shapes() {

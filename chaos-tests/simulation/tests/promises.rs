@@ -48,6 +48,8 @@ fn plans_that_failed_once_keep_every_promise() {
                 fault(7_370_976, 5_581, FaultKind::Dark, 21671, 12732),
             ],
         ),
+        // A live host gets the address of a removed one, while a dead host has tunnels to both.
+        (1798298075270581, vec![fault(5_427_638, 19_309, FaultKind::PowerOff, 21612, 65434)]),
         // A conversion changes the key of a tunnel that waits with old addresses.
         (
             1798248144956634,

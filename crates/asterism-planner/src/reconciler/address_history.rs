@@ -11,7 +11,7 @@ use std::{
     net::IpAddr,
 };
 
-use asterism_model::{Host, HostId, NetworkState};
+use asterism_model::{Host, HostId, NetworkId, NetworkState};
 
 use crate::{
     Picture,
@@ -32,6 +32,9 @@ pub(super) struct AddressHistory {
 
 /// Former addresses of hosts.
 type Left = BTreeMap<HostId, BTreeSet<IpAddr>>;
+
+/// The hosts that tunnels may lead to, by the peer that they are named after.
+type Ends = BTreeMap<HostId, Vec<HostId>>;
 
 impl AddressHistory {
     /// The host was removed from the state.
@@ -84,8 +87,8 @@ impl AddressHistory {
         self.addresses.is_empty() && self.left.is_empty()
     }
 
-    /// The possible meanings of a host's layouts, at least one. Each host that a tunnel may lead to is its
-    /// peer in one of them.
+    /// What a host's layouts mean. If a tunnel may lead to several hosts, or several tunnels to one, there
+    /// are two readings: one with all possible links, and one with only the certain ones.
     pub fn readings<'a>(
         &self,
         holder: HostId,
@@ -95,14 +98,19 @@ impl AddressHistory {
         let moved = self.left.get(&holder).into_iter().flat_map(Left::keys);
         let is_peer = |host: &HostId| layouts.values().any(|layout| layout.contains(*host));
         let peers = self.addresses.keys().chain(moved).copied().filter(is_peer);
-        let ends: BTreeMap<HostId, Vec<HostId>> =
-            peers.map(|peer| (peer, self.possible_ends(holder, peer, state))).collect();
-        let reading = |number: usize| {
-            let chosen =
-                ends.iter().filter_map(|(peer, ends)| Some((*peer, *ends.get(number).or(ends.last())?)));
-            rename(layouts, &chosen.filter(|(peer, end)| peer != end).collect())
+        let ends = peers.map(|peer| (peer, self.possible_ends(holder, peer, state)));
+        let ends: Ends = ends.filter(|(peer, ends)| *ends != [*peer]).collect();
+        if ends.is_empty() {
+            return vec![Cow::Borrowed(layouts)];
+        }
+        let read = |(network, layout): (&NetworkId, &Layout)| {
+            let [possible, certain] = read(layout, &ends);
+            ((*network, possible), (*network, certain))
         };
-        (0..ends.values().map(Vec::len).max().unwrap_or(1)).map(reading).collect()
+        let (possible, certain): (Layouts, Layouts) = layouts.iter().map(read).unzip();
+        let mut readings = vec![Cow::Owned(possible), Cow::Owned(certain)];
+        readings.dedup();
+        readings
     }
 
     /// The hosts that the holder's tunnel to `peer` may lead to, at least one.
@@ -130,21 +138,27 @@ impl AddressHistory {
     }
 }
 
-fn rename<'a>(layouts: &'a Layouts, successors: &BTreeMap<HostId, HostId>) -> Cow<'a, Layouts> {
-    if successors.is_empty() {
-        return Cow::Borrowed(layouts);
+/// The possible and the certain links of a layout. A host that may be behind either of two ports gets a port
+/// of its own, since frames may pass between it and each of them.
+fn read(layout: &Layout, ends: &Ends) -> [Layout; 2] {
+    let mut ports_to: BTreeMap<HostId, BTreeSet<HostId>> = BTreeMap::new();
+    let mut certain = BTreeSet::new();
+    for (peer, port) in layout.entries() {
+        let its = ends.get(&peer).map_or(std::slice::from_ref(&peer), Vec::as_slice);
+        its.iter().for_each(|end| ports_to.entry(*end).or_default().extend([port]));
+        certain.extend(its.first().filter(|_| its.len() == 1).copied());
     }
-    let taken: BTreeSet<HostId> = successors.values().copied().collect();
-    let renamed = layouts.iter().map(|(network, layout)| {
-        let mut ports: BTreeMap<HostId, Vec<HostId>> = BTreeMap::new();
-        for (peer, port) in layout.entries() {
-            // A host has one tunnel to the holder, so only one of two tunnels to it can work.
-            let now = successors.get(&peer).copied().or((!taken.contains(&peer)).then_some(peer));
-            ports.entry(port).or_default().extend(now);
+    let mut shared: BTreeMap<HostId, Vec<HostId>> = BTreeMap::new();
+    let mut alone = Vec::new();
+    for (end, ports) in ports_to {
+        match ports.first().filter(|_| ports.len() == 1) {
+            Some(port) => shared.entry(*port).or_default().push(end),
+            None => alone.push(vec![end]),
         }
-        (*network, ports.into_values().collect::<Layout>())
-    });
-    Cow::Owned(renamed.collect())
+    }
+    let is_certain = |end: &HostId| certain.contains(end);
+    let certain = shared.values().map(|ends| ends.iter().copied().filter(is_certain)).collect();
+    [shared.into_values().chain(alone).collect(), certain]
 }
 
 fn addresses(host: &Host) -> impl Iterator<Item = IpAddr> {
@@ -153,7 +167,6 @@ fn addresses(host: &Host) -> impl Iterator<Item = IpAddr> {
 
 #[cfg(test)]
 mod tests {
-    use asterism_model::NetworkId;
     use asterism_testkit::World;
 
     use super::*;
@@ -218,7 +231,7 @@ mod tests {
         world.operate("change-host p1/a 10.0.0.9");
         assert_eq!(readings(&world), ["h1 h3 h4"], "nobody else is there");
         world.operate("change-host p1/c 10.0.0.1");
-        assert_eq!(readings(&world), ["h1 h3 h4", "h3 h4"]);
+        assert_eq!(readings(&world), ["h1 h3 h4", "h4"]);
     }
 
     /// A removed host had its address from another host, which keeps using it.
@@ -256,6 +269,26 @@ mod tests {
         let held = Layouts::from([(NetworkId(1), [[gone]].into_iter().collect())]);
         let readings = history.readings(holder, &held, world.state());
         let peers: Vec<String> = readings.iter().map(|it| it[&NetworkId(1)].to_string()).collect();
-        assert_eq!(peers, ["h3", "h4"]);
+        assert_eq!(peers, ["h3+h4", ""]);
+    }
+
+    /// Found by the simulation: a dead host's tunnel to the new owner of an address was overlooked, also in
+    /// networks that never had the former owner.
+    #[test]
+    fn a_host_that_gets_a_removed_hosts_address_keeps_its_own_tunnels() {
+        let script = |lines: &str| state(&format!("level 3\npool p1\nhost p1/a 10.0.0.1\n{lines}"));
+        let (holder, heir, other, gone) = (HostId(1), HostId(2), HostId(3), HostId(4));
+        let before = script("host p1/b 10.0.0.2\nhost p1/c 10.0.0.3\nhost p1/gone 10.0.0.4");
+        let mut history = AddressHistory::default();
+        history.leaves(&before.hosts()[&gone]);
+        let after = script("host p1/b 10.0.0.4\nhost p1/c 10.0.0.3");
+        let held = Layouts::from([
+            (NetworkId(1), [[heir], [other]].into_iter().collect()),
+            (NetworkId(2), [vec![heir], vec![other, gone]].into_iter().collect()),
+        ]);
+        let readings = history.readings(holder, &held, &after);
+        let of = |id| readings.iter().map(|it| it[&NetworkId(id)].to_string()).collect::<Vec<_>>();
+        assert_eq!(of(1), ["h2 h3", "h2 h3"]);
+        assert_eq!(of(2), ["h2 h3", "h3"]);
     }
 }

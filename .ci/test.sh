@@ -54,17 +54,18 @@ compute() {
 }
 
 laboratory() {
-    tests lab --test-threads 1 exclusive_
+    tests lab --test-threads "$(nproc)" exclusive_
     tests lab --test-threads $laboratories --skip exclusive_ --skip external_
     tests chaos --test-threads $laboratories process::
 }
 
-# These tests wait most of the time. The daemon's take as long as all others together.
+# These tests wait most of the time. Each of the three groups takes about as long as the others.
 components() {
     local name
-    tests daemon --test-threads 3 &
+    tests daemon --test-threads 4 &
+    { tests cli --test-threads 4 --skip external_; tests xapi_sim --test-threads 4; } &
     for name in "${!program[@]}"; do
-        [[ $name =~ $computing|^(lab|chaos|daemon)$ ]] || tests "$name" --test-threads 4 --skip external_
+        [[ $name =~ $computing|^(lab|chaos|daemon|cli|xapi_sim)$ ]] || tests "$name" --test-threads 4 --skip external_
     done
 }
 

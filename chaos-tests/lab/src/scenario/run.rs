@@ -15,7 +15,7 @@ use super::{
     testbed::{TIMEOUT, Testbed},
 };
 use crate::{
-    AllRows, Lab,
+    AllRows, Lab, Underlay,
     address::HostName,
     error::{LabError, Result},
     probe::{Flow, Probe, ProbePlan},
@@ -138,6 +138,12 @@ impl Run<'_> {
         let hosts = measure.steps.iter().filter_map(|step| self.testbed.meant(&step.verb)).collect();
         let (mark, start, began) = (probe.mark(), Instant::now(), time_of_day()?);
         let mut settled_ms = None;
+        // Hosts that are killed at once lose their tunnels at once. Killing a switch takes a while.
+        for step in &measure.steps {
+            let Verb::Host(HostVerb::Kill, who) = &step.verb else { break };
+            let host = self.testbed.host(who)?;
+            self.testbed.lab.cut(host, Underlay::Transport)?;
+        }
         for step in &measure.steps {
             probe.judge(mark, || self.testbed.take(&step.verb))?;
             if step.verb == Verb::WaitSettled {

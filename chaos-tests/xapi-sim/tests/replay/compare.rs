@@ -163,7 +163,7 @@ impl<'a> Comparison<'a> {
         for event in rest {
             self.differ(format!("event missing: {}", shown(&event)));
         }
-        for event in ours {
+        for event in ours.into_iter().filter(|event| !exceptions::is_collected(event)) {
             self.differ(format!("event too much: {} {}", shown(&event), event["snapshot"]));
         }
     }

@@ -218,3 +218,8 @@ pub(super) fn is_passing_task(event: &serde_json::Value, names: &super::names::N
         && event["operation"] == "del"
         && names.ours(event["ref"].as_str().unwrap()).is_none()
 }
+
+/// Metrics without an owner are deleted periodically, so the simulator may do it at another moment.
+pub(super) fn is_collected(event: &serde_json::Value) -> bool {
+    event["class"] == "pif_metrics" && event["operation"] == "del"
+}

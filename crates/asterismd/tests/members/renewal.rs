@@ -48,8 +48,9 @@ async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
     nodes.kill(3);
     save_data(&nodes);
     nodes.spawn(3);
-    all_take_part(&mut nodes).await;
     nodes.call(add_pool("a")).await.unwrap();
+    // Only now have its peers certainly heard of this start.
+    all_take_part(&mut nodes).await;
     nodes.kill(3);
     revert_data(&nodes);
     nodes.spawn(3);

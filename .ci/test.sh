@@ -48,9 +48,9 @@ compute() {
     local name
     chrt --idle --pid 0 $BASHPID
     for name in "${!program[@]}"; do
-        [[ ! $name =~ $computing ]] || tests "$name"
+        [[ ! $name =~ $computing ]] || tests "$name" --skip external_
     done
-    tests chaos --skip process::
+    tests chaos --skip process:: --skip external_
 }
 
 laboratory() {
@@ -59,18 +59,20 @@ laboratory() {
     tests chaos --test-threads $laboratories process::
 }
 
-# These tests wait most of the time. Each of the three groups takes about as long as the others.
+# These tests wait most of the time. The daemon's take as long as all others together.
 components() {
     local name
-    tests daemon --test-threads 4 &
-    { tests cli --test-threads 4 --skip external_; tests xapi_sim --test-threads 4; } &
+    tests daemon --test-threads 3 &
     for name in "${!program[@]}"; do
-        [[ $name =~ $computing|^(lab|chaos|daemon|cli|xapi_sim)$ ]] || tests "$name" --test-threads 4 --skip external_
+        [[ $name =~ $computing|^(lab|chaos|daemon)$ ]] || tests "$name" --test-threads 4 --skip external_
     done
 }
 
 external() {
     local release seeds=(cargo test --release --package asterism-simulation --test simulation --locked)
+    # More seeds, and the bugs that are planted to test the simulations themselves.
+    tests chaos external_
+    tests simulation external_
     # 3,000 new seeds find a failure that occurs once in 1,000 with a probability of 95 %.
     check env SIMULATION_SEEDS=3000 chrt --idle 0 "${seeds[@]}" fresh:: -- --nocapture &
     tests cli external_

@@ -4,12 +4,21 @@ use asterism_chaos::protocol::{Breakage, Options, run};
 
 #[test]
 fn these_seeds_of_the_protocol_keep_every_promise() {
+    assert_kept(1..=4);
+}
+
+/// The large seeds are regression cases: a replaced leader sends its successor's snapshot; a leader that lost
+/// data gives leadership away; a leader loses an entry that only a learner has; a node loses its disk while
+/// it joins again; a node does not know that its disk was reverted, since the peer that it asks does not; a
+/// power cut loses the record that a node is refused.
+#[test]
+fn external_more_seeds_of_the_protocol_keep_every_promise() {
+    assert_kept((5..=16).chain([200_834, 200_511, 300_656, 301_069, 400_244, 502_229]));
+}
+
+fn assert_kept(seeds: impl Iterator<Item = u64>) {
     let mut crashes = 0;
-    // The large seeds are regression cases: a replaced leader sends its successor's snapshot; a leader that
-    // lost data gives leadership away; a leader loses an entry that only a learner has; a node loses its disk
-    // while it joins again; a node does not know that its disk was reverted, since the peer that it asks does
-    // not; a power cut loses the record that a node is refused.
-    for seed in (1..=16).chain([200_834, 200_511, 300_656, 301_069, 400_244, 502_229]) {
+    for seed in seeds {
         let report = run(seed, &Options::default());
         assert_eq!(
             report.violation, None,
@@ -28,7 +37,7 @@ fn a_seed_of_the_protocol_gives_one_trace() {
 }
 
 #[test]
-fn every_deliberate_protocol_bug_is_detected() {
+fn external_every_deliberate_protocol_bug_is_detected() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };
         let caught = (1..=10).find_map(|seed| run(seed, &options).violation);

@@ -87,7 +87,7 @@ fn plans_that_failed_once_keep_every_promise() {
 }
 
 #[test]
-fn whatever_is_broken_is_caught() {
+fn external_whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };
         // With seed 1, `kept-ports` takes a minute.

@@ -85,7 +85,7 @@ run_scenarios() {
     local file section files=()
     for file in chaos-tests/lab/scenarios/*.txt; do
         case ${file##*/} in
-            drain.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
+            drain.txt | detour.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
             hosts-* | networks-*) section=scale ;;
             *) section=failures ;;
         esac

@@ -6,7 +6,7 @@ use std::{
 };
 
 use asterism_model::{HostId, HostTarget, NetworkId, NetworkState, Shape, Wiring};
-use asterism_planner::{check, diff, loop_guard::Layout, target};
+use asterism_planner::{Targets, check, diff, loop_guard::Layout, target};
 
 use super::{
     FakeHost, World,
@@ -46,13 +46,15 @@ impl World {
         }
     }
 
-    /// No work is pending, all hosts match their targets, and every network is connected.
+    /// No work is pending, all hosts match their targets, every network is connected, and all hosts
+    /// send through their first uplinks.
     pub fn check_healed(&self) {
         let leader = self.leader();
         assert!(!leader.is_silent, "the leader stepped down:\n{}", self.describe());
         assert!(leader.reconciler.is_at_rest(), "not at rest:\n{}", self.describe());
         let state = self.state();
         assert_eq!(check(state), Vec::new());
+        let targets = Targets::of(state);
         for host in state.hosts().keys() {
             let difference = diff(&target(state, *host), &self.hosts[host].rows);
             assert!(difference.diff.is_empty(), "{host} differs: {difference:#?}\n{}", self.describe());
@@ -70,6 +72,15 @@ impl World {
                 );
                 let (links, all) = (self.links_in_use(network.id), Ok(members.iter().copied().collect()));
                 assert!(members.iter().all(|host| flood(&links, *host) == all), "{}", self.describe());
+            }
+            for host in &members {
+                let Some(first) = targets.uplinks(*host, network.id).first().copied() else { continue };
+                assert_eq!(
+                    self.active_uplink(network.id, *host),
+                    Some(first),
+                    "{host}:\n{}",
+                    self.describe()
+                );
             }
             for one in &members {
                 for other in self.hosts[one].peers(network.id) {

@@ -53,6 +53,8 @@ test!(an_operator_describes_pools_hosts_and_a_network, |setup| {
             links: 0
             links_up: 0
             pairs_disconnected: 0
+            failover_ms: null
+            failover_without_leader_ms: null
         $ network show blue -o libvirt
         <network>
           <name>blue</name>

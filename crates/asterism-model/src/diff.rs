@@ -109,8 +109,27 @@ pub struct BridgeChange {
     pub datapath_type: Option<String>,
     /// Whether to reset `Bridge.fail_mode`, so that the bridge forwards without a controller.
     pub ends_secure: bool,
+    /// Whether to turn off `Bridge.stp_enable` and `rstp_enable`.
+    pub ends_spanning_tree: bool,
+    /// `other_config:forward-bpdu`, where it differs. The only change that a pool's bridge may get.
+    pub forwards_bpdus: Option<bool>,
     /// `mtu_request` of the bridge's own interface (its row and the value in bytes), where it differs.
     pub mtu_request: Option<(RowUuid, u16)>,
+}
+
+impl BridgeChange {
+    /// An empty change.
+    pub fn none(bridge: RowUuid, name: &str) -> Self {
+        Self {
+            bridge,
+            name: name.to_owned(),
+            datapath_type: None,
+            ends_secure: false,
+            ends_spanning_tree: false,
+            forwards_bpdus: None,
+            mtu_request: None,
+        }
+    }
 }
 
 /// A port of ours that stays, and whose direction or members change, in place.
@@ -126,6 +145,8 @@ pub struct PortChange {
     /// Whether the switch must clear the addresses that it learned on the port, although the port does not
     /// change.
     pub forgets: bool,
+    /// See [`crate::ObservedPort::needs_reset`].
+    pub resets: bool,
     /// The next mode of the bond, if it changes; never [`BondMode::Other`].
     pub mode: Option<BondMode>,
     /// Members that the port gains.
@@ -145,6 +166,7 @@ impl PortChange {
             is_protected: None,
             is_blocked: None,
             forgets: false,
+            resets: false,
             mode: None,
             add_tunnels: Vec::new(),
             remove_interfaces: Vec::new(),

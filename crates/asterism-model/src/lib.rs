@@ -82,8 +82,8 @@ pub use membership::{Invitation, MemberChange, MemberEvent, MemberRole, Membersh
 pub use name::{Name, NameError, TransportName};
 pub use network::{Detection, Encapsulation, PoolAttachment, PrivateNetwork, Resilience, Shape, Vni};
 pub use observed::{
-    BfdState, ForeignTunnel, ObservedBridge, ObservedGuest, ObservedHost, ObservedInterface, ObservedPort,
-    PluginPort, PoolBridge,
+    BfdState, BridgeSettings, ForeignTunnel, ObservedBridge, ObservedGuest, ObservedHost, ObservedInterface,
+    ObservedPort, PluginPort, PoolBridge,
 };
 pub use ovs_version::OvsVersion;
 pub use pool::{Datapath, ETHERNET_MTU, Host, Pool, Transport, Uplinks};

@@ -42,6 +42,9 @@ pub struct ObservedHost {
     /// interface's name.
     #[serde(with = "pairs")]
     pub encrypted_by_others: BTreeMap<(String, String), String>,
+    /// The largest MTU that any other bridge with a NIC can carry, and that bridge's name.
+    #[serde(default)]
+    pub largest_mtu: Option<(u16, String)>,
     /// Tunnels that are not ours, nor on a bridge that a network was adopted with.
     #[serde(default)]
     pub foreign_tunnels: BTreeSet<ForeignTunnel>,
@@ -135,6 +138,8 @@ pub struct ObservedBridge {
     /// then, and BFD stays up.
     #[serde(default)]
     pub is_secure: bool,
+    #[serde(default)]
+    pub settings: BridgeSettings,
     /// `mtu_request` of the bridge's own interface, in bytes, and that row's uuid.
     pub own_interface: Option<(RowUuid, Option<u16>)>,
     /// Ports that carry our key, the bridge's own left out.
@@ -146,6 +151,23 @@ pub struct ObservedBridge {
     /// What is plugged into the network, by port: interfaces of VMs and of the operator, no tunnels.
     #[serde(default)]
     pub guests: BTreeMap<String, ObservedGuest>,
+}
+
+/// Further settings of a network's bridge and of the ports in it that decide which frames pass.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct BridgeSettings {
+    /// `other_config:forward-bpdu`; `None` if the server's schema lacks the column.
+    pub forwards_bpdus: Option<bool>,
+    /// `stp_enable` or `rstp_enable`.
+    pub runs_spanning_tree: bool,
+    /// Whether `fail_mode` is `secure`, and none of its controllers is connected.
+    pub has_lost_controller: bool,
+    /// Ports that a mirror sends to. They carry no other frames.
+    pub mirror_outputs: BTreeSet<String>,
+    /// Ports of VMs with a VLAN tag.
+    pub tagged: BTreeSet<String>,
+    /// Ports of VMs whose `trunks` exclude frames without a VLAN tag.
+    pub trunks: BTreeSet<String>,
 }
 
 /// Schema: `Interface` and its `Port`, plugged into a network's bridge and not ours. Texts are empty if the
@@ -184,6 +206,10 @@ pub struct ObservedPort {
     /// Whether the port is limited to an unused VLAN; see [`crate::PortRole::Probe`].
     #[serde(default)]
     pub is_blocked: bool,
+    /// Whether a column that Asterism leaves empty can stop frames, or the port lacks what multicast snooping
+    /// on its bridge requires.
+    #[serde(default)]
+    pub needs_reset: bool,
     /// The bond mode that the port's columns select; `None` if the server's schema lacks one of them.
     pub mode: Option<BondMode>,
     /// The interface that a bond forwards over, by name: that whose `Interface.mac_in_use` is

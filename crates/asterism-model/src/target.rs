@@ -35,6 +35,9 @@ pub struct TargetBridge {
     pub datapath: Datapath,
     /// In bytes, for the bridge's own port (schema: `Interface.mtu_request`).
     pub mtu: u16,
+    /// Whether the bridge passes guests' link-local frames, such as those of spanning tree. That includes
+    /// LACP, to which an [open](BondMode::Open) bond would respond. So a bridge above one does not.
+    pub forwards_bpdus: bool,
     /// By name.
     pub ports: BTreeMap<CompactString, TargetPort>,
 }

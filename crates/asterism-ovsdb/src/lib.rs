@@ -20,6 +20,7 @@ pub mod codec;
 pub mod config;
 pub mod connection;
 pub mod fencing;
+mod forwarding;
 mod guests;
 pub mod host_session;
 mod host_task;

@@ -16,6 +16,7 @@ use asterism_model::{
 };
 
 use crate::{
+    forwarding::{largest_mtu, needs_reset, settings},
     guests::guest,
     plugin::{known_name, plugin_ports, pool_bridges, pool_networks},
     replica::Replica,
@@ -34,6 +35,7 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
     let (root, row) = replica.root()?;
     let view = View {
         replica,
+        schema,
         knows_mtu: schema.has(Table::Interface, "mtu_request"),
         knows_protected: schema.has(Table::Port, "protected"),
         knows_modes: BOND_COLUMNS.into_iter().all(|column| schema.has(Table::Port, column)),
@@ -54,6 +56,7 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         certificate: certificate(row),
         ipsec_daemon: ipsec_daemon(row),
         encrypted_by_others: encrypted_by_others(replica),
+        largest_mtu: largest_mtu(replica),
         foreign_tunnels: view.foreign_tunnels(),
         pool_bridges: pool_bridges(replica),
         foreign_names: view.foreign_names(),
@@ -139,6 +142,11 @@ pub const PRIMARY_KEY: &str = "bond-primary";
 /// has no meaning on our ports, but a change makes the switch flush the port's learned addresses.
 pub const FORGETTING_KEY: &str = "qinq-ethtype";
 
+/// How long a member of a bond with LACP must be down before the bond leaves it, in milliseconds. A switch
+/// that enables LACP briefly marks all members as down (up to 10 ms on Open vSwitch 3.1). Without the delay,
+/// the bond would switch to an arbitrary member.
+pub(crate) const DOWNDELAY_MS: u32 = 100;
+
 /// Whether a port still names a primary member after its bond has started. The primary only selects the first
 /// member; if it stayed, the bond would return to it. The switch reports `mac_in_use` of a new interface in
 /// the transaction that ends a reconfiguration, and has chosen the member by then.
@@ -151,7 +159,8 @@ pub fn has_done_with_primary(replica: &Replica, port: &Row) -> bool {
 
 /// An empty `bond_mode` means `active-backup` (schema: `Port.bond_mode`).
 fn bond_mode(replica: &Replica, port: &Row) -> BondMode {
-    if has_done_with_primary(replica, port) {
+    let is_slow = port.integer("bond_downdelay") > Some(DOWNDELAY_MS.into());
+    if is_slow || has_done_with_primary(replica, port) {
         return BondMode::Other;
     }
     let falls_back = port.get("other_config", FALLBACK_KEY) == Some("true");
@@ -190,6 +199,7 @@ pub fn carried(bridge: &Row) -> Option<(NetworkId, BridgeOwner)> {
 
 struct View<'a> {
     replica: &'a Replica,
+    schema: &'a Schema,
     knows_mtu: bool,
     knows_protected: bool,
     knows_modes: bool,
@@ -208,6 +218,7 @@ impl View<'_> {
             owner,
             datapath_type: row.text("datapath_type").to_owned(),
             is_secure: row.text("fail_mode") == "secure" && row.uuids("controller").next().is_none(),
+            settings: network.map(|_| settings(self.replica, self.schema, row)).unwrap_or_default(),
             own_interface: self.own_interface(row),
             plugin_ports: match owner {
                 BridgeOwner::Adopted => plugin_ports(self.replica, row),
@@ -223,7 +234,7 @@ impl View<'_> {
             ports: ports
                 .into_iter()
                 .filter(|(_, port)| is_ours(port))
-                .map(|(uuid, port)| (uuid, self.port(port)))
+                .map(|(uuid, port)| (uuid, self.port(row, port)))
                 .collect(),
         }
     }
@@ -239,12 +250,13 @@ impl View<'_> {
         self.knows_mtu.then_some((uuid, mtu))
     }
 
-    fn port(&self, row: &Row) -> ObservedPort {
+    fn port(&self, bridge: &Row, row: &Row) -> ObservedPort {
         ObservedPort {
             name: row.text("name").into(),
             network: network(row),
             is_protected: self.knows_protected.then(|| row.boolean("protected")),
             is_blocked: row.integer("trunks") == Some(BLOCKING_VLAN),
+            needs_reset: needs_reset(self.replica, bridge, row),
             mode: self.knows_modes.then(|| bond_mode(self.replica, row)),
             active: self.active(row).map(Into::into),
             interfaces: self
@@ -315,17 +327,12 @@ impl View<'_> {
             .collect()
     }
 
-    fn ports(&self, bridge: &Row) -> impl Iterator<Item = (RowUuid, &Row)> {
-        self.referred(bridge, "ports", Table::Port)
+    fn ports<'r>(&'r self, bridge: &'r Row) -> impl Iterator<Item = (RowUuid, &'r Row)> {
+        self.replica.referred(bridge, "ports", Table::Port)
     }
 
-    fn interfaces(&self, port: &Row) -> impl Iterator<Item = (RowUuid, &Row)> {
-        self.referred(port, "interfaces", Table::Interface)
-    }
-
-    fn referred(&self, row: &Row, column: &str, table: Table) -> impl Iterator<Item = (RowUuid, &Row)> {
-        let uuids: Vec<RowUuid> = row.uuids(column).collect();
-        uuids.into_iter().filter_map(move |uuid| self.replica.row(table, uuid).map(|row| (uuid, row)))
+    fn interfaces<'r>(&'r self, port: &'r Row) -> impl Iterator<Item = (RowUuid, &'r Row)> {
+        self.replica.referred(port, "interfaces", Table::Interface)
     }
 }
 

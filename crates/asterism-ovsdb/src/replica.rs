@@ -56,6 +56,16 @@ impl Replica {
         self.tables.get(&table)?.get(&uuid)
     }
 
+    /// The rows of a table that a column refers to.
+    pub fn referred<'a>(
+        &'a self,
+        row: &'a Row,
+        column: &'static str,
+        table: Table,
+    ) -> impl Iterator<Item = (RowUuid, &'a Row)> {
+        row.uuids(column).filter_map(move |uuid| Some((uuid, self.row(table, uuid)?)))
+    }
+
     /// The one row of table Open_vSwitch; `None` until `ovs-vsctl init` has made it.
     pub fn root(&self) -> Option<(RowUuid, &Row)> {
         self.rows(Table::OpenVswitch).next()

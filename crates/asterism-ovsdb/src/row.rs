@@ -25,10 +25,15 @@ impl Row {
 
     /// An optional `integer` column.
     pub fn integer(&self, column: &str) -> Option<i64> {
-        match self.first(column)? {
+        self.integers(column).next()
+    }
+
+    /// A column of integers.
+    pub fn integers(&self, column: &str) -> impl Iterator<Item = i64> {
+        self.set(column).into_iter().flatten().filter_map(|atom| match atom {
             Atom::Integer(integer) => Some(*integer),
             Atom::Real(_) | Atom::Boolean(_) | Atom::String(_) | Atom::Uuid(_) => None,
-        }
+        })
     }
 
     /// A `boolean` column; false if unset, which a server may leave out.

@@ -15,10 +15,13 @@ pub enum Table {
     Bridge,
     Port,
     Interface,
+    Controller,
+    Mirror,
 }
 
 impl Table {
-    pub const ALL: [Self; 4] = [Self::OpenVswitch, Self::Bridge, Self::Port, Self::Interface];
+    pub const ALL: [Self; 6] =
+        [Self::OpenVswitch, Self::Bridge, Self::Port, Self::Interface, Self::Controller, Self::Mirror];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -26,6 +29,8 @@ impl Table {
             Self::Bridge => "Bridge",
             Self::Port => "Port",
             Self::Interface => "Interface",
+            Self::Controller => "Controller",
+            Self::Mirror => "Mirror",
         }
     }
 
@@ -40,6 +45,7 @@ impl Table {
             Self::Bridge => &["name", "datapath_type", "external_ids", "ports"],
             Self::Port => &["name", "interfaces", "external_ids"],
             Self::Interface => &["name", "type", "options", "bfd", "bfd_status", "external_ids"],
+            Self::Controller | Self::Mirror => &[],
         }
     }
 
@@ -48,11 +54,30 @@ impl Table {
     fn optional(self) -> &'static [&'static str] {
         match self {
             Self::OpenVswitch => &["cur_cfg", "next_cfg", "other_config", "ovs_version"],
-            Self::Bridge => &["controller", "fail_mode"],
-            Self::Port => {
-                &["bond_active_slave", "bond_mode", "lacp", "other_config", "protected", "tag", "trunks"]
-            }
-            Self::Interface => &["error", "link_state", "mac_in_use", "mtu", "mtu_request"],
+            Self::Bridge => &[
+                "controller",
+                "fail_mode",
+                "mcast_snooping_enable",
+                "mirrors",
+                "other_config",
+                "rstp_enable",
+                "stp_enable",
+            ],
+            Self::Port => &[
+                "bond_active_slave",
+                "bond_downdelay",
+                "bond_mode",
+                "bond_updelay",
+                "lacp",
+                "other_config",
+                "protected",
+                "tag",
+                "trunks",
+                "vlan_mode",
+            ],
+            Self::Interface => &["cfm_mpid", "error", "link_state", "mac_in_use", "mtu", "mtu_request"],
+            Self::Controller => &["is_connected"],
+            Self::Mirror => &["output_port"],
         }
     }
 }
@@ -105,7 +130,7 @@ impl Schema {
                     None => return Err(SchemaError::Missing { table: table.name(), column }),
                 }
             }
-            tables.insert(table, kinds);
+            tables.extend((!kinds.is_empty()).then_some((table, kinds)));
         }
         Ok(Self { tables })
     }

@@ -116,6 +116,7 @@ pub fn bridge(network: u32, peers: &[u32]) -> TargetBridge {
         adoption: None,
         datapath: Datapath::Netdev,
         mtu: 1450,
+        forwards_bpdus: true,
         ports: peers.iter().map(|peer| port(network, *peer)).map(|port| (port.name.clone(), port)).collect(),
     }
 }

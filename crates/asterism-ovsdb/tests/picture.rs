@@ -59,6 +59,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         let interfaces = BTreeMap::from([(uuid(server, "interface", name), interface)]);
         let port = ObservedPort {
             is_blocked: false,
+            needs_reset: false,
             name: name.into(),
             network: Some(NetworkId(network)),
             is_protected: Some(false),
@@ -82,6 +83,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         owner: BridgeOwner::Ours,
         datapath_type: "netdev".to_owned(),
         is_secure: false,
+        settings: asterism_model::BridgeSettings { forwards_bpdus: Some(false), ..Default::default() },
         own_interface: Some((uuid(server, "interface", "ast1"), Some(1450))),
         ports: port("at1-2", 1, tunnel),
         plugin_ports: BTreeMap::new(),
@@ -94,6 +96,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         owner: BridgeOwner::Ours,
         datapath_type: String::new(),
         is_secure: false,
+        settings: asterism_model::BridgeSettings::default(),
         own_interface: Some((uuid(server, "interface", "xenbr0"), None)),
         ports: port("at9-9", 9, interface("at9-9")),
         plugin_ports: BTreeMap::new(),
@@ -113,6 +116,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         ipsec_daemon: None,
         lags: false,
         encrypted_by_others: BTreeMap::new(),
+        largest_mtu: None,
         foreign_tunnels: BTreeSet::new(),
         bridges: BTreeMap::from([
             (uuid(server, "bridge", "ast1"), ours.into()),

@@ -63,11 +63,9 @@ async fn ports_come_and_go_and_change_in_place() {
         // The name that becomes free may be taken in the same transaction.
         add_ports: vec![addition(&before, 7, port(7, 2)), addition(&before, 7, port(7, 4))],
         change_bridges: vec![BridgeChange {
-            bridge: uuid,
-            name: "ast7".into(),
             datapath_type: Some("system".into()),
-            ends_secure: false,
             mtu_request: Some((made.own_interface.unwrap().0, 1400)),
+            ..BridgeChange::none(uuid, "ast7")
         }],
         change_ports: vec![PortChange { is_protected: Some(true), ..unchanged(*turned, "at7-3", 7) }],
         change_interfaces: vec![InterfaceChange { interface: *interface, tunnel: moved.clone() }],
@@ -212,13 +210,7 @@ async fn a_diff_that_names_a_foreign_row_is_refused_here() {
         port: foreign_port,
         name: "vif1.0".into(),
     };
-    let change = BridgeChange {
-        bridge: foreign_bridge,
-        name: "ast7".into(),
-        datapath_type: Some("netdev".into()),
-        ends_secure: false,
-        mtu_request: None,
-    };
+    let change = BridgeChange { forwards_bpdus: Some(true), ..BridgeChange::none(foreign_bridge, "ast7") };
     let addition = asterism_model::PortAddition {
         bridge: foreign_bridge,
         bridge_name: "ast7".into(),

@@ -53,7 +53,9 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
             BondMode::Backup | BondMode::Other => "closed",
         });
         let forgets = change.forgets.then_some("clears its learned addresses");
-        let columns = turned.into_iter().chain(blocked).chain(forgets).chain(mode).map(str::to_owned);
+        let resets = change.resets.then_some("resets its VLAN, CFM and multicast settings");
+        let columns =
+            turned.into_iter().chain(resets).chain(blocked).chain(forgets).chain(mode).map(str::to_owned);
         let all: Vec<String> = columns.chain(gained).chain(lost).collect();
         lines.push(format!("~ port {}: {}", change.name, all.join(" ")));
     }

@@ -11,6 +11,7 @@ pub mod adoption;
 pub mod budget;
 pub mod carriers;
 pub mod check;
+mod detour;
 pub mod diff;
 pub mod drift;
 pub mod elect;

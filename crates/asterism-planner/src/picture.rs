@@ -94,10 +94,14 @@ impl Picture {
         &self.shown
     }
 
+    /// The bridges with our ports of one network.
+    pub fn bridges_of(&self, network: NetworkId) -> impl Iterator<Item = &ObservedBridge> {
+        self.places_of(network).filter_map(|(.., uuid)| self.shown.bridges.get(uuid)).map(|bridge| &**bridge)
+    }
+
     /// Our ports of one network.
     pub fn ports_of(&self, network: NetworkId) -> impl Iterator<Item = (RowUuid, &ObservedPort)> {
-        let bridges = self.places_of(network).filter_map(|(.., uuid)| self.shown.bridges.get(uuid));
-        let ports = bridges.flat_map(|bridge| &bridge.ports);
+        let ports = self.bridges_of(network).flat_map(|bridge| &bridge.ports);
         ports.filter(move |(_, port)| port.network == Some(network)).map(|(uuid, port)| (*uuid, port))
     }
 

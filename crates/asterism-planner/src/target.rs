@@ -71,7 +71,12 @@ impl<'a> Targets<'a> {
     /// The bridge exists from the start, so that VMs can use it. Its tunnels follow the first election.
     fn bridge(&self, host: &Host, network: &PrivateNetwork) -> TargetBridge {
         let fabric = Fabric::of(&self.members, network);
-        let ports = fabric.map(|fabric| self.ports(host, network, &fabric)).unwrap_or_default();
+        let ports = fabric.as_ref().map(|fabric| self.ports(host, network, fabric)).unwrap_or_default();
+        let is_above_open_bond = fabric.is_some_and(|fabric| {
+            let downlinks = ports.iter().filter(|port| port.role == PortRole::Downlink);
+            let below = downlinks.flat_map(|port| &port.tunnels).filter_map(|it| self.members.get(it.peer));
+            !fabric.is_calm() && below.into_iter().any(|below| fabric.is_open(below))
+        });
         let adopted = network.pools.get(&host.pool).and_then(|attachment| attachment.adopted.as_ref());
         let adopted = adopted.zip(network.adoption);
         let owner = match (adopted, &host.xapi) {
@@ -92,6 +97,7 @@ impl<'a> Targets<'a> {
             adoption,
             datapath: host.datapath,
             mtu: network.mtu,
+            forwards_bpdus: !is_above_open_bond,
             ports: ports.into_iter().map(|port| (port.name.clone(), port)).collect(),
         }
     }
@@ -147,12 +153,15 @@ impl<'a> Targets<'a> {
 
 // For callers that ask about one network.
 impl Targets<'_> {
+    /// `None` if the network does not exist, or has no topology yet.
+    pub(crate) fn fabric(&self, network: NetworkId) -> Option<Fabric<'_>> {
+        Fabric::of(&self.members, self.members.state().networks().get(&network)?)
+    }
+
     /// The hosts that a host's uplinks in one network lead to.
-    pub(crate) fn uplinks(&self, host: HostId, network: NetworkId) -> UplinkPeers {
-        let network = self.members.state().networks().get(&network);
-        let fabric = network.and_then(|network| Fabric::of(&self.members, network));
+    pub fn uplinks(&self, host: HostId, network: NetworkId) -> UplinkPeers {
         let host = self.members.get(host);
-        fabric.zip(host).map(|(fabric, host)| fabric.uplinks(host)).unwrap_or_default()
+        self.fabric(network).zip(host).map(|(fabric, host)| fabric.uplinks(host)).unwrap_or_default()
     }
 
     /// One end of a tunnel between two hosts of a network, whether or not the tunnel is wanted.
@@ -170,8 +179,6 @@ impl Targets<'_> {
 
     /// The peers of a host in one network.
     pub fn peers(&self, host: &Host, network: NetworkId) -> Vec<HostId> {
-        let network = self.members.state().networks().get(&network);
-        let fabric = network.and_then(|network| Fabric::of(&self.members, network));
-        fabric.map(|fabric| fabric.peers(host)).unwrap_or_default()
+        self.fabric(network).map(|fabric| fabric.peers(host)).unwrap_or_default()
     }
 }

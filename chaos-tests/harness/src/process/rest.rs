@@ -1,5 +1,5 @@
 //! Checks convergence after all faults are healed: one leader, equal replicas, hosts at their targets, all
-//! VMs reachable, and no further writes.
+//! VMs reachable through the elected centers, and no further writes.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -39,6 +39,8 @@ pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
     world.record.judge("heals", whole.map_err(|error| error.chain()));
     let calm = probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true);
     world.record.judge("all pairs", calm.map(drop).map_err(|error| error.chain()));
+    let steered = wait::until_every("no host takes a detour", TIMEOUT, POLL_INTERVAL, || is_steered(world));
+    world.record.judge("stars", steered.map_err(|error| error.chain()));
     let quiet = wait::until_every("no more writes occur", TIMEOUT, POLL_INTERVAL, || is_quiet(world));
     world.record.judge("rests", quiet.map_err(|error| error.chain()));
     let targets = has_targets(world);
@@ -135,14 +137,38 @@ fn is_quiet(world: &World) -> Result<(), String> {
     }
 }
 
-/// Compares each host's tunnels with targets derived here from the state, independently of the controllers.
-fn has_targets(world: &World) -> Result<(), String> {
+fn read_state(world: &World) -> Result<NetworkState, String> {
     let request = SaveSnapshotRequest { consistency: Consistency::Linearizable.into() };
     let file = world
         .client_pool
         .ask(world.record.leader(), request, ANSWER)
         .map_err(|failure| failure.to_string())?;
-    let state = Backup::decode(&file.content).map_err(|error| error.to_string())?.state;
+    Ok(Backup::decode(&file.content).map_err(|error| error.to_string())?.state)
+}
+
+/// Asks each switch whether its bonds use their first uplinks.
+fn is_steered(world: &World) -> Result<(), String> {
+    let state = read_state(world)?;
+    let targets = Targets::of(&state);
+    for host in state.hosts().values() {
+        let name = asterism_api::convert::host(&state, host).name;
+        let active = name.parse().and_then(|name| world.lab.host(name)?.active_members());
+        let active = active.map_err(|error| error.chain())?;
+        let target = targets.host(host.id);
+        for port in target.bridges.values().flat_map(|bridge| bridge.ports.values()) {
+            if let [first, _, ..] = &port.tunnels[..]
+                && !active.iter().any(|member| first.name == member)
+            {
+                return Err(format!("{name} sends through {active:?}, and not through {}", first.name));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Compares each host's tunnels with targets derived here from the state, independently of the controllers.
+fn has_targets(world: &World) -> Result<(), String> {
+    let state = read_state(world)?;
     has_acknowledged_networks(world, &state)?;
     let targets = Targets::of(&state);
     let rows = world.lab.rows().map_err(|error| error.chain())?;

@@ -34,6 +34,9 @@ fn create_with_vms(testbed: &mut Testbed) -> Result<Duration> {
     create(testbed, GREEN, "gre", &[GREEN_POOL])?;
     let took = start.elapsed();
     announce(testbed.lab.asterctl_ok(&["topology"])?.trim_end());
+    testbed.steered = &[BLUE, GREEN];
+    let detours = [testbed.lab.detours(BLUE)?, testbed.lab.detours(GREEN)?].concat();
+    anyhow::ensure!(detours.is_empty(), "hosts of new networks bypass their centers: {detours:?}");
     for (number, host) in (1..).zip(&hosts) {
         testbed.add_vm(&format!("blue-{}", host.flat()), BLUE, *host, number)?;
     }

@@ -31,6 +31,8 @@ pub(super) struct Testbed {
     pub(super) master: u8,
     /// The host that was killed last and will be restarted.
     pub(super) dead: Option<HostName>,
+    /// The networks whose traffic must follow the elected stars after each step.
+    pub(super) steered: &'static [&'static str],
 }
 
 /// The state before an event.
@@ -53,13 +55,17 @@ impl Testbed {
             return Err(error).context("initializing the cluster");
         }
         let probe = lab.probe(&ProbePlan::new().with_control())?;
-        Ok(Self { lab, probe, master: 1, dead: None })
+        Ok(Self { lab, probe, master: 1, dead: None, steered: &[] })
     }
 
     /// Runs a step, and turns its error into a result.
     pub(super) fn take(&mut self, step: Step) -> StepResult {
         let start = self.probe.mark();
-        step(self).unwrap_or_else(|error| {
+        let result = step(self).and_then(|result| {
+            self.steered.iter().try_for_each(|network| self.lab.wait_until_steered(network))?;
+            Ok(result)
+        });
+        result.unwrap_or_else(|error| {
             let probes = self.probe.report_between(start, self.probe.mark()).only(|_| false);
             if probes.control_lost == 0 {
                 crate::cli::show_logs(&self.lab);

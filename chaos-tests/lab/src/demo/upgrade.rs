@@ -102,7 +102,15 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
         }
     }
     let took = start.elapsed();
-    let step = untouched(testbed, &before)?.took("all three replaced", took, None);
+    // A version that steers bonds corrects the detours of one that does not, and enables BPDUs.
+    if program == find_program("asterismd")? {
+        testbed.lab.wait_until_steered(BLUE)?;
+    }
+    testbed.wait_until_calm(&before)?;
+    let (_, mut written) = testbed.rows_since(&before, |_| false)?;
+    written.retain(|change| !change.contains("forward-bpdu"));
+    let step = StepResult::new(&testbed.probes_since(&before)?).no_gap_above(asterism_lab::probe::OUTAGE);
+    let step = step.no_row_changed(&written).took("all three replaced", took, None);
     Ok(if is_finalizing_refused {
         step.note(format!("`upgrade finalize` was refused {refused} times"))
     } else {

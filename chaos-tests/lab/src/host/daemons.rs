@@ -140,12 +140,23 @@ impl Host {
     }
 
     /// Whether this version of the switch has the `ovs-appctl` command.
-    pub(crate) fn switch_knows(&self, command: &str) -> Result<bool> {
+    fn switch_knows(&self, command: &str) -> Result<bool> {
         let all = unixctl::ask(&self.switch_control(), &[("list-commands", Vec::new())])?;
         Ok(all
             .iter()
             .flat_map(|text| text.lines())
             .any(|line| line.split_whitespace().next() == Some(command)))
+    }
+
+    /// The interfaces that its bonds send through, as the switch itself reports them.
+    ///
+    /// # Errors
+    /// When the switch does not answer.
+    pub fn active_members(&self) -> Result<Vec<String>> {
+        let shown = unixctl::ask(&self.switch_control(), &[("bond/show", Vec::new())])?.concat();
+        // `active member mac: 0a:00:00:00:00:01(at1-2)`; before Open vSwitch 2.15 with another noun.
+        let active = shown.lines().filter(|line| line.starts_with("active ") && line.contains(" mac: "));
+        Ok(active.filter_map(|line| Some(line.split_once('(')?.1.strip_suffix(')')?.to_owned())).collect())
     }
 
     /// Where `ovs-appctl` reaches its switch.

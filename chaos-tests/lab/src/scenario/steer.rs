@@ -1,8 +1,5 @@
-//! Lets every host send by the uplink that its rank prefers: leaves and standbys by their star-center,
-//! star-centers by the root.
-//!
-//! A bond keeps the member that came up first, so a center may carry no traffic, and killing it would test
-//! nothing. This module uses `bond/set-active-member` of ovs-vswitchd(8) and writes no row.
+//! Waits until the leader has steered every host to its first uplink: leaves and standbys to their
+//! star-center, star-centers to the root. The switches are asked, not the controllers.
 
 use super::{roles::Roles, testbed::TIMEOUT};
 use crate::{
@@ -10,57 +7,57 @@ use crate::{
     error::Result,
     host::{Host, HostState},
     lab::Lab,
-    tool::Tool,
     wait::until,
 };
 
 impl Lab {
-    /// Makes each running host of a network use its preferred uplink.
+    /// The running hosts of a network that bypass a running center, each with that center.
     ///
     /// # Errors
     /// When the controllers or a switch do not answer.
-    pub fn steer(&self, network: &str) -> Result<()> {
-        steer(self, &Roles::of(&self.ask_json(&["topology", network])?), self.network(network)?.id)
+    pub fn detours(&self, network: &str) -> Result<Vec<(HostName, HostName)>> {
+        let (roles, id) = (Roles::of(&self.ask_json(&["topology", network])?), self.network(network)?.id);
+        let runs = |name| self.host(name).is_ok_and(|host| host.state() == HostState::Running);
+        let mut detours = Vec::new();
+        for (host, peer) in roles.preferred_uplinks() {
+            if runs(host) && runs(peer) && bypasses(self.host(host)?, peer, id)? {
+                detours.push((host, peer));
+            }
+        }
+        Ok(detours)
+    }
+
+    /// Waits until the network has no [detours](Self::detours), and the leader has closed all bonds.
+    ///
+    /// # Errors
+    /// When that takes more than 90 s.
+    pub fn wait_until_steered(&self, network: &str) -> Result<()> {
+        until(format!("no host of {network} bypasses its center"), TIMEOUT, || {
+            let detours = self.detours(network).map_err(|error| error.chain())?;
+            if let Some((host, center)) = detours.first() {
+                return Err(format!("{host} bypasses {center}"));
+            }
+            for host in self.hosts().filter(|host| host.state() == HostState::Running) {
+                let open = host.vsctl().run("--bare --columns=name find Port lacp=passive");
+                if !open.map_err(|error| error.chain())?.trim().is_empty() {
+                    return Err(format!("{} has an open bond", host.name()));
+                }
+            }
+            Ok(())
+        })
     }
 }
 
-pub(super) fn steer(lab: &Lab, roles: &Roles, network: u32) -> Result<()> {
-    let runs = |name| lab.host(name).is_ok_and(|host| host.state() == HostState::Running);
-    let mut uplinks = roles.preferred_uplinks().into_iter().filter(|(host, peer)| runs(*host) && runs(*peer));
-    uplinks.try_for_each(|(host, peer)| steer_host(lab, host, peer, network))
-}
-
-/// Makes `host` send to `peer` in a network. Does nothing if the host has one uplink only, or none to that
-/// peer. Waits for a tunnel that is down at the moment.
-///
-/// # Errors
-/// When its database does not answer, or the switch still refuses after 90 s.
-fn steer_host(lab: &Lab, host: HostName, peer: HostName, network: u32) -> Result<()> {
-    let host = lab.host(host)?;
-    let find = format!(
+/// Whether the host's tunnel to `peer` is an idle member of a bond.
+fn bypasses(host: &Host, peer: HostName, network: u32) -> Result<bool> {
+    let found = host.vsctl().run(&format!(
         "--bare --columns=_uuid,name find Interface external_ids:asterism-network={network} options:remote_ip=\"{}\"",
         peer.transport()
-    );
-    let found = host.vsctl().run(&find)?;
-    let [interface, member] = found.split_whitespace().collect::<Vec<_>>()[..] else { return Ok(()) };
-    let port = host
-        .vsctl()
-        .run(&format!("--bare --columns=name,interfaces find Port interfaces{{>=}}{interface}"))?;
-    match port.split_whitespace().collect::<Vec<_>>()[..] {
-        [port, _, _, ..] => until(format!("{} sends to {peer}", host.name()), TIMEOUT, || {
-            set_active(host, port, member).map_err(|error| error.chain())
-        }),
-        _ => Ok(()),
+    ))?;
+    let [interface, member] = found.split_whitespace().collect::<Vec<_>>()[..] else { return Ok(false) };
+    if host.active_members()?.iter().any(|active| active == member) {
+        return Ok(false);
     }
-}
-
-fn set_active(host: &Host, port: &str, member: &str) -> Result<()> {
-    const COMMAND: &str = "bond/set-active-member";
-    // The command was renamed in 2.15.
-    let command = if host.switch_knows(COMMAND)? { COMMAND } else { "bond/set-active-slave" };
-    Tool::new("ovs-appctl")
-        .arg(format!("--target={}", host.switch_control().display()))
-        .args([command, port, member])
-        .run(format!("steering {}", host.name()))
-        .map(drop)
+    let members = format!("--bare --columns=interfaces find Port interfaces{{>=}}{interface}");
+    Ok(host.vsctl().run(&members)?.split_whitespace().count() > 1)
 }

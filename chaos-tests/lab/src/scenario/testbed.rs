@@ -8,7 +8,6 @@ use std::{
 use super::{
     ast::{Cable, CableOf, HostRef, HostVerb, LabSize, NetworkSpec, Power, Scenario, Verb},
     roles::{Roles, Topology},
-    steer::steer,
 };
 use crate::{
     address::HostName,
@@ -134,7 +133,9 @@ impl Testbed {
                 self.ask(&["network", "update", &network].into_iter().chain(words).collect::<Vec<_>>())
             }
             Verb::Grow { pool, hosts } => self.grow(*pool, *hosts),
-            Verb::Steer => steer(&self.lab, &self.roles, self.networks.first().map_or(0, |(_, id)| *id)),
+            Verb::Steer => {
+                self.networks.first().map_or(Ok(()), |(name, _)| self.lab.wait_until_steered(name))
+            }
             Verb::Sleep { short, long } => {
                 wait::pause(if self.is_long { *long } else { *short });
                 Ok(())

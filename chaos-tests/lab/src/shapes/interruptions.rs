@@ -61,7 +61,7 @@ fn convert(lab: &mut Lab, samples: &mut Samples, resilience: &str) -> Result<()>
 /// Kills the root of the stars, which is also a host of the mesh.
 fn kill_root(lab: &mut Lab, samples: &mut Samples) -> Result<()> {
     wait_until_verified(lab)?;
-    lab.steer("stars")?;
+    lab.wait_until_steered("stars")?;
     let root: HostName = lab.network("stars")?.root.context("the stars have no root")?.parse()?;
     let plan = ProbePlan::new().all_pairs(lab.vms().filter(|vm| vm.host() != root), PROBE_INTERVAL);
     let report = probe_during(lab, &plan, |lab| lab.kill_host(root))?;

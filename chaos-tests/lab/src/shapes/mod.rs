@@ -39,7 +39,7 @@ fn create_both(lab: &mut Lab) -> Result<()> {
         hosts(lab).into_iter().try_for_each(|host| lab.add_vm(vm(shape, bridge.clone(), host)))?;
     }
     wait_until_verified(lab)?;
-    Ok(lab.steer("stars")?)
+    Ok(lab.wait_until_steered("stars")?)
 }
 
 fn hosts(lab: &Lab) -> Vec<HostName> {

@@ -56,7 +56,7 @@ pub(crate) fn measure(rounds: u16) -> Result<String> {
         case(&lab, "leaves of two pools", ["c", "d"], &across[..1])?,
         case(&lab, "four pairs at once", ["c", "d"], &across)?,
     ];
-    lab.steer("stars")?;
+    lab.wait_until_steered("stars")?;
     // The controller takes no part in forwarding, and would compete for the CPUs.
     lab.controller_mut(1)?.kill()?;
     compare("userspace datapath", &cases, rounds, TRANSFER_TIME)

@@ -103,6 +103,7 @@ fn another_has_programmed(lab: &Lab, first: &Before) -> Result<Before> {
         let held: usize = rows.values().map(|rows| rows.tunnels(1).len()).sum();
         if held == ends { Ok(()) } else { Err(format!("{held} tunnel ends of {ends}")) }
     })?;
+    wait_for_phase(lab, "settled")?;
     Before::look(lab)
 }
 

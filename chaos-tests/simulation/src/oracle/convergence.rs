@@ -1,8 +1,10 @@
 //! Checks convergence after all repairs: one leader, equal replicas, every OVSDB at its target, all pairs
-//! connected, no leftovers and no further activity.
+//! connected through the elected centers, no leftovers and no further activity.
+
+use std::collections::BTreeMap;
 
 use asterism_model::{
-    Host, Topology,
+    Host, HostId, Topology,
     clocks::{Gap, runs_ahead},
 };
 use asterism_planner::{
@@ -38,7 +40,8 @@ impl World {
             self.hosts_have_their_targets()?;
             self.pools_have_their_targets()?;
         }
-        self.all_pairs_reach_one_another()
+        self.all_pairs_reach_one_another()?;
+        self.no_host_takes_a_detour()
     }
 
     pub fn extent(&self) -> Extent {
@@ -115,7 +118,7 @@ impl World {
             return Err(format!("the leader has no session with {}: {:?}", lane.host, lane.last_error));
         }
         if leader.reconciler.follows_turns() {
-            return Err("a bond has just failed over".into());
+            return Err("a bond has just failed over, or is being steered".into());
         }
         if leader.reconciler.is_at_rest() {
             return Ok(());
@@ -177,6 +180,21 @@ impl World {
         Ok(())
     }
 
+    fn no_host_takes_a_detour(&self) -> Result<(), String> {
+        let state = self.consensus.state();
+        let targets = Targets::of(state);
+        let machine = |host: &HostId| self.machine_at(&state.hosts().get(host)?.ovsdb);
+        let hosts: BTreeMap<usize, HostId> =
+            state.hosts().keys().filter_map(|host| Some((machine(host)?, *host))).collect();
+        for (place, end) in self.fabric.ends.iter().filter(|(_, end)| end.is_bonded) {
+            let Some(host) = hosts.get(&place.0).filter(|_| self.fabric.is_used(*place)) else { continue };
+            if end.peer.map(|(far, _)| far) != targets.uplinks(*host, end.network).first().and_then(machine) {
+                return Err(format!("{} takes a detour in {}", self.machines[place.0].label, end.network));
+            }
+        }
+        Ok(())
+    }
+
     fn all_pairs_reach_one_another(&self) -> Result<(), String> {
         let state = self.consensus.state();
         let mut links = self.fabric.broadcast_links(false);
@@ -213,7 +231,7 @@ impl World {
 
 #[cfg(test)]
 mod tests {
-    use asterism_model::{Fence, HostId, RowUuid};
+    use asterism_model::{Fence, RowUuid};
 
     use super::*;
     use crate::sim::{

@@ -319,6 +319,10 @@ impl World {
                         owner: BridgeOwner::Pool,
                         datapath_type: String::new(),
                         is_secure: false,
+                        settings: asterism_model::BridgeSettings {
+                            forwards_bpdus: Some(false),
+                            ..Default::default()
+                        },
                         own_interface: None,
                         ports: BTreeMap::new(),
                         plugin_ports: BTreeMap::new(),

@@ -250,6 +250,7 @@ pub fn empty() -> ObservedHost {
         ipsec_daemon: None,
         lags: false,
         encrypted_by_others: BTreeMap::new(),
+        largest_mtu: None,
         foreign_tunnels: BTreeSet::new(),
         pool_bridges: BTreeMap::new(),
         foreign_names: BTreeSet::new(),
@@ -286,6 +287,10 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
             owner: BridgeOwner::Ours,
             datapath_type: target.datapath.as_str().into(),
             is_secure: false,
+            settings: asterism_model::BridgeSettings {
+                forwards_bpdus: Some(target.forwards_bpdus),
+                ..Default::default()
+            },
             own_interface: Some((next_row(last_row), Some(target.mtu))),
             ports,
             plugin_ports: BTreeMap::new(),
@@ -311,6 +316,8 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
             bridge.datapath_type.clone_from(datapath_type);
         }
         bridge.is_secure &= !change.ends_secure;
+        bridge.settings.runs_spanning_tree &= !change.ends_spanning_tree;
+        bridge.settings.forwards_bpdus = change.forwards_bpdus.or(bridge.settings.forwards_bpdus);
         if let Some((uuid, mtu)) = change.mtu_request {
             let own = bridge.own_interface.filter(|(own, _)| *own == uuid);
             bridge.own_interface = Some((own.ok_or("the bridge's own interface is gone")?.0, Some(mtu)));
@@ -327,6 +334,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
         }
         port.is_protected = change.is_protected.or(port.is_protected);
         port.is_blocked = change.is_blocked.unwrap_or(port.is_blocked);
+        port.needs_reset &= !change.resets;
         port.mode = change.mode.or(port.mode);
         for (uuid, name) in &change.remove_interfaces {
             let gone = port.interfaces.remove(uuid).ok_or("an interface to remove is gone")?;
@@ -398,6 +406,7 @@ fn new_port(network: NetworkId, port: &TargetPort, last_row: &mut u128) -> (RowU
             network: Some(network),
             is_protected,
             is_blocked: port.role == PortRole::Probe,
+            needs_reset: false,
             mode: Some(BondMode::Backup),
             active: None,
             interfaces,

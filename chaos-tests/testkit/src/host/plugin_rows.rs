@@ -22,6 +22,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
             owner: BridgeOwner::Adopted,
             datapath_type: String::new(),
             is_secure: false,
+            settings: asterism_model::BridgeSettings::default(),
             own_interface: None,
             ports: BTreeMap::new(),
             foreign_ports: found.ports.len(),
@@ -40,6 +41,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
             network: Some(claim.network),
             is_protected: Some(claim.is_protected),
             is_blocked: false,
+            needs_reset: false,
             mode: Some(BondMode::Backup),
             active: None,
             interfaces: Shared::from_iter([(

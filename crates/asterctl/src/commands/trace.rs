@@ -52,7 +52,8 @@ impl Trace {
 }
 
 fn verdict(traces: &[TraceView]) -> Result<()> {
-    let problems: Vec<&ProblemView> = traces.iter().flat_map(|trace| &trace.problems).collect();
+    let problems: Vec<&ProblemView> =
+        traces.iter().flat_map(|trace| &trace.problems).filter(|problem| !problem.is_note()).collect();
     let Some(first) = problems.first() else { return Ok(()) };
     if problems.iter().all(|problem| problem.is_coming_up()) {
         return Err(Problem::NotReached(one_line(&first.text)).into());

@@ -34,6 +34,7 @@ export function memberState({ health, standing }) {
 
 export function linkState({ state, is_active, is_backup, is_direct }) {
   if (state === "up" && is_direct && !is_active) return ["note", "probe"];
+  if (state === "up" && is_active && is_backup) return ["note", "detour"];
   if (state === "up") return (is_active ?? !is_backup) ? ["ok", "active"] : ["note", "backup"];
   return [{ down: "critical", drained: "warning" }[state] ?? "unknown", state];
 }

@@ -1,16 +1,17 @@
 //! Whole bridges: made, removed, changed.
 
-use asterism_model::{BridgeChange, BridgeRemoval, RowUuid, TargetBridge};
-use serde_json::{Value, json};
+use asterism_model::{BridgeChange, BridgeOwner, BridgeRemoval, RowUuid, TargetBridge};
+use serde_json::{Map, Value, json};
 
 use super::{Builder, ChangeRefusal, mark};
 use crate::{
     fencing::this,
-    observe::is_ours,
+    forwarding::BPDU_KEY,
+    observe::{carried, is_ours},
     plugin::pool_networks,
     schema::Table,
     transaction::{mutate, update, wait},
-    value::uuid_json,
+    value::{map_json, uuid_json},
 };
 
 impl Builder<'_> {
@@ -54,12 +55,15 @@ impl Builder<'_> {
         for port in bridge.ports.values() {
             ports.push(self.insert_port(bridge.network, port)?);
         }
-        let row = json!({
+        let mut row = json!({
             "name": bridge.name,
             "datapath_type": bridge.datapath.as_str(),
             "external_ids": mark,
             "ports": ["set", ports],
         });
+        if bridge.forwards_bpdus && self.knows(Table::Bridge, "other_config") {
+            row["other_config"] = map_json([(BPDU_KEY, "true")]);
+        }
         let row = self.insert(Table::Bridge, &bridge.name, row);
         self.write(
             format!("adding bridge {}", bridge.name),
@@ -70,8 +74,22 @@ impl Builder<'_> {
 
     pub(super) fn change_bridge(&mut self, change: &BridgeChange) -> Result<(), ChangeRefusal> {
         let what = format!("bridge {}", change.name);
-        self.ours(Table::Bridge, change.bridge, &what)?;
+        let owner = self.replica.row(Table::Bridge, change.bridge).and_then(carried).map(|(_, owner)| owner);
+        let rest = BridgeChange { forwards_bpdus: None, ..change.clone() };
+        if owner != Some(BridgeOwner::Pool) || rest != BridgeChange::none(change.bridge, &change.name) {
+            self.ours(Table::Bridge, change.bridge, &what)?;
+        }
         self.check_name(Table::Bridge, change.bridge, &change.name);
+        if let Some(forwards) = change.forwards_bpdus {
+            let what = format!("setting {BPDU_KEY} on {what}");
+            self.configure(Table::Bridge, change.bridge, BPDU_KEY, forwards.then_some("true"), what);
+        }
+        if change.ends_spanning_tree {
+            let known = ["stp_enable", "rstp_enable"].into_iter().filter(|it| self.knows(Table::Bridge, it));
+            let row: Map<String, Value> = known.map(|column| (column.to_owned(), json!(false))).collect();
+            let ending = update(Table::Bridge, this(change.bridge), row.into());
+            self.write(format!("ending spanning tree on {what}"), ending);
+        }
         if let Some(datapath) = &change.datapath_type {
             self.write(
                 format!("changing {what}"),

@@ -11,8 +11,9 @@ use serde_json::{Map, Value, json};
 use super::{Builder, ChangeRefusal, mark};
 use crate::{
     fencing::this,
+    forwarding::SNOOPING_KEYS,
     observe::{
-        BLOCKING_VLAN, BOND_COLUMNS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, carried,
+        BLOCKING_VLAN, BOND_COLUMNS, DOWNDELAY_MS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, carried,
         has_done_with_primary, ipsec_daemon, is_ours,
     },
     plugin::known_name,
@@ -83,6 +84,9 @@ impl Builder<'_> {
         if !change.add_tunnels.is_empty() && left + change.add_tunnels.len() > 1 {
             self.require(Table::Port, "bond_mode")?;
         }
+        if change.resets {
+            self.reset(change.port, &members, &what);
+        }
         self.change_port_columns(change, &what)?;
         self.keep_active(change, &members, &what);
         self.change_members(change, &what)
@@ -113,6 +117,26 @@ impl Builder<'_> {
         Ok(())
     }
 
+    /// Empties the columns that can stop frames, except `trunks`, and exempts the port from multicast
+    /// snooping.
+    fn reset(&mut self, port: RowUuid, members: &[RowUuid], what: &str) {
+        let empty = || json!(["set", []]);
+        let columns = [("tag", empty()), ("vlan_mode", empty()), ("bond_updelay", json!(0))];
+        let known = columns.into_iter().filter(|(column, _)| self.knows(Table::Port, column));
+        let row: Map<String, Value> = known.map(|(column, value)| (column.to_owned(), value)).collect();
+        self.write(format!("resetting {what}"), update(Table::Port, this(port), row.into()));
+        for key in SNOOPING_KEYS {
+            self.configure(Table::Port, port, key, Some("true"), format!("flooding multicast on {what}"));
+        }
+        for member in members {
+            if self.replica.row(Table::Interface, *member).is_some_and(|it| it.integer("cfm_mpid").is_some())
+            {
+                let row = json!({ "cfm_mpid": empty() });
+                self.write(format!("ending CFM on {what}"), update(Table::Interface, this(*member), row));
+            }
+        }
+    }
+
     fn change_port_columns(&mut self, change: &PortChange, what: &str) -> Result<(), ChangeRefusal> {
         let mut row = Map::new();
         if let Some(is_protected) = change.is_protected {
@@ -134,17 +158,24 @@ impl Builder<'_> {
         }
         if matches!(change.mode, Some(BondMode::Ready | BondMode::Open)) {
             // The key is set at creation, but may have been removed by hand. Other keys must stay.
-            self.configure(change.port, FALLBACK_KEY, Some("true"), format!("opening {what}"));
+            self.configure(Table::Port, change.port, FALLBACK_KEY, Some("true"), format!("opening {what}"));
         }
         let row = self.replica.row(Table::Port, change.port);
         if change.mode.is_some() && row.is_some_and(|row| has_done_with_primary(self.replica, row)) {
-            self.configure(change.port, PRIMARY_KEY, None, format!("clearing the primary member of {what}"));
+            self.configure(
+                Table::Port,
+                change.port,
+                PRIMARY_KEY,
+                None,
+                format!("clearing the primary member of {what}"),
+            );
         }
         if change.forgets && self.knows(Table::Port, "other_config") {
             // Either value will do; it is the change that counts.
             let is_set = row.is_some_and(|row| row.get("other_config", FORGETTING_KEY).is_some());
             let value = (!is_set).then_some("802.1q");
             self.configure(
+                Table::Port,
                 change.port,
                 FORGETTING_KEY,
                 value,
@@ -174,15 +205,22 @@ impl Builder<'_> {
         if let Some(row) = works.or(staying.first()) {
             let name = row.text("name").to_owned();
             let what = format!("keeping a member of {what} that works");
-            self.configure(change.port, PRIMARY_KEY, Some(&name), what);
+            self.configure(Table::Port, change.port, PRIMARY_KEY, Some(&name), what);
         }
     }
 
-    /// Sets a key of a port's `other_config`, or takes it away. Others may have keys of their own there.
-    fn configure(&mut self, port: RowUuid, key: &str, value: Option<&str>, what: String) {
+    /// Sets a key of a row's `other_config`, or takes it away. Others may have keys of their own there.
+    pub(super) fn configure(
+        &mut self,
+        table: Table,
+        row: RowUuid,
+        key: &str,
+        value: Option<&str>,
+        what: String,
+    ) {
         let mut mutations = vec![json!(["other_config", "delete", ["set", [key]]])];
         mutations.extend(value.map(|value| json!(["other_config", "insert", map_json([(key, value)])])));
-        self.write(what, mutate(Table::Port, this(port), mutations.into()));
+        self.write(what, mutate(table, this(row), mutations.into()));
     }
 
     /// Inserts new members before it deletes old ones. Mutations are applied one by one, and a port always
@@ -294,11 +332,6 @@ impl Builder<'_> {
 
 /// The mode of a bond that sends and receives on one member (schema: `Port.bond_mode`).
 pub(super) const BACKUP: &str = "active-backup";
-
-/// How long a member of a bond with LACP must be down before the bond leaves it, in milliseconds. A switch
-/// that enables LACP briefly marks all members as down (up to 10 ms on Open vSwitch 3.1). Without the delay,
-/// the bond would switch to an arbitrary member.
-const DOWNDELAY_MS: u32 = 100;
 
 /// The columns of a port that make a bond's mode, but for the key of `other_config`.
 fn bond_columns(mode: BondMode) -> [(String, Value); 3] {

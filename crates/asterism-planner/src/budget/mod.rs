@@ -6,14 +6,17 @@
 //! follow, then all others. Both ends of a tunnel use the longer of their two intervals (RFC 5880 §6.8.3), so
 //! a host never sends more because of a peer.
 //!
+//! A userspace switch serves all of its bridges each time that a packet wakes it. So its budget shrinks when
+//! it has many networks; otherwise BFD alone would overload it, and all tunnels would go down.
+//!
 //! Tunnels are counted per pool and per center or standby, not one by one: all leaves of a pool have the same
 //! number, and a pool has at most two other hosts.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{
-    Authentication, Detection, Host, HostId, PoolId, PrivateNetwork, Shape, Topology, TransportName, Uplinks,
-    Wiring,
+    Authentication, ClusterSettings, Datapath, Detection, Host, HostId, PoolId, PrivateNetwork, Shape,
+    Topology, TransportName, Uplinks, Wiring,
 };
 
 use crate::{links::Fabric, participants::Participants};
@@ -26,6 +29,10 @@ const FAST_STEPS_MS: [u32; 5] = [15, 20, 30, 50, 100];
 const STEPS_MS: [u32; 10] = [100, 150, 200, 300, 500, 1000, 2000, 3000, 5000, 10_000];
 /// The interval in milliseconds to which meshes are slowed down before any other network is.
 const SLOW_MESH_MS: u32 = 1000;
+
+/// The number of networks with which a userspace switch can send the default budget, or a greater one. With
+/// more, the product of packets and networks stays constant, as does the cost.
+const USERSPACE_NETWORKS: u32 = 4;
 
 /// How many packets in a row must be lost before a tunnel is down (RFC 5880 §6.8.4, Detect Mult; the default
 /// of Open vSwitch).
@@ -67,6 +74,8 @@ pub struct Budget {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BfdLoad {
     pub sessions: Sessions,
+    /// The packets per second that the host may send.
+    pub budget: u32,
     /// Interval in milliseconds in networks with normal detection.
     pub normal_ms: u32,
     /// Interval in milliseconds in networks with fast detection.
@@ -94,6 +103,7 @@ impl BfdLoad {
     pub fn of(sessions: Sessions, budget: u32) -> Self {
         let load = |normal_ms, fast_ms, mesh_ms| Self {
             sessions,
+            budget,
             normal_ms,
             fast_ms,
             mesh_ms: if sessions.mesh == 0 { STEPS_MS[0] } else { mesh_ms },
@@ -132,14 +142,18 @@ impl BfdLoad {
     }
 
     fn has_same_steps(self, other: Self) -> bool {
-        self == Self { sessions: self.sessions, ..other }
+        self == Self { sessions: self.sessions, budget: self.budget, ..other }
     }
 }
 
 /// The longest time until both ends notice that a tunnel is down: both use the longer interval.
 pub fn noticed_within(one: BfdLoad, other: BfdLoad, class: BfdClass) -> Duration {
-    let interval = one.interval(class).max(other.interval(class));
-    Duration::from_millis((interval * LOST_IN_A_ROW).into())
+    detection_time(one.interval(class).max(other.interval(class)))
+}
+
+/// The longest time until a tunnel with this interval counts as down.
+pub fn detection_time(interval_ms: u32) -> Duration {
+    Duration::from_millis(interval_ms.into()) * LOST_IN_A_ROW
 }
 
 impl Budget {
@@ -214,6 +228,8 @@ impl<'a> HostGroup<'a> {
 /// The number of tunnels that every leaf of one group has.
 #[derive(Default)]
 struct Leaves {
+    /// The number of networks that span the group.
+    networks: u32,
     /// For hosts with active-backup bonds.
     several: Count,
     /// For hosts without them.
@@ -247,6 +263,10 @@ impl<'a> Census<'a> {
     fn count(&mut self, network: &'a PrivateNetwork, topology: &'a Topology) {
         let members = self.members;
         let fabric = Fabric::with(members, network, topology);
+        for (pool, attachment) in &network.pools {
+            let group = HostGroup { pool: *pool, transport: &attachment.transport, ipsec: network.ipsec() };
+            self.leaves.entry(group).or_default().networks += 1;
+        }
         match topology.wiring {
             Wiring::Stars => {}
             Wiring::Probing => {
@@ -313,10 +333,16 @@ impl<'a> Census<'a> {
 
     fn close(self) -> Budget {
         let budget = self.members.state().settings().bfd_budget;
+        let userspace = budget.max(ClusterSettings::default().bfd_budget).saturating_mul(USERSPACE_NETWORKS);
         let mut hosts = BTreeMap::new();
         for host in self.members.all() {
-            let groups = HostGroup::under(host).filter_map(|group| self.leaves.get(&group));
-            let as_leaf = groups.map(|leaves| match host.uplinks {
+            let groups = || HostGroup::under(host).filter_map(|group| self.leaves.get(&group));
+            let networks: u32 = groups().map(|leaves| leaves.networks).sum();
+            let budget = match host.datapath {
+                Datapath::System => budget,
+                Datapath::Netdev => budget.min(userspace / networks.max(1)),
+            };
+            let as_leaf = groups().map(|leaves| match host.uplinks {
                 Uplinks::Several => leaves.several,
                 Uplinks::One => leaves.one,
             });

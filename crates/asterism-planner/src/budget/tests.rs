@@ -85,3 +85,16 @@ fn meshes_are_slowed_down_before_stars() {
     assert_eq!(steps(2001), (100, 20, 1000));
     assert_eq!(steps(4000), (2000, 2000, 2000));
 }
+
+#[test]
+fn a_userspace_switch_with_many_networks_has_a_smaller_budget() {
+    let interval = |datapath: &str, networks: u32| {
+        let hosts = (1..=4).map(|host| format!("host p1/h{host} 10.0.1.{host} datapath={datapath}\n"));
+        let networks = (1..=networks)
+            .map(|id| format!("network n{id} p1 resilience=dual\nadopt n{id}:vni={id}:p1=h1+h2:center=p1\n"));
+        let state = state(&format!("pool p1\n{}", hosts.chain(networks).collect::<String>()));
+        Budget::of(&Participants::of(&state)).host(HostId(1)).normal_ms
+    };
+    assert_eq!([1, 20, 40, 100].map(|networks| interval("netdev", networks)), [100, 100, 300, 2000]);
+    assert_eq!(interval("system", 100), 100);
+}

@@ -54,6 +54,7 @@ impl Targets<'_> {
                     adoption: None,
                     datapath: host.datapath,
                     mtu: ETHERNET_MTU,
+                    forwards_bpdus: false,
                     ports: BTreeMap::new(),
                 });
                 bridge.ports.insert(name, port);

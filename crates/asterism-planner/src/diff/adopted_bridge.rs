@@ -73,6 +73,7 @@ impl Differ<'_> {
             owner: BridgeOwner::Adopted,
             datapath_type: String::new(),
             is_secure: false,
+            settings: asterism_model::BridgeSettings::default(),
             own_interface: None,
             ports: std::collections::BTreeMap::new(),
             plugin_ports: found.ports.clone(),

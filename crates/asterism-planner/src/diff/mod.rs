@@ -1,6 +1,7 @@
 //! Compares target and observed rows of a host.
 //!
-//! It changes only rows with our key, except on the bridge of an adopted network. A row that differs is
+//! It changes only rows with our key, except on the bridge of an adopted network, and for `forward-bpdu` on a
+//! bridge that a pool made for us. A row that differs is
 //! changed in place; no row is removed to be added again unchanged. A port is identified by its tunnels, not
 //! by its name. Where a foreign row prevents a change, the diff omits the change and reports a [`Conflict`].
 
@@ -121,9 +122,9 @@ impl Differ<'_> {
             match target.bridges.get(&network).filter(|wanted| wanted.name == bridge.name) {
                 Some(wanted) => {
                     found.insert(network);
+                    self.compare_bridge(*uuid, bridge, wanted);
                     match bridge.owner {
-                        BridgeOwner::Ours => self.compare_bridge(*uuid, bridge, wanted),
-                        BridgeOwner::Pool => self.compare_ports(*uuid, bridge, wanted),
+                        BridgeOwner::Ours | BridgeOwner::Pool => self.compare_ports(*uuid, bridge, wanted),
                         BridgeOwner::Adopted => self.compare_adopted(*uuid, bridge, wanted),
                     }
                 }
@@ -142,20 +143,30 @@ impl Differ<'_> {
     }
 
     fn compare_bridge(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
-        let datapath_type = (!same_datapath(&bridge.datapath_type, target.datapath))
-            .then(|| target.datapath.as_str().to_owned());
-        let mtu_request = bridge
-            .own_interface
-            .filter(|(_, mtu)| *mtu != Some(target.mtu))
-            .map(|(interface, _)| (interface, target.mtu));
-        let ends_secure = bridge.is_secure;
-        if datapath_type.is_some() || mtu_request.is_some() || ends_secure {
-            let name = bridge.name.clone();
-            let change = BridgeChange { bridge: uuid, name, datapath_type, ends_secure, mtu_request };
+        let empty = || BridgeChange::none(uuid, "");
+        let wanted = target.forwards_bpdus;
+        let forwards_bpdus = bridge.settings.forwards_bpdus.filter(|it| *it != wanted).map(|_| wanted);
+        let change = match bridge.owner {
+            BridgeOwner::Ours => BridgeChange {
+                datapath_type: (!same_datapath(&bridge.datapath_type, target.datapath))
+                    .then(|| target.datapath.as_str().to_owned()),
+                ends_secure: bridge.is_secure,
+                ends_spanning_tree: bridge.settings.runs_spanning_tree,
+                forwards_bpdus,
+                mtu_request: bridge
+                    .own_interface
+                    .filter(|(_, mtu)| *mtu != Some(target.mtu))
+                    .map(|(interface, _)| (interface, target.mtu)),
+                ..empty()
+            },
+            BridgeOwner::Pool => BridgeChange { forwards_bpdus, ..empty() },
+            // It is released as it was adopted.
+            BridgeOwner::Adopted => return,
+        };
+        if change != empty() {
             self.result.scope.add(target.network);
-            self.result.diff.change_bridges.push(change);
+            self.result.diff.change_bridges.push(BridgeChange { name: bridge.name.clone(), ..change });
         }
-        self.compare_ports(uuid, bridge, target);
     }
 
     fn compare_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
@@ -214,9 +225,11 @@ impl Differ<'_> {
             name: String::new(),
             network,
             is_protected: port.is_protected.filter(|it| *it != is_protected).map(|_| is_protected),
-            is_blocked: Some(self.must_block(port, target, has_new_key)).filter(|it| *it != port.is_blocked),
+            is_blocked: Some(self.must_block(port, target, has_new_key))
+                .filter(|it| port.needs_reset || *it != port.is_blocked),
             // The learned addresses are those of the other shape.
             forgets: has_new_key || was_uplink,
+            resets: port.needs_reset,
             mode: port.mode.and_then(|mode| next_mode(mode, target)),
             remove_interfaces: superfluous(port, target),
             add_tunnels: missing,

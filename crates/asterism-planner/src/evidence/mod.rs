@@ -53,7 +53,7 @@ impl Evidence {
         self.view(network, host).is_some_and(|view| !view.picture.lags && view.has_only(key))
     }
 
-    fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {
+    pub(crate) fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {
         self.pictures.get(&host).map(|picture| View { picture, network })
     }
 
@@ -168,7 +168,7 @@ impl FlapDamping {
     }
 
     /// Doubles the timeout for each earlier flap.
-    fn extend_timeout(&self, grace: Duration, at: Tick) -> Duration {
+    pub(crate) fn extend_timeout(&self, grace: Duration, at: Tick) -> Duration {
         grace.saturating_mul(1 << self.remembered(at).min(Self::MOST))
     }
 }

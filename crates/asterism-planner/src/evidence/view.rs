@@ -1,7 +1,8 @@
 //! What one host's picture shows of one network.
 
 use asterism_model::{
-    BfdState, BondMode, HostId, NetworkId, ObservedInterface, ObservedPort, Vni, target::tunnel_peer,
+    BfdState, BondMode, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, Vni,
+    target::tunnel_peer,
 };
 
 use crate::Picture;
@@ -26,6 +27,11 @@ impl<'a> View<'a> {
     /// Whether the tunnel to `peer` is alive, even if it is drained.
     pub fn lives(self, peer: HostId) -> bool {
         matches!(self.link(peer), Some(BfdState::Up | BfdState::Drained))
+    }
+
+    /// The bridge with its tunnels.
+    pub fn bridge(self) -> Option<&'a ObservedBridge> {
+        self.picture.bridges_of(self.network).next()
     }
 
     /// The hosts to which it has a tunnel.

@@ -226,8 +226,17 @@ impl<'a> Fabric<'a> {
     }
 
     /// A choice may still name a host that was removed or has left the network. Such a host has no tunnels.
-    fn takes_part(&self, host: HostId) -> Option<&'a Host> {
+    pub(crate) fn takes_part(&self, host: HostId) -> Option<&'a Host> {
         self.members.get(host).filter(|host| self.network.spans(host))
+    }
+
+    /// Whether no planned move or conversion changes the paths of frames now.
+    pub fn is_calm(&self) -> bool {
+        let Topology { stars, next_pool, wiring, temporary_vni, .. } = self.topology;
+        *wiring == Wiring::Stars
+            && temporary_vni.is_none()
+            && next_pool.is_none_or(|next| !next.is_announced && !next.is_drained)
+            && stars.values().all(|star| star.drained.is_none())
     }
 
     /// Whether every star has a center. If the center leaves the network, its star is broken until the next

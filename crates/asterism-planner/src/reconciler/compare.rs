@@ -6,14 +6,14 @@ use asterism_model::{NetworkState, PrivateNetwork};
 
 use super::{
     Action, Phase, Reconciler, bonds::keep_members, holding::layouts, lanes::Stale, leaving::keep_used,
-    readdressing::keep_addresses, removal::Removal,
+    open_bonds, readdressing::keep_addresses, removal::Removal,
 };
 use crate::{Tick, diff::diff_within, scope::Scope};
 
 impl Reconciler {
     /// Compares all hosts that are due. What one lane sends or gives up may make another one due.
     pub(super) fn step_lanes(&mut self, now: Tick) {
-        let Self { context, lanes, withholding, ipsec, pools, planning, outbox, .. } = self;
+        let Self { context, lanes, withholding, steering, ipsec, pools, planning, outbox, .. } = self;
         let state = &*context.state;
         let targets = LazyCell::new(|| context.targets());
         while let Some((host, mut scope)) = lanes.take_due() {
@@ -23,6 +23,9 @@ impl Reconciler {
             let mut target = targets.part(host, networks(state, &scope).into_iter());
             let leaving = keep_used(lanes, &targets, &picture, &mut target);
             let mut withheld = withholding.withhold(lanes, host, &mut target);
+            let mut steered = steering.steer(&mut target);
+            let open = open_bonds::protect(lanes, &picture, &mut target, &mut steered);
+            lanes.note_open(host, &scope, open);
             withheld.extend(ipsec.add_carriers(lanes, &targets, &picture, &mut scope, &mut target));
 
             // The changes that lead there, without those that must wait.
@@ -37,7 +40,7 @@ impl Reconciler {
             let Some(lane) = lanes.get_mut(host) else { continue };
             let Phase::Ready { fence: stored } = lane.phase else { continue };
             lane.flushes.send(&scope, &picture, &mut found);
-            let is_news = lane.note(&scope, [withheld, leaving, readdressing], found.conflicts, now);
+            let is_news = lane.note(&scope, [withheld, leaving, readdressing, steered], found.conflicts, now);
             if is_news || found.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule(now + context.settings.plan_delay);
             }

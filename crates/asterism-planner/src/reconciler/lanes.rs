@@ -12,7 +12,7 @@ use asterism_model::{
 };
 
 use super::{Phase, lane::Lane};
-use crate::{Picture, evidence::View, scope::Scope};
+use crate::{Picture, evidence::View, loop_guard::Peers, scope::Scope};
 
 #[derive(Default)]
 pub(super) struct Lanes(BTreeMap<HostId, Lane>);
@@ -27,7 +27,7 @@ pub(super) enum Stale<'a> {
     Withheld(&'a Scope),
     /// Those that withheld a tunnel at this host, or a carrier at any host.
     WithheldAt(HostId),
-    /// Those that kept an old tunnel or address at this host, or to it.
+    /// Those that kept an old tunnel or address, or steered a bond, at this host or for it.
     KeptFor(HostId),
 }
 
@@ -63,13 +63,25 @@ impl Lanes {
             }
             Stale::KeptFor(host) => {
                 for (blocker, lane) in &mut self.0 {
-                    for (network, peers) in lane.leaving.iter().chain(&lane.readdressing) {
+                    for (network, peers) in lane.leaving.iter().chain(&lane.readdressing).chain(&lane.steered)
+                    {
                         if *blocker == host || peers.contains(&host) {
                             lane.agenda.add(*network);
                         }
                     }
                 }
             }
+        }
+    }
+
+    /// Records the uplinks of a host's open bonds within a scope, and schedules those for which this is new.
+    pub fn note_open(&mut self, host: HostId, scope: &Scope, open: Peers) {
+        let Some(lane) = self.0.get_mut(&host) else { return };
+        let before: Peers = lane.open.extract_if(.., |network, _| scope.contains(*network)).collect();
+        lane.open.extend(open.clone());
+        let differing = before.iter().chain(&open).filter(|(it, _)| before.get(it) != open.get(it));
+        for (network, uplinks) in differing {
+            uplinks.iter().for_each(|uplink| self.invalidate(Stale::Networks(*uplink, Scope::of(*network))));
         }
     }
 

@@ -25,6 +25,7 @@ mod lanes;
 mod leaving;
 mod losses;
 mod mac_flush;
+mod open_bonds;
 mod outbox;
 mod phase;
 mod planning;
@@ -37,6 +38,8 @@ mod removal;
 mod rows;
 mod settings;
 mod status;
+mod steering;
+mod twins;
 mod withholding;
 
 use std::sync::Arc;
@@ -48,7 +51,7 @@ pub use phase::Phase;
 pub use settings::Settings;
 pub use status::LaneStatus;
 
-use crate::Tick;
+use crate::{Tick, scope::Scope};
 use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};
@@ -60,6 +63,7 @@ use pools::Pools;
 use proposals::Report;
 use release::Releases;
 use removal::Removal;
+use steering::Steering;
 use withholding::Withholding;
 
 /// The state machine; see the module's documentation.
@@ -67,6 +71,7 @@ pub struct Reconciler {
     context: Context,
     lanes: Lanes,
     withholding: Withholding,
+    steering: Steering,
     ipsec: Ipsec,
     pools: Pools,
     releases: Releases,
@@ -87,6 +92,7 @@ impl Reconciler {
             context: Context::new(settings, Leadership { cluster, epoch }, now),
             lanes: Lanes::default(),
             withholding: Withholding::default(),
+            steering: Steering::default(),
             ipsec: Ipsec::default(),
             pools: Pools::default(),
             releases: Releases::default(),
@@ -104,7 +110,16 @@ impl Reconciler {
         }
         match event {
             Event::State(state) => self.take_state(state, now),
-            Event::Picture { host, picture } => self.take_picture(host, picture, now),
+            Event::Picture { host, picture } => {
+                let blocked = twins::find(&self.context, &mut self.lanes, host, &picture);
+                if let Some(twin) = blocked.filter(|twin| *twin != host) {
+                    self.take_picture(twin, Arc::clone(&picture), now);
+                }
+                self.take_picture(host, picture, now);
+                if blocked.is_some() {
+                    self.planning.schedule(now);
+                }
+            }
             Event::SessionLost { host, why } => self.lose_session(host, why, now),
             Event::Claimed { host, fence, outcome } => self.take_claim(host, fence, outcome, now),
             Event::Transacted { host, fence, outcome } => self.take_outcome(host, fence, outcome, now),
@@ -155,6 +170,7 @@ impl Reconciler {
             .filter(|(host, ..)| !self.outbox.proposals.has_report(*host, Report::End))
             .map(|(_, at, reason)| (at, reason))
             .chain(self.releases.deadlines())
+            .chain(self.steering.deadline())
             .chain(self.ipsec.repairs.deadline())
             .chain(self.ipsec.rotation.deadline());
         lanes
@@ -170,6 +186,7 @@ impl Reconciler {
     /// Changes hosts and pools, and reports what has left them.
     fn step(&mut self, now: Tick) {
         self.ipsec.repairs.step(&mut self.lanes, now);
+        self.steering.step(&self.context, &mut self.lanes, now);
         self.step_lanes(now);
         if self.ipsec.rotation.step(&mut self.lanes, &self.ipsec.repairs, now) {
             self.step_lanes(now);
@@ -192,12 +209,16 @@ impl Reconciler {
         self.outbox.proposals.see_state(state.revision());
         let affected = self.context.update(state);
         self.match_lanes(now);
-        let Self { context, lanes, withholding, pools, outbox, .. } = self;
+        let Self { context, lanes, withholding, steering, pools, outbox, .. } = self;
         withholding.follow_addresses(lanes, &before, &context.state);
         pools.match_state(context, outbox, now);
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
+        steering.reconsider_turns(now);
         for (host, scope) in affected {
+            if lanes.answers(host) {
+                steering.reconsider(context, host, &scope, now);
+            }
             lanes.invalidate(Stale::Networks(host, scope));
         }
         pools.invalidate();
@@ -214,6 +235,7 @@ impl Reconciler {
     fn match_lanes(&mut self, now: Tick) {
         let state = Arc::clone(&self.context.state);
         for host in self.lanes.hosts().into_iter().filter(|host| !state.hosts().contains_key(host)) {
+            self.forget_twins(host, now);
             self.lanes.remove(host);
             self.outbox.proposals.drop_reports(host);
             self.withholding.forget(&mut self.lanes, host);
@@ -228,27 +250,43 @@ impl Reconciler {
                     continue;
                 }
                 lane.access = access.clone();
-                self.outbox.push(Action::Disconnect { host: host.id });
-                self.lose_session(host.id, "its address or certificate changed".into(), now);
-                // No attempt has failed yet, so `--wait` must not skip the host as unreachable.
-                if let Some(lane) = self.lanes.get_mut(host.id) {
-                    lane.last_error = None;
-                }
+                self.forget_twins(host.id, now);
+                self.reconnect(host.id, "its address or certificate changed", now);
             } else {
                 self.lanes.insert(host.id, Lane::new(access.clone(), now));
+                self.outbox.push(Action::Connect { host: host.id, endpoint: access.endpoint });
             }
-            self.outbox.push(Action::Connect { host: host.id, endpoint: access.endpoint });
         }
     }
 
+    fn forget_twins(&mut self, host: HostId, now: Tick) {
+        for twin in twins::forget(&mut self.lanes, host) {
+            self.reconnect(twin, "the host with the same Open vSwitch has changed", now);
+        }
+    }
+
+    fn reconnect(&mut self, host: HostId, why: &str, now: Tick) {
+        self.outbox.push(Action::Disconnect { host });
+        self.lose_session(host, why.into(), now);
+        let Some(lane) = self.lanes.get_mut(host) else { return };
+        // No attempt has failed yet, so `--wait` must not skip the host as unreachable.
+        lane.last_error = None;
+        self.outbox.push(Action::Connect { host, endpoint: lane.access.endpoint.clone() });
+    }
+
     fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
-        let Self { context, lanes, withholding, ipsec, pools, planning, outbox, .. } = self;
+        let Self { context, lanes, withholding, steering, ipsec, pools, planning, outbox, .. } = self;
         let Some(lane) = lanes.get_mut(host) else { return };
         let (before, has_connected) = (lane.picture.clone(), !lane.evidence.answers());
         let is_news = lane.observe(picture, context.leadership, now);
         if let Some(picture) = &lane.picture {
             withholding.observe(picture, &context.state);
             context.losses.observe(&context.state, context.leadership, host, picture);
+            let at = now + context.settings.plan_delay;
+            match before.as_ref().filter(|_| !has_connected) {
+                Some(before) => steering.observe(host, before, picture, at),
+                None => steering.reconsider(context, host, &Scope::All, now),
+            }
         }
         if is_news || planning.waits_for_links() {
             planning.schedule(now + context.settings.plan_delay);
@@ -269,7 +307,7 @@ impl Reconciler {
         ipsec.repairs.observe(lanes, &context.state, host, now);
         outbox.report_abilities(context, lanes, host, now);
         pools.follow_host(context, host, now);
-        self.follow(host);
+        self.follow(host, now);
     }
 
     fn lose_session(&mut self, host: HostId, why: String, now: Tick) {
@@ -277,6 +315,7 @@ impl Reconciler {
         if lane.lose_session(why, now) {
             self.planning.schedule(now);
             self.withholding.reconsider(&mut self.lanes);
+            self.steering.reconsider_turns(now);
             self.lanes.invalidate(Stale::KeptFor(host));
             self.pools.follow_host(&self.context, host, now);
         }
@@ -290,7 +329,7 @@ impl Reconciler {
                 if lane.evidence.barred != before {
                     self.planning.schedule(now);
                 }
-                self.follow(host);
+                self.follow(host, now);
             }
             Err(later) => {
                 let label = self.context.state.host_label(host);
@@ -302,11 +341,12 @@ impl Reconciler {
     fn take_outcome(&mut self, host: HostId, fence: Fence, outcome: Outcome, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
         lane.take_outcome(fence, outcome, self.context.leadership, &self.context.settings, now);
-        self.follow(host);
+        self.follow(host, now);
     }
 
     /// Updates everything that depends on a host after an event from it.
-    fn follow(&mut self, host: HostId) {
+    fn follow(&mut self, host: HostId, now: Tick) {
+        twins::test(&self.context.state, &mut self.lanes, host, now);
         self.withholding.learn(&mut self.lanes, host, &self.context.state);
         self.lanes.invalidate(Stale::KeptFor(host));
     }

@@ -114,7 +114,7 @@ fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
         // Nothing will change there.
         Phase::Disconnected | Phase::Barred { .. } => Scope::none(),
     };
-    scope.extend(Scope::Networks(lane.leaving.keys().copied().collect()));
+    scope.extend(Scope::Networks(lane.leaving.keys().chain(lane.steered.keys()).copied().collect()));
     scope.extend(Scope::Networks(lanes.waits(lane).collect()));
     scope
 }

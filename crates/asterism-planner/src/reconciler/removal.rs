@@ -34,10 +34,15 @@ impl<'a> Removal<'a> {
         self.is_clean(host.id) && !self.keeps_networks(host.pool, now)
     }
 
-    /// The hosts of XCP-ng pools that can be deleted now.
+    /// The hosts that can be deleted now without a comparison: those of XCP-ng pools, and twins.
     pub fn due(self, now: Tick) -> impl Iterator<Item = HostId> {
         let unlisted = self.unlisted().filter(move |(_, at)| *at <= now).map(|(host, _)| host);
-        let clean = self.waiting_for_pool().map(|host| host.id).filter(move |host| self.has_left(*host, now));
+        let twins = self.lanes.iter().filter(|(_, lane)| lane.twin.why().is_some()).map(|(host, _)| *host);
+        let clean = self
+            .waiting_for_pool()
+            .map(|host| host.id)
+            .chain(twins)
+            .filter(move |host| self.has_left(*host, now));
         unlisted.chain(clean).chain(self.never_used(now))
     }
 

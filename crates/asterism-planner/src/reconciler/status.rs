@@ -31,6 +31,8 @@ pub struct LaneStatus {
     pub leaving: Peers,
     /// Tunnels that keep their addresses until their other ends answer.
     pub readdressing: Peers,
+    /// The hosts for whose changes of uplink the rows differ from the target now.
+    pub steered: Peers,
     pub conflicts: Vec<String>,
     /// Networks whose bridge the pool still has to create on this host, and since when.
     pub awaits_pool: BTreeMap<NetworkId, Tick>,
@@ -72,6 +74,7 @@ impl Reconciler {
                 withheld: lane.withheld.clone(),
                 leaving: lane.leaving.clone(),
                 readdressing: lane.readdressing.clone(),
+                steered: lane.steered.clone(),
                 conflicts: lane.conflicts.iter().map(ToString::to_string).collect(),
                 awaits_pool: lane.awaits_pool.clone(),
                 last_error: lane.last_error.clone(),
@@ -100,10 +103,10 @@ impl Reconciler {
         self.planning.findings()
     }
 
-    /// Whether switches may still have to clear addresses, after a bond changed its uplink, a VM moved or a
-    /// network was converted.
+    /// Whether a bond may still be steered, or switches may have to clear addresses after a bond changed its
+    /// uplink, a VM moved or a network was converted.
     pub fn follows_turns(&self) -> bool {
-        mac_flush::deadline(&self.lanes).is_some()
+        mac_flush::deadline(&self.lanes).or(self.steering.deadline()).is_some()
     }
 
     /// Whether there is nothing to plan and no lane has anything to do, except lanes without a session. In

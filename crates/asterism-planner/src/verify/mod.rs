@@ -12,7 +12,7 @@ use asterism_model::{
 };
 
 use crate::{
-    Evidence, Finding, HealthTimeouts, LaneStatus, Phase, Targets, Tick, Verdict, Verdicts,
+    Conflict, Evidence, Finding, HealthTimeouts, LaneStatus, Phase, Targets, Tick, Verdict, Verdicts,
     diff::diff_within, judge, links::Fabric, scope::Scope,
 };
 
@@ -115,10 +115,14 @@ pub enum Kind {
     InterfaceError,
     /// Tunnels are up, but frames of VMs are lost.
     FramesLost,
+    /// No NIC that the host's switch shows has the MTU of a transport.
+    SmallMtu,
     /// The host has no address on the network's transport.
     LeftOut,
     /// A planned move is in progress and waits.
     Moving,
+    /// The host does not send through its first uplink. Without a remedy, the leader steers it back.
+    Detour,
     /// The host's Open vSwitch is older than the supported versions.
     OldSwitch,
     /// Several ports have one MAC address; see [`crate::vms::DuplicateMac`].
@@ -208,6 +212,7 @@ impl Inspector<'_> {
         self.inspect_switch(id, &label);
         self.inspect_version(id, &label);
         self.inspect_traffic(id, &label);
+        self.inspect_nics(host, &label, networks);
         self.inspect_obstacles(id, &label);
         self.inspect_rows(id, &label, networks);
     }
@@ -252,11 +257,6 @@ impl Inspector<'_> {
                 }
             }
         }
-        let blocked: BTreeSet<&String> = seen.blocked.values().collect();
-        let conflicts = self.lane(id).map(|lane| lane.conflicts.clone()).unwrap_or_default();
-        for why in conflicts.iter().filter(|why| !blocked.contains(why)) {
-            self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
-        }
     }
 
     fn inspect_rows(&mut self, id: HostId, label: &str, networks: &[&PrivateNetwork]) {
@@ -265,7 +265,9 @@ impl Inspector<'_> {
         if *self.scope == Scope::All {
             target.bridges.extend(self.targets.carriers(id));
         }
-        let rows = diff_within(self.scope, &target, &picture).diff.len();
+        let found = diff_within(self.scope, &target, &picture);
+        self.inspect_conflicts(id, label, &found.conflicts);
+        let rows = found.diff.len();
         if rows > 0 {
             let (severity, kind, [one, several]) = if self.is_worked_on(id) {
                 (Severity::Note, Kind::Changing, ["row is being changed", "rows are being changed"])
@@ -278,6 +280,17 @@ impl Inspector<'_> {
             };
             let word = if rows == 1 { one } else { several };
             self.report(severity, kind, Place::host(id), format!("{label}: {rows} {word}"));
+        }
+    }
+
+    /// The conflicts of the host's lane that concern the checked networks and block none of them.
+    fn inspect_conflicts(&mut self, id: HostId, label: &str, in_scope: &BTreeSet<Conflict>) {
+        let Some(lane) = self.lane(id) else { return };
+        let mut conflicts = lane.conflicts.clone();
+        conflicts.retain(|why| !lane.evidence.blocked.values().any(|blocked| blocked == why));
+        conflicts.retain(|why| *self.scope == Scope::All || in_scope.iter().any(|it| it.to_string() == *why));
+        for why in conflicts {
+            self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
     }
 
@@ -327,6 +340,7 @@ impl Inspector<'_> {
             for (host, uplinks) in fabric.links() {
                 self.inspect_uplinks(network, host, &uplinks);
             }
+            self.inspect_detours(network, &fabric);
             for pair in fabric.direct_links() {
                 self.inspect_direct_link(network, pair, !has_stars);
             }

@@ -8,7 +8,8 @@ use super::{Kind, Problem, Severity, View, verify_within};
 use crate::{Finding, scope::Scope};
 
 /// The problems that block traffic in networks and hosts changed at or after `revision`. Hosts that don't
-/// answer are left out, since their state is unknown. A conversion of such a network counts until it ends.
+/// answer are left out, since their state is unknown. A conversion of such a network counts until it ends,
+/// and a detour until the leader has steered it back.
 pub fn pending(state: &NetworkState, view: View<'_>, revision: u64) -> Vec<Problem> {
     let networks = state.networks().values().filter(|network| network.revision >= revision);
     let networks: BTreeSet<NetworkId> = networks.map(|network| network.id).collect();
@@ -41,10 +42,13 @@ pub fn pending(state: &NetworkState, view: View<'_>, revision: u64) -> Vec<Probl
         let mut findings = view.findings.iter().filter(|finding| finding.network() == network);
         networks.contains(&network) && findings.any(Finding::delays_conversion)
     };
+    // A change of one host gives others new roles.
+    let is_in_changed = |problem: &Problem| problem.network.is_some_and(|network| scope.contains(network));
     let mut found = verify_within(state, view, &scope).problems;
     found.retain(|problem| match problem.severity {
         Severity::Broken | Severity::ComingUp => is_about(problem) && is_seen(problem),
         Severity::Note if problem.kind == Kind::Moving => problem.network.is_some_and(is_converting),
+        Severity::Note if problem.kind == Kind::Detour => problem.remedy.is_empty() && is_in_changed(problem),
         Severity::Degraded | Severity::Note => false,
     });
     found

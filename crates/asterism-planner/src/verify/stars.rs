@@ -1,8 +1,12 @@
-//! Whether each pool of a network has its star, and which hosts are left out.
+//! Whether each pool of a network has its star, whether traffic follows it, and which hosts are left out.
 
 use asterism_model::{Host, LeftOut, PrivateNetwork, Resilience};
 
 use super::{Inspector, Kind, Place, Severity};
+use crate::{
+    detour::{Detour, WayBack, detour},
+    links::Fabric,
+};
 
 impl Inspector<'_> {
     pub(super) fn inspect_stars(&mut self, network: &PrivateNetwork) {
@@ -38,6 +42,30 @@ impl Inspector<'_> {
                 }
                 Some(_) => {}
             }
+        }
+    }
+
+    /// A planned move leaves uplinks on purpose, and has its own note.
+    pub(super) fn inspect_detours(&mut self, network: &PrivateNetwork, fabric: &Fabric<'_>) {
+        let (evidence, targets) = (self.view.evidence, self.targets);
+        let view = |host| evidence.view(network.id, host);
+        for host in targets.members().of_network(network).filter(|_| fabric.is_calm()) {
+            let Some(Detour { over, first, way_back }) = detour(fabric, &view, host) else { continue };
+            let [label, over, first] = [host.id, over, first].map(|host| self.label(host));
+            let text =
+                format!("network {}: {label} takes a detour through {over} instead of {first}", network.name);
+            let remedy = match way_back {
+                WayBack::To(_) => String::new(),
+                WayBack::Silent(silent) => format!("it returns when {} answers", self.label(silent)),
+                WayBack::None => format!("it returns when the path through {first} works"),
+            };
+            self.report_with(
+                Severity::Note,
+                Kind::Detour,
+                Place::network(network.id).at(host.id),
+                text,
+                remedy,
+            );
         }
     }
 

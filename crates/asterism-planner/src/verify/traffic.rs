@@ -1,7 +1,7 @@
 //! Finds causes of frame loss while BFD is up, and switch errors caused by other software.
 
 use asterism_model::{
-    ForeignTunnel, HostId, ObservedBridge, ObservedHost, ObservedInterface, PrivateNetwork,
+    ForeignTunnel, Host, HostId, ObservedBridge, ObservedHost, ObservedInterface, PrivateNetwork,
 };
 
 use super::{Inspector, Kind, Place, Problem, Severity};
@@ -41,6 +41,66 @@ impl Inspector<'_> {
             );
             let remedy = format!("run `ovs-vsctl del-fail-mode {name}` on {label}");
             self.report_with(Severity::Broken, Kind::FramesLost, place, text, remedy);
+        }
+        let (name, settings) = (&bridge.name, &bridge.settings);
+        if settings.has_lost_controller {
+            let text = format!(
+                "{label}: bridge {name} may forward nothing, since its fail_mode is secure and its controller is not \
+                connected"
+            );
+            let remedy = format!("run `ovs-vsctl del-fail-mode {name} -- del-controller {name}` on {label}");
+            self.report_with(Severity::Degraded, Kind::FramesLost, place, text, remedy);
+        }
+        if settings.runs_spanning_tree {
+            let text =
+                format!("{label}: bridge {name} runs spanning tree, which blocks ports and delays failovers");
+            let remedy =
+                format!("run `ovs-vsctl set bridge {name} stp_enable=false rstp_enable=false` on {label}");
+            self.report_with(Severity::Degraded, Kind::FramesLost, place, text, remedy);
+        }
+        self.inspect_ports(label, bridge, place);
+    }
+
+    /// Settings of VMs' ports may be intended, so they are only notes.
+    fn inspect_ports(&mut self, label: &str, bridge: &ObservedBridge, place: Place) {
+        let settings = &bridge.settings;
+        let is_tunnel = |name: &&str| bridge.ports.values().any(|port| port.name == *name);
+        let (tunnels, mirrored): (Vec<&str>, Vec<&str>) =
+            settings.mirror_outputs.iter().map(String::as_str).partition(is_tunnel);
+        let trunks = settings.trunks.iter().map(String::as_str).collect();
+        let tagged = settings.tagged.iter().map(String::as_str).collect();
+        let unmirror = || format!("`ovs-vsctl clear bridge {} mirrors`", bridge.name);
+        let clear = |column: &str| format!("`ovs-vsctl clear port PORT {column}`");
+        let mirror = "a mirror sends to PORTS, so no other frames pass there";
+        // `trace` compares the tags of its two ends itself.
+        let found: [(Severity, Vec<&str>, bool, &str, &dyn Fn() -> String); 4] = [
+            (Severity::Broken, tunnels, false, mirror, &unmirror),
+            (Severity::Note, mirrored, true, mirror, &unmirror),
+            (Severity::Note, trunks, true, "`trunks` drops untagged frames on PORTS", &|| clear("trunks")),
+            (Severity::Note, tagged, false, "`tag` limits PORTS to one VLAN", &|| clear("tag")),
+        ];
+        for (severity, ports, is_limited, text, command) in found.into_iter().filter(|it| !it.1.is_empty()) {
+            let text = text.replace("PORTS", &named(&ports, label));
+            let remedy = format!("if that is not intended, run {} on {label}", command());
+            let problem = place.problem(severity, Kind::FramesLost, text, remedy);
+            let ports = ports.iter().filter(|_| is_limited).map(|&port| port.into()).collect();
+            self.found.problems.push(Problem { ports, ..problem });
+        }
+    }
+
+    /// Only a note, since a transport may use a NIC that the switch does not show.
+    pub(super) fn inspect_nics(&mut self, host: &Host, label: &str, networks: &[&PrivateNetwork]) {
+        let picture = self.view.evidence.pictures.get(&host.id);
+        let Some((mtu, bridge)) = picture.and_then(|picture| picture.largest_mtu.as_ref()) else { return };
+        let transports = networks.iter().filter_map(|network| network.transport_of(host));
+        if let Some(declared) = transports.map(|transport| transport.mtu).max().filter(|it| it > mtu) {
+            let text = format!(
+                "{label}: its transport is declared with MTU {declared}, but its bridges with NICs carry at most \
+                {mtu} ({bridge}); larger packets are lost if the transport uses one of them"
+            );
+            let remedy =
+                "raise the MTU of the NIC, or declare the smaller one with `asterctl host update`".into();
+            self.report_with(Severity::Note, Kind::SmallMtu, Place::host(host.id), text, remedy);
         }
     }
 

@@ -40,6 +40,11 @@ const BFD_START: Duration = Duration::from_secs(2);
 /// How many pairs are named as examples.
 const EXAMPLES: usize = 3;
 
+/// The time from the detection of a center's failure until an elected one carries the traffic.
+pub fn election_time(timeouts: &HealthTimeouts) -> Duration {
+    timeouts.fabric + PROGRAMMING
+}
+
 /// The failures, all at the same moment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Kill {

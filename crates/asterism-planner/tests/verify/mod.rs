@@ -284,6 +284,7 @@ fn a_host_that_came_back_empty_is_coming_up_at_both_ends() {
             1 networks, 6 hosts, 10 links
             ComingUp ComingUp: network n: the tunnel between p2/f and p2/d is coming up
             ComingUp ComingUp: network n: the tunnel between p2/f and p2/e is coming up
+            Note Changing: p2/d: 1 row is being changed
         "#]],
     );
 }

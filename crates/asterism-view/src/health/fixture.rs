@@ -45,6 +45,8 @@ pub fn healthy() -> Facts {
         encapsulation: v1::Encapsulation::Vxlan.into(),
         root: Some("p1/a".into()),
         status: Some(v1::NetworkStatus {
+            failover_ms: None,
+            failover_without_leader_ms: None,
             hosts: 2,
             hosts_programmed: 2,
             links: 1,

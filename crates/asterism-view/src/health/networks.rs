@@ -50,6 +50,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::NotEncrypting
         | Kind::OldSwitch
         | Kind::FramesLost
+        | Kind::SmallMtu
         | Kind::LeftOut
         | Kind::OneUplink => Check::Hosts,
         Kind::LinkDown
@@ -58,6 +59,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::NoCenter
         | Kind::NoStandby
         | Kind::Moving
+        | Kind::Detour
         | Kind::DuplicateMac
         | Kind::Unspecified => Check::Networks,
     };
@@ -103,7 +105,10 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
         Kind::OldSwitch => format!("upgrade Open vSwitch on {host}"),
         Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
         Kind::ComingUp | Kind::Changing | Kind::Moving => "check again in a moment".to_owned(),
-        Kind::FramesLost | Kind::LeftOut | Kind::DuplicateMac | Kind::Unspecified => String::new(),
+        Kind::Detour => "the leader steers it back within about a minute".to_owned(),
+        Kind::FramesLost | Kind::SmallMtu | Kind::LeftOut | Kind::DuplicateMac | Kind::Unspecified => {
+            String::new()
+        }
     }
 }
 

@@ -221,7 +221,7 @@ fn remarks(topology: &v1::Topology, member: &v1::Member) -> Vec<String> {
             v1::LinkState::Up | v1::LinkState::Drained => {}
         }
         if link.is_backup && link.is_active() {
-            remarks.push(format!("goes over {}", link.to));
+            remarks.push(format!("detour through {}", link.to));
         }
     }
     remarks
@@ -272,7 +272,7 @@ mod tests {
             ├─ p1/c  10.20.1.3
             ├─ ✦ p2/a  10.20.2.1  star-center of p2 (the previous one died, since 2026-02-25T06:13:20Z)
             │  ├─ ☆ p2/b  10.20.2.2  [standby]
-            │  └─ p2/c  10.20.2.3  [✗ link to p2/a is down, goes over p2/b]
+            │  └─ p2/c  10.20.2.3  [✗ link to p2/a is down, detour through p2/b]
             └─ ✦ p3/b  10.20.3.2  star-center of p3 (the first, since 2026-02-25T06:13:20Z)
                ├─ ☆ p3/a  10.20.3.1  [standby]
                └─ p3/c  10.20.3.3  [can't bond: one uplink]

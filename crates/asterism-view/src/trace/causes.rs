@@ -32,10 +32,11 @@ pub fn find(
     problems.append(&mut verified);
 
     let is_truncated = (found.broken + found.degraded + found.coming_up) as usize > found.problems.len();
-    if problems.is_empty() && is_broken {
+    let is_unexplained = problems.iter().all(|problem| problem.severity() == Severity::Note);
+    if is_unexplained && is_broken {
         let text = format!("no working tunnels connect {} and {}", ends[0].host, ends[1].host);
         problems.push(broken(Kind::CutOff, None, text, ""));
-    } else if problems.is_empty() && is_truncated {
+    } else if is_unexplained && is_truncated {
         let text = "the network has too many problems to check this path".into();
         problems.push(broken(Kind::Unspecified, None, text, "fix those that `asterctl verify` lists"));
     }
@@ -55,13 +56,15 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
         let blocks = uses_tunnels && (problem.host.is_none() || here.next().is_some());
         return blocks.then(|| Problem { severity: Severity::Broken.into(), ..problem.clone() });
     }
-    let applies = if problem.ports.is_empty() {
-        path.has(problem)
-    } else {
-        here.any(|end| problem.ports.contains(&end.port))
-            && (uses_tunnels || problem.kind() == Kind::DuplicateMac)
-    };
-    applies.then(|| problem.clone())
+    if problem.ports.is_empty() {
+        return path.has(problem).then(|| problem.clone());
+    }
+    // `verify` only notes a port's setting that may be intended. Here it stops the frames in question.
+    let is_setting = problem.severity() == Severity::Note;
+    let severity = if is_setting { Severity::Degraded } else { problem.severity() };
+    let applies = here.any(|end| problem.ports.contains(&end.port))
+        && (uses_tunnels || is_setting || problem.kind() == Kind::DuplicateMac);
+    applies.then(|| Problem { severity: severity.into(), ..problem.clone() })
 }
 
 fn port_fault(end: &VmInterface) -> Option<Problem> {

@@ -66,9 +66,12 @@ impl<'a> Path<'a> {
         }
     }
 
-    /// Whether a problem is on the path and worse than a note.
+    /// Whether a problem is on the path. Of notes, only those count that describe the path itself.
     pub fn has(&self, problem: &v1::Problem) -> bool {
-        if matches!(problem.severity(), v1::problem::Severity::Note | v1::problem::Severity::Unspecified) {
+        use v1::problem::{Kind, Severity};
+        let is_note = matches!(problem.severity(), Severity::Note | Severity::Unspecified);
+        let uses_tunnels = !matches!(self, Self::Whole(hosts) if hosts.len() == 1);
+        if is_note && !(uses_tunnels && matches!(problem.kind(), Kind::Detour | Kind::SmallMtu)) {
             return false;
         }
         let ends: Vec<&str> =
@@ -78,9 +81,7 @@ impl<'a> Path<'a> {
             // A problem of a whole pool or network does not affect a complete path.
             (Self::Whole(_), []) => false,
             // A host may be cut off from the root and still reach its neighbour.
-            (Self::Whole(hosts), [host]) => {
-                problem.kind() != v1::problem::Kind::CutOff && hosts.contains(host)
-            }
+            (Self::Whole(hosts), [host]) => problem.kind() != Kind::CutOff && hosts.contains(host),
             (Self::Whole(hosts), ends) => {
                 hosts.windows(2).any(|link| ends.iter().all(|end| link.contains(end)))
             }

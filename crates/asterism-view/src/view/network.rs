@@ -91,6 +91,10 @@ pub struct NetworkStatusView {
     pub links_up: u32,
     /// In a mesh: pairs of hosts that both answer, and whose link is not up.
     pub pairs_disconnected: u32,
+    /// How long traffic stops when a center fails; null without centers.
+    pub failover_ms: Option<u32>,
+    /// The same while no controller leads; null if traffic then stops until one does.
+    pub failover_without_leader_ms: Option<u32>,
 }
 
 impl From<v1::Network> for NetworkView {
@@ -138,6 +142,8 @@ impl From<v1::Network> for NetworkView {
                 links: status.links,
                 links_up: status.links_up,
                 pairs_disconnected: status.pairs_disconnected,
+                failover_ms: status.failover_ms,
+                failover_without_leader_ms: status.failover_without_leader_ms,
             }),
         }
     }
@@ -199,6 +205,12 @@ impl NetworkView {
     fn hosts_text(&self) -> String {
         let status = self.status.as_ref();
         status.map_or_else(String::new, |status| format!("{}/{}", status.hosts_programmed, status.hosts))
+    }
+
+    fn failover_text(&self) -> Option<String> {
+        let status = self.status.as_ref()?;
+        let without = if status.failover_without_leader_ms.is_some() { "also" } else { "none" };
+        Some(format!("about {:.1} s; {without} without controllers", f64::from(status.failover_ms?) / 1000.0))
     }
 
     fn links_text(&self) -> String {
@@ -273,6 +285,7 @@ impl View for NetworkView {
             ("revision", self.revision.to_string()),
         ];
         rows.retain(|(label, _)| !(self.is_mesh() && matches!(*label, "pool-center" | "root")));
+        rows.extend(self.failover_text().map(|text| ("failover", text)));
         let left_out: Vec<String> =
             self.left_out.iter().map(|LeftOutView { host, why }| format!("{host}: {why}")).collect();
         rows.extend((!left_out.is_empty()).then(|| ("left out", left_out.join("; "))));

@@ -69,6 +69,10 @@ impl ProblemView {
         self.severity == "coming_up"
     }
 
+    pub fn is_note(&self) -> bool {
+        self.severity == "note"
+    }
+
     pub fn sentence(&self) -> String {
         if self.remedy.is_empty() { self.text.clone() } else { format!("{}; {}", self.text, self.remedy) }
     }

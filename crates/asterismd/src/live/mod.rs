@@ -9,7 +9,10 @@ use asterism_model::{
     BfdState, Host, HostId, Mode, NetworkId, NetworkState, ObservedHost, ObservedInterface, ObservedPort,
     PrivateNetwork, StateVersion, StoredFence, target::is_carrier_network,
 };
-use asterism_planner::{Finding, LaneStatus, Phase, SessionEvidence, Targets, Verdict, finding::Motion};
+use asterism_planner::{
+    Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Targets, Verdict, budget, finding::Motion,
+    whatif::election_time,
+};
 
 use crate::{
     clock::Clock,
@@ -139,6 +142,9 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
         reasons.push(format!(
             "network {network}: the tunnel to {peers} keeps its addresses until both ends answer"
         ));
+    }
+    for (network, hosts) in &lane.steered {
+        reasons.push(format!("network {}: a change of uplinks at {}", name(network), labels(hosts)));
     }
     reasons.extend(lane.conflicts.iter().cloned());
     reasons.join("; ")
@@ -274,12 +280,36 @@ pub fn network_status(
     links.retain(|link| link.kind != LinkKind::Probe);
     let answers = |host| leading.evidence.answers(host);
     let direct = links.iter().filter(|it| it.kind == LinkKind::Direct && answers(it.from) && answers(it.to));
+    let (failover_ms, failover_without_leader_ms) = failover_ms(state, network, &links);
     v1::NetworkStatus {
+        failover_ms,
+        failover_without_leader_ms,
         hosts: count(hosts.len()),
         hosts_programmed: count(programmed),
         links: count(links.len()),
         pairs_disconnected: count(direct.filter(|link| !is_up(link.state())).count()),
         links_up: count(links.iter().filter(|link| is_up(link.state())).count()),
+    }
+}
+
+/// How long traffic stops when a center fails, with and without a leader.
+fn failover_ms(
+    state: &NetworkState,
+    network: &PrivateNetwork,
+    links: &[Link<'_>],
+) -> (Option<u32>, Option<u32>) {
+    let of = |kind| links.iter().filter(move |link| link.kind == kind);
+    let intervals = of(LinkKind::Uplink).flat_map(|link| link.ends).flatten().map(End::interval_ms);
+    let Some(detection) = intervals.max().map(budget::detection_time) else { return (None, None) };
+    let topology = state.topologies().get(&network.id);
+    let root_standby = topology.and_then(|it| it.stars.get(&it.pool_center.as_ref()?.holder)?.standby);
+    let protected: BTreeSet<HostId> =
+        of(LinkKind::Backup).map(|link| link.from).chain(root_standby).collect();
+    let ms = |time: std::time::Duration| u32::try_from(time.as_millis()).ok();
+    if of(LinkKind::Uplink).all(|link| protected.contains(&link.from)) {
+        (ms(detection), ms(detection))
+    } else {
+        (ms(detection + election_time(&HealthTimeouts::default())), None)
     }
 }
 

@@ -103,7 +103,7 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
     let terms = format!("{} terms", seen.history.leaders.len());
     let (controllers, hosts) = (world.members().len(), world.lab.hosts().count());
     let pools = seen.history.pools.count() + seen.networks.count();
-    let of: [(&str, String); 27] = [
+    let of: [(&str, String); 28] = [
         ("faults happen", "the faults requested by name".into()),
         ("linearizable", history),
         ("exactly once", format!("{writes} writes")),
@@ -129,6 +129,7 @@ fn promises(seen: &Seen, frames: &str, (fences, records): (usize, usize), world:
         ("silences", format!("{} VMs", world.lab.vms().count())),
         ("heals", format!("{controllers} controllers, {hosts} hosts")),
         ("all pairs", format!("{} VMs", world.lab.vms().count())),
+        ("stars", format!("{hosts} hosts")),
         ("rests", format!("{hosts} hosts")),
         ("targets", format!("{hosts} hosts; {pools} acknowledged pools and networks")),
     ];

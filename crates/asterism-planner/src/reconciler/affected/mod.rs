@@ -108,6 +108,7 @@ enum End {
     },
     Downlink {
         is_drained: bool,
+        is_open: bool,
     },
 }
 
@@ -137,7 +138,7 @@ fn ends(
         for (place, uplink) in uplinks.into_iter().enumerate() {
             let is_drained = members.get(uplink).is_some_and(|above| fabric.is_drained(above, host));
             ends.entry(host).or_default().insert(uplink, End::Uplink { place, is_open });
-            ends.entry(uplink).or_default().insert(host, End::Downlink { is_drained });
+            ends.entry(uplink).or_default().insert(host, End::Downlink { is_drained, is_open });
         }
     }
     ends

@@ -21,6 +21,7 @@ use super::{
     mac_flush::MacFlushes,
     recall::Recall,
     rows,
+    twins::Twin,
 };
 use crate::{
     Conflict, HostEvidence, Path, Picture, SessionEvidence, Tick,
@@ -67,7 +68,7 @@ pub(super) struct Lane {
     /// Whether the log has confirmed our leadership since the host was first seen without a fence.
     is_confirmed: bool,
     /// The greatest revision of any fence that was sent.
-    sent_revision: u64,
+    pub sent_revision: u64,
     pub holding: Holding,
     /// The networks to compare when the lane is ready.
     pub agenda: Scope,
@@ -77,6 +78,11 @@ pub(super) struct Lane {
     pub leaving: Peers,
     /// Tunnels that keep their addresses until their other ends can change too.
     pub readdressing: Peers,
+    /// The hosts for whose changes of uplink the rows differ from the target now.
+    pub steered: Peers,
+    /// The uplinks of its bonds that are open or should be, while the leader can close them.
+    pub open: Peers,
+    pub twin: Twin,
     pub flushes: MacFlushes,
     /// Conflicts with foreign rows.
     pub conflicts: BTreeSet<Conflict>,
@@ -106,6 +112,9 @@ impl Lane {
             withheld: Peers::new(),
             leaving: Peers::new(),
             readdressing: Peers::new(),
+            steered: Peers::new(),
+            open: Peers::new(),
+            twin: Twin::default(),
             flushes: MacFlushes::default(),
             conflicts: BTreeSet::new(),
             awaits_pool: BTreeMap::new(),
@@ -121,7 +130,7 @@ impl Lane {
     /// Whether the lane is ready and the last comparison found nothing to do, except waiting for ports of
     /// other hosts.
     pub fn is_settled(&self) -> bool {
-        self.is_ready() && self.agenda.is_empty() && self.leaving.is_empty()
+        self.is_ready() && self.agenda.is_empty() && self.leaving.is_empty() && self.steered.is_empty()
     }
 
     /// Whether there was neither a picture nor a failure yet.
@@ -135,7 +144,7 @@ impl Lane {
 
     /// Takes over a picture. Returns whether the evidence has changed.
     pub fn observe(&mut self, picture: Arc<ObservedHost>, leadership: Leadership, now: Tick) -> bool {
-        let before = self.picture.as_deref();
+        let (picture, before) = (self.twin.own_rows(picture), self.picture.as_deref());
         let picture = self.recall.complete(picture, before.map(|before| &**before), now);
         let picture = Picture::after(before, picture);
         let before = self.picture.is_some().then_some(&self.evidence.paths);
@@ -205,6 +214,10 @@ impl Lane {
     }
 
     fn follow_fence(&mut self, is_same: bool, leadership: Leadership, now: Tick) {
+        if let Some(why) = self.twin.why() {
+            self.holding.believe();
+            return self.bar(why.to_owned());
+        }
         let stored = self.stored_fence();
         if leadership.wrote(&stored).is_none() {
             self.holding.doubt();
@@ -251,6 +264,7 @@ impl Lane {
     pub fn lose_session(&mut self, why: String, now: Tick) -> bool {
         self.given_up_alive = None;
         self.recall.end();
+        self.open.clear();
         self.phase = Phase::Disconnected;
         self.is_confirmed = false;
         self.last_error = Some(why.clone());
@@ -340,6 +354,7 @@ impl Lane {
     }
 
     fn bar(&mut self, why: String) {
+        self.open.clear();
         self.last_error = Some(why.clone());
         self.evidence.barred = Some(why.clone());
         self.phase = Phase::Barred { why };
@@ -417,7 +432,7 @@ impl Lane {
     pub fn note(
         &mut self,
         scope: &Scope,
-        [withheld, leaving, readdressing]: [Peers; 3],
+        [withheld, leaving, readdressing, steered]: [Peers; 4],
         conflicts: BTreeSet<Conflict>,
         now: Tick,
     ) -> bool {
@@ -425,6 +440,7 @@ impl Lane {
             (&mut self.withheld, withheld),
             (&mut self.leaving, leaving),
             (&mut self.readdressing, readdressing),
+            (&mut self.steered, steered),
         ] {
             known.retain(|network, _| !scope.contains(*network));
             known.extend(found);

@@ -124,6 +124,7 @@ fn an_unanswered_write_may_apply_until_the_host_is_claimed_again() {
         adoption: None,
         datapath: asterism_model::Datapath::System,
         mtu: 1400,
+        forwards_bpdus: true,
         ports: [(port.name.clone(), port)].into(),
     };
     let target = HostTarget { host: HostId(1), revision: 10, bridges: [(NetworkId(1), bridge)].into() };

@@ -133,6 +133,7 @@ fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {
         owner,
         datapath_type,
         is_secure,
+        settings,
         own_interface,
         ports,
         plugin_ports,
@@ -144,6 +145,8 @@ fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {
         && *owner == other.owner
         && *datapath_type == other.datapath_type
         && *is_secure == other.is_secure
+        && settings.forwards_bpdus == other.settings.forwards_bpdus
+        && settings.runs_spanning_tree == other.settings.runs_spanning_tree
         && *own_interface == other.own_interface
         && *plugin_ports == other.plugin_ports
         && *foreign_ports == other.foreign_ports
@@ -156,6 +159,7 @@ fn same_port(one: &ObservedPort, other: &ObservedPort) -> bool {
         && one.network == other.network
         && one.is_protected == other.is_protected
         && one.is_blocked == other.is_blocked
+        && one.needs_reset == other.needs_reset
         && one.mode == other.mode
         && (one.interfaces.is_one_with(&other.interfaces) || same_interfaces(one, other))
 }

@@ -44,6 +44,8 @@ fn network() -> NetworkView {
         is_encrypted: false,
         authentication: v1::Authentication::Keys.into(),
         status: Some(v1::NetworkStatus {
+            failover_ms: Some(1500),
+            failover_without_leader_ms: None,
             hosts: 6,
             hosts_programmed: 5,
             links: 5,
@@ -84,6 +86,7 @@ fn networks() {
             hosts programmed:  5/6
             links up:          4/5
             revision:          9
+            failover:          about 1.5 s; none without controllers
             left out:          p1/c: it has no address on storage
             VMs:               web (unplugged) in pool p2
         "#]],
@@ -144,7 +147,9 @@ fn networks() {
                 "hosts_programmed": 5,
                 "links": 5,
                 "links_up": 4,
-                "pairs_disconnected": 0
+                "pairs_disconnected": 0,
+                "failover_ms": 1500,
+                "failover_without_leader_ms": null
               }
             }
         "#]],

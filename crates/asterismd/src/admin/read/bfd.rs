@@ -1,24 +1,24 @@
 //! Converts a host's BFD load for the API.
 
 use asterism_api::v1;
-use asterism_model::{HostId, NetworkState};
+use asterism_model::HostId;
 use asterism_planner::{BfdLoad, Targets};
 
 /// `None` for a host without tunnels.
 pub(super) fn load(targets: &Targets<'_>, host: HostId) -> Option<v1::BfdLoad> {
-    convert(targets.members().state(), targets.budget().host(host))
+    convert(targets.budget().host(host))
 }
 
 /// `None` if there is no tunnel.
-pub(super) fn convert(state: &NetworkState, load: BfdLoad) -> Option<v1::BfdLoad> {
-    let BfdLoad { sessions, normal_ms, fast_ms, mesh_ms } = load;
+pub(super) fn convert(load: BfdLoad) -> Option<v1::BfdLoad> {
+    let BfdLoad { sessions, budget, normal_ms, fast_ms, mesh_ms } = load;
     (sessions.total() > 0).then(|| v1::BfdLoad {
         sessions: sessions.total(),
         interval_ms: (sessions.normal > 0).then_some(normal_ms),
         fast_interval_ms: (sessions.fast > 0).then_some(fast_ms),
         mesh_interval_ms: (sessions.mesh > 0).then_some(mesh_ms),
         packets_per_second: u32::try_from(load.packets_per_second()).unwrap_or(u32::MAX),
-        budget: state.settings().bfd_budget,
+        budget,
     })
 }
 

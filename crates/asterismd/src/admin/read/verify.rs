@@ -96,8 +96,10 @@ fn kind(kind: Kind) -> v1::problem::Kind {
         Kind::NotEncrypting => v1::problem::Kind::NotEncrypting,
         Kind::InterfaceError => v1::problem::Kind::InterfaceError,
         Kind::Moving => v1::problem::Kind::Moving,
+        Kind::Detour => v1::problem::Kind::Detour,
         Kind::OldSwitch => v1::problem::Kind::OldSwitch,
         Kind::FramesLost => v1::problem::Kind::FramesLost,
+        Kind::SmallMtu => v1::problem::Kind::SmallMtu,
         Kind::LeftOut => v1::problem::Kind::LeftOut,
         Kind::DuplicateMac => v1::problem::Kind::DuplicateMac,
     }

@@ -199,7 +199,7 @@ fn bfd_finding(state: &NetworkState, explained: &Explanation<'_>) -> v1::Finding
     let slowed: Vec<v1::Finding> = candidates
         .filter(|candidate| is_slow(&candidate.bfd))
         .filter_map(|candidate| {
-            let load = bfd::convert(state, candidate.bfd)?;
+            let load = bfd::convert(candidate.bfd)?;
             let label = state.host_label(candidate.host);
             Some(statement("bfd_budget", format!("{label}: {}", bfd::describe(&load))))
         })

@@ -1,0 +1,67 @@
+//! Traffic follows the elected stars: in new networks, and after a failure has healed.
+
+use asterism_lab::{HostName, Lab, Result, Tool};
+
+use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
+
+#[test]
+fn new_networks_start_without_detours() {
+    end_to_end!(|| {
+        let lab = stage::cluster(2, 3)?;
+        for name in ["blue", "green", "red"] {
+            stage::create(&lab, name, &[1, 2], &["--wait", "verified"])?;
+            assert_eq!(lab.detours(name)?, [], "{name}");
+            lab.ctl(&format!("network delete {name}"))?;
+        }
+        Ok(())
+    });
+}
+
+/// A guest's LACP frames would stop an open bond if they reached it.
+#[test]
+fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 3)?;
+        stage::create(&lab, "blue", &[1, 2], &["--prefer-pool", "p1", "--wait", "verified"])?;
+        let [root, center, standby, leaf] =
+            [(1, 1), (2, 1), (2, 2), (2, 3)].map(|(p, h)| HostName::new(p, h));
+        stage::add_vms(&mut lab, "blue", &[root, center, standby, leaf])?;
+        let probe = stage::probe(&lab)?;
+        lab.pin_neighbours("blue")?;
+        speak_lacp(&lab, "blue-p2h1")?;
+
+        // One at a time, since a center that loses two tunnels is replaced.
+        for (host, first) in [(leaf, center), (standby, center), (center, root)] {
+            lab.cut_path(host, first)?;
+            let detour = format!("{host} takes a detour through");
+            wait_for_output(&lab, "verify", 9, &detour)?;
+            wait_for_output(&lab, &format!("trace {host} {first}"), 0, &detour)?;
+            wait_for_output(&lab, "topology blue", 0, "detour through")?;
+            probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
+
+            let mark = probe.mark();
+            lab.restore_path(host, first)?;
+            lab.wait_until_steered("blue")?;
+            stage::assert_no_outage(&probe, mark, |_| true)?;
+        }
+        wait_for_output(&lab, "verify", 0, "all is well: ").map(drop)
+    });
+}
+
+/// Lets a VM send an LACPDU (IEEE 802.1AX) without a partner every 50 ms, until the test ends.
+fn speak_lacp(lab: &Lab, vm: &str) -> Result<()> {
+    const SCRIPT: &str = "import os, socket, time
+out = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+out.bind(('eth0', 0))
+mac = out.getsockname()[4]
+actor = bytes.fromhex('0114ffff') + mac + bytes.fromhex('000100ff000147000000')
+rest = bytes.fromhex('0214') + bytes(18) + bytes.fromhex('0310') + bytes(66)
+frame = bytes.fromhex('0180c2000002') + mac + bytes.fromhex('88090101') + actor + rest
+out.send(frame)
+if os.fork() == 0:
+    os.closerange(0, 3)
+    while out.send(frame):
+        time.sleep(0.05)";
+    let tool = Tool::new("python3").args(["-c", SCRIPT]).inside(lab.vm(vm)?.netns());
+    tool.deadline(PATIENCE).run("sending LACP frames").map(drop)
+}

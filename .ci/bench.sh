@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost failures moves scale pools mesh web)
+sections=(planner vms cost failures moves scale networks pools mesh web)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -31,6 +31,7 @@ measure() {
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) .ci/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
         failures | moves | scale) run_scenarios "$1" ;;
+        networks) compare_with_ovn ;;
         pools) measure_pools ;;
         mesh) compare_shapes ;;
         web) .ci/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
@@ -55,6 +56,18 @@ find_programs() {
     ASTERISM_BIN_DIR=$(realpath "${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}")
     export ASTERISM_BIN_DIR
     echo "${ASTERISM_BIN_DIR##*/} build"
+}
+
+compare_with_ovn() {
+    .ci/setup.sh ovn-central ovn-host >&2 && find_programs || return
+    local count kind status=0
+    chaos-tests/lab/many-networks.sh
+    for count in 1 20 100; do
+        for kind in ovn stars mesh; do
+            PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/many-networks.sh $kind $count || status=1
+        done
+    done
+    return $status
 }
 
 measure_pools() {

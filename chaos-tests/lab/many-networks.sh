@@ -1,0 +1,156 @@
+#!/usr/bin/env bash
+# Measures what many networks cost on four laboratory hosts, with Asterism or with Debian's OVN, and prints a table row.
+#
+#   many-networks.sh stars|mesh|ovn NETWORKS    with asterism-lab on PATH
+#   many-networks.sh                            prints the table's header
+set -euo pipefail
+
+hosts=(1 2 3 4)
+row='%-6s %8s %12s %10s %8s %14s %14s %12s\n'
+
+main() {
+    if [ $# -eq 0 ]; then
+        # shellcheck disable=SC2059
+        printf "$row" "" NETWORKS "CREATED, s" "IDLE, %" MiB "LOST AT REST" "LOST IN ADD" "DEATH, ms"
+        return
+    fi
+    kind=$1 count=$2 work=$(mktemp -d)
+    [[ $kind =~ ^(stars|mesh|ovn)$ ]] || { echo "unknown kind \`$kind\`: expected stars, mesh or ovn" >&2; exit 2; }
+    trap 'lab down >/dev/null 2>&1; jobs -p | xargs -r kill 2>/dev/null; rm -r "$work"' EXIT
+    start_laboratory
+    [ "$kind" != ovn ] || start_ovn
+    local began=$EPOCHREALTIME took
+    if [ "$kind" = ovn ]; then create_in_ovn; else create_in_asterism; fi || took=never
+    took=${took:-$(awk "BEGIN { printf \"%.1f\", $EPOCHREALTIME - $began }")}
+    add_vms
+    measure "$took"
+}
+
+lab() {
+    asterism-lab --lab "many$$" "$@"
+}
+
+vsctl() {
+    lab exec "p1/h$1" -- ovs-vsctl "${@:2}"
+}
+
+start_laboratory() {
+    local controllers=3 ready=(ctl -- host show p1/h4)
+    [ "$kind" != ovn ] || controllers=0 ready=(exec p1/h4 -- ovs-vsctl show)
+    lab up --pools 1 --hosts ${#hosts[@]} --controllers $controllers >"$work/lab.log" 2>&1 &
+    for _ in {1..60}; do
+        ! lab "${ready[@]}" >/dev/null 2>&1 || return 0
+        sleep 1
+    done
+    cat "$work/lab.log" >&2
+    return 1
+}
+
+start_ovn() {
+    local database host
+    export OVN_RUNDIR=$work OVN_LOGDIR=$work
+    for database in nb sb; do
+        ovsdb-tool create "$work/$database.db" /usr/share/ovn/ovn-$database.ovsschema
+        ovsdb-server "$work/$database.db" "--remote=punix:$work/ovn${database}_db.sock" \
+            "--unixctl=$work/$database.ctl" -vconsole:off &
+    done
+    sleep 1
+    ovn-nbctl --no-wait init
+    ovn-sbctl init
+    ovn-northd -vconsole:off &
+    for host in "${hosts[@]}"; do
+        vsctl "$host" set Open_vSwitch . "external_ids:ovn-remote=unix:$work/ovnsb_db.sock" \
+            external_ids:ovn-encap-type=geneve "external_ids:ovn-encap-ip=10.20.1.$host" \
+            external_ids:ovn-bridge-datapath-type=netdev
+        lab exec "p1/h$host" -- env "OVN_RUNDIR=$work" ovn-controller -vconsole:off 2>/dev/null &
+    done
+    sleep 3
+}
+
+# OVN programs a network only on hosts that have a port of it. The first network gets the ports of VMs.
+create_in_ovn() {
+    local network host switches=() ports
+    for network in $(seq "$count"); do
+        switches+=(-- ls-add "n$network")
+        for host in "${hosts[@]}"; do
+            switches+=(-- lsp-add "n$network" "n$network-$host" -- lsp-set-addresses "n$network-$host" unknown)
+        done
+    done
+    ovn-nbctl "${switches[@]}"
+    for host in "${hosts[@]}"; do
+        ports=()
+        for network in $(seq 2 "$count"); do
+            ports+=(-- add-port br-int "v$network")
+            ports+=(-- set Interface "v$network" type=internal "external_ids:iface-id=n$network-$host")
+        done
+        vsctl "$host" "${ports[@]}" -- br-exists br-int
+    done
+    ovn-nbctl --timeout 120 --wait=hv sync
+}
+
+create_in_asterism() {
+    local network
+    {
+        echo networks:
+        for network in $(seq "$count"); do
+            echo "- {name: n$network, shape: $kind, pools: {p1: {transport: storage, preferred_host: h1}}}"
+        done
+    } >"$work/networks.yaml"
+    lab ctl -- apply -f "$work/networks.yaml" --wait verified --wait-timeout 120s >"$work/apply.log" 2>&1
+}
+
+add_vms() {
+    local host bridge=()
+    [ "$kind" != ovn ] || bridge=(--bridge br-int)
+    for host in "${hosts[@]:1}"; do
+        lab vm add "v$host" --host "p1/h$host" "${bridge[@]}" --network n1 --address "192.168.7.$host/24" >/dev/null
+        [ "$kind" != ovn ] || vsctl "$host" set Interface "vm-v$host" "external_ids:iface-id=n1-$host"
+    done
+    sleep 5
+    probe 2 >/dev/null
+}
+
+add_network() {
+    if [ "$kind" = ovn ]; then
+        ovn-nbctl --wait=hv ls-add more
+    else
+        lab ctl -- network create more --pool p1:storage --shape "$kind" >/dev/null 2>&1
+    fi
+}
+
+# Prints the lost and the sent probes, and the longest gap in milliseconds.
+probe() {
+    { lab probe --seconds "$1" || true; } | tail -1 |
+        sed -E 's/.* ([0-9]+) sent, ([0-9]+) lost, longest gap ([0-9]+) ms.*/\2\/\1 \3/'
+}
+
+# The switches and OVN's agents among the descendants of a process.
+switches() {
+    local child
+    for child in $(pgrep --parent "$1"); do
+        grep -qxE 'ovs-vswitchd|ovn-controller' "/proc/$child/comm" 2>/dev/null && echo "/proc/$child"
+        switches "$child"
+    done
+}
+
+measure() {
+    local processes before after memory rest adding death
+    mapfile -t processes < <(switches $$)
+    ticks() { awk '{ sum += $14 + $15 } END { print sum }' "${processes[@]/%//stat}"; }
+    before=$(ticks)
+    sleep 10
+    after=$(ticks)
+    memory=$(awk '/^VmRSS/ { sum += $2 } END { print int(sum / 1024) }' "${processes[@]/%//status}")
+    rest=$(probe 3)
+    { sleep 1; add_network; } &
+    adding=$(probe 5)
+    wait $! || true
+    sleep 3
+    { sleep 1; lab kill p1/h1 >/dev/null; } &
+    death=$(probe 12)
+    # shellcheck disable=SC2059
+    printf "$row" "$kind" "$count" "$1" $(((after - before) * 10 / $(getconf CLK_TCK))) "$memory" "${rest% *}" \
+        "${adding% *}" "${death#* }"
+}
+
+main "$@"

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use asterism_model::{BfdState, Host, HostId, NetworkId};
 
-use super::Lanes;
+use super::{super::lane::Lane, Lanes};
 use crate::{
     Budget, FlapDamping, HealthTimeouts, Tick,
     detour::{Detour, WayBack, detour},
@@ -129,8 +129,9 @@ impl Situation<'_> {
         let uplinks = self.fabric.uplinks(host);
         let [first, _, ..] = uplinks[..] else { return None };
         let has = |state| uplinks.iter().any(|uplink| its.link(*uplink) == Some(state));
-        if has(BfdState::Up) || !self.fabric.is_calm() || !self.has_switch(host.id) || !self.has_switch(first)
-        {
+        // A new leader reaches the hosts one after the other.
+        let is_expected = self.has_switch(first) || self.lanes.get(first).is_some_and(Lane::is_untried);
+        if has(BfdState::Up) || !self.fabric.is_calm() || !self.has_switch(host.id) || !is_expected {
             return None;
         }
         match turn.filter(|turn| turn.to == first && matches!(turn.step, Step::Starting | Step::Overdue)) {

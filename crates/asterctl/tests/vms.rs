@@ -154,16 +154,16 @@ test!(vms_are_listed_and_found, |setup| {
     plain_host(&mut setup, &[("tap100i0", ""), ("vnet0", web)]).await;
     setup.check(expect![[r#"
         $ vm find nobody
-        VM  NETWORK  HOST  PORT  MAC  ADDRESSES
+        VM  NETWORK  HOST  PORT  MAC  ADDRESSES  SENT  RECEIVED
         ! asterctl: no VM `nobody` is on a private network
         exit 4
     "#]]);
     setup.ok("host add p1/b --ovsdb unix:$DIR/absent --transport storage=10.20.1.2");
     setup.check(expect![[r#"
         $ vm list
-        VM   NETWORK  HOST  PORT      MAC                ADDRESSES
-        100  blue     p1/a  tap100i0  -                  -
-        web  blue     p1/a  vnet0     0a:00:00:00:00:01  -
+        VM   NETWORK  HOST  PORT      MAC                ADDRESSES  SENT  RECEIVED
+        100  blue     p1/a  tap100i0  -                  -          -     -
+        web  blue     p1/a  vnet0     0a:00:00:00:00:01  -          -     -
         ! warning: no answer from p1/b: VMs on these hosts are missing
         $ vm find web -o json
         {

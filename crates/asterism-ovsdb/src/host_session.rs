@@ -38,6 +38,7 @@ use crate::{
     schema::SchemaError,
     secret::TunnelSecrets,
     tls::TlsConfig,
+    traffic::TrafficMeter,
 };
 
 /// How many claims and transactions may wait behind the one in progress.
@@ -51,6 +52,7 @@ pub struct HostSession {
     state: watch::Receiver<SessionState>,
     activity: watch::Receiver<Option<Instant>>,
     dialer: watch::Sender<Dialer>,
+    meter: TrafficMeter,
     call_deadline: Duration,
     task: AbortHandle,
 }
@@ -175,8 +177,9 @@ impl HostSession {
         let (dialer, newest_dialer) = watch::channel(dialer);
         let task =
             HostTask::new(host, newest_dialer, config.clone(), command_queue, state_sender, activity_sender);
+        let meter = task.meter.clone();
         let task = tokio::spawn(task.run()).abort_handle();
-        Ok(Self { host, commands, state, activity, dialer, call_deadline: config.call_deadline, task })
+        Ok(Self { host, commands, state, activity, dialer, meter, call_deadline: config.call_deadline, task })
     }
 
     pub fn host(&self) -> HostId {
@@ -196,6 +199,10 @@ impl HostSession {
     /// The latest state. Pictures in between may be skipped.
     pub fn state(&self) -> watch::Receiver<SessionState> {
         self.state.clone()
+    }
+
+    pub fn traffic(&self) -> &TrafficMeter {
+        &self.meter
     }
 
     /// When the host's server last sent anything, including answers to probes; `None` before the first time.

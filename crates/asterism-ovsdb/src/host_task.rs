@@ -22,6 +22,7 @@ use crate::{
     rpc::RpcSession,
     schema::{DATABASE, Schema},
     serving::{Link, Serving},
+    traffic::TrafficMeter,
 };
 
 pub(crate) struct HostTask {
@@ -31,6 +32,7 @@ pub(crate) struct HostTask {
     config: SessionConfig,
     commands: mpsc::Receiver<Command>,
     pictures: Pictures,
+    pub meter: TrafficMeter,
     activity: watch::Sender<Option<Instant>>,
 }
 
@@ -46,7 +48,15 @@ impl HostTask {
         state: watch::Sender<SessionState>,
         activity: watch::Sender<Option<Instant>>,
     ) -> Self {
-        Self { host, dialer, config, commands, pictures: Pictures::new(state), activity }
+        Self {
+            host,
+            dialer,
+            config,
+            commands,
+            pictures: Pictures::new(state),
+            meter: TrafficMeter::default(),
+            activity,
+        }
     }
 
     pub(crate) async fn run(mut self) {
@@ -66,7 +76,7 @@ impl HostTask {
             let error = match self.refusing(connecting).await? {
                 Ok(link) => {
                     info!("connected");
-                    let serving = Serving::new(&self.config, link, &mut self.pictures);
+                    let serving = Serving::new(&self.config, link, &mut self.pictures, self.meter.clone());
                     let error = serving.run(&mut self.commands).await.ok_or(Dropped)?;
                     warn!(error = chain(&error), "session ended");
                     error

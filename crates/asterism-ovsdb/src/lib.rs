@@ -37,6 +37,7 @@ pub mod schema;
 pub mod secret;
 mod serving;
 pub mod tls;
+pub mod traffic;
 pub mod transaction;
 pub mod value;
 

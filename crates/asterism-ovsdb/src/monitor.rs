@@ -20,7 +20,7 @@ use crate::{
     schema::{DATABASE, Schema},
 };
 
-/// Our monitor's name; there is one in a session.
+/// Our monitor's name.
 const MONITOR_ID: &str = "asterism";
 /// "No transaction": a whole picture is wanted.
 const NO_TRANSACTION: &str = "00000000-0000-0000-0000-000000000000";
@@ -103,8 +103,7 @@ impl Monitor {
             (Dialect::Since, "update3", _) => {
                 return Err(MonitorError::Answer { method: "monitor_cond_since" });
             }
-            // Nothing else was asked for; there is one monitor in a session, so its name need not be
-            // compared.
+            // Nothing else was asked for.
             (Dialect::Plain | Dialect::Since, _, _) => return Ok(false),
         };
         self.replica.apply(&self.schema, self.dialect.form(), updates).map_err(MonitorError::Replica)?;

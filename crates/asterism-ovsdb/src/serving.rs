@@ -19,6 +19,7 @@ use crate::{
     observe::{observe, stored_fence},
     pictures::Pictures,
     rpc::{PendingReply, Reply, RpcSession},
+    traffic::{Measurement, TrafficMeter},
     transaction::{Transaction, Verdict},
 };
 
@@ -45,6 +46,7 @@ pub(crate) struct Serving<'a> {
     config: &'a SessionConfig,
     link: Link,
     pictures: &'a mut Pictures,
+    traffic: Measurement,
     work: Work,
     /// Whether the rows have changed since the current picture.
     stale: bool,
@@ -68,8 +70,14 @@ struct Running {
 }
 
 impl<'a> Serving<'a> {
-    pub(crate) fn new(config: &'a SessionConfig, link: Link, pictures: &'a mut Pictures) -> Self {
-        Self { config, link, pictures, work: Work::Idle, stale: true, next_picture: Instant::now() }
+    pub(crate) fn new(
+        config: &'a SessionConfig,
+        link: Link,
+        pictures: &'a mut Pictures,
+        meter: TrafficMeter,
+    ) -> Self {
+        let traffic = Measurement::new(meter);
+        Self { config, link, pictures, traffic, work: Work::Idle, stale: true, next_picture: Instant::now() }
     }
 
     /// Serves until the session ends, and returns the reason; `None` if the handle was dropped.
@@ -101,6 +109,10 @@ impl<'a> Serving<'a> {
                     self.begin(command?);
                     Ok(())
                 }
+                () = self.traffic.due() => {
+                    self.traffic.start(&self.link.session);
+                    Ok(())
+                }
                 () = sleep_until(self.next_picture), if show => {
                     self.show();
                     Ok(())
@@ -121,6 +133,9 @@ impl<'a> Serving<'a> {
 
     fn apply(&mut self, notification: &Notification) -> Result<(), SessionError> {
         self.link.taken += 1;
+        if self.traffic.apply(notification, &self.link.session, self.link.monitor.replica()) {
+            return Ok(());
+        }
         let changed = self.link.monitor.apply(notification);
         self.stale |= changed.map_err(|source| SessionError::Monitor { source })?;
         Ok(())

@@ -133,3 +133,37 @@ fn a_host_under_a_second_address_is_blocked_and_its_vms_notice_nothing() {
         stage::assert_no_outage(&probe, mark, |_| true)
     });
 }
+
+#[test]
+fn a_vm_that_floods_is_visible_with_its_port_and_its_tunnels() {
+    end_to_end!(|| {
+        let lab = star()?;
+        // 100 frames of 1,042 bytes each second, which nobody answers.
+        let flood = "import os, socket, time
+out = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+out.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
+if os.fork() == 0:
+    os.closerange(0, 3)
+    while out.sendto(bytes(1000), ('192.168.7.255', 9)):
+        time.sleep(0.01 - time.monotonic() % 0.01)";
+        Tool::new("python3").args(["-c", flood]).inside(lab.vm("blue-p1h3")?.netns()).run("flooding")?;
+        for (command, place) in [
+            ("topology blue", "/items/0/links/1/traffic/sent"),
+            ("vm list --host p1/h3", "/items/0/traffic/sent"),
+            ("vm list --host p1/h2", "/items/0/traffic/received"),
+            ("host show p1/h1", "/tunnel_traffic/received"),
+        ] {
+            wait::until(format!("`{command}` shows the flood"), PATIENCE, || {
+                let shown = lab.ctl(&format!("{command} -o json")).map_err(|error| error.chain())?;
+                let json: serde_json::Value = serde_json::from_str(&shown).unwrap();
+                let bytes = json.pointer(place).and_then(|rate| rate["bytes_per_second"].as_u64());
+                if bytes.is_some_and(|bytes| (60_000..150_000).contains(&bytes)) {
+                    Ok(())
+                } else {
+                    Err(shown)
+                }
+            })?;
+        }
+        wait_for_output(&lab, "top vms --once", 0, " Mbit/s").map(drop)
+    });
+}

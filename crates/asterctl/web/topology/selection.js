@@ -92,6 +92,8 @@ function poolDetails(topology, { pool, transport, center, standby }) {
   };
 }
 
+const rate = (it) => `${it.packets_per_second} p/s, ${(it.bytes_per_second * 8e-6).toFixed(1)} Mbit/s`;
+
 function linkDetails(link) {
   return {
     title: "Link",
@@ -100,6 +102,8 @@ function linkDetails(link) {
       From: [hostLink(link.from), ` (${link.state_at_from})`],
       To: [hostLink(link.to), ` (${link.state_at_to})`],
       BFD: link.interval_ms > 0 && `every ${link.interval_ms} ms`,
+      Sent: link.traffic && rate(link.traffic.sent),
+      Received: link.traffic && rate(link.traffic.received),
     },
   };
 }

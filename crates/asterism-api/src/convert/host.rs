@@ -113,6 +113,7 @@ pub fn host(state: &NetworkState, host: &Host) -> v1::Host {
         certificate: host.certificate.as_ref().map(Name::to_string),
         vm_count: None,
         vm_interfaces: Vec::new(),
+        tunnel_traffic: None,
     }
 }
 

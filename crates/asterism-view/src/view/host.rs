@@ -11,6 +11,7 @@ use super::{
     View,
     pool::XapiHostView,
     time, time_short,
+    traffic::TrafficView,
     vm::{self, VmView},
     word,
 };
@@ -44,6 +45,9 @@ pub struct HostView {
     /// Their interfaces; omitted if there are none, and in lists of hosts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub vm_interfaces: Vec<VmView>,
+    /// All of its tunnels together; omitted until it is measured, and in lists of hosts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tunnel_traffic: Option<TrafficView>,
     /// What the leader sees; null in a stale answer.
     pub status: Option<HostStatusView>,
 }
@@ -125,6 +129,7 @@ impl From<v1::Host> for HostView {
             xapi: host.xapi.map(XapiHostView::from),
             vm_count: host.vm_count,
             vm_interfaces: host.vm_interfaces.into_iter().map(VmView::from).collect(),
+            tunnel_traffic: host.tunnel_traffic.map(TrafficView::from),
             status: host.status.map(HostStatusView::from),
         }
     }
@@ -235,7 +240,8 @@ impl HostStatusView {
         }
     }
 
-    fn text(&self) -> String {
+    fn text(&self, traffic: Option<TrafficView>) -> String {
+        let traffic = traffic.map(|it| format!("sent {}; received {}", it.sent.text(), it.received.text()));
         let fence =
             self.fence.as_ref().map(|fence| format!("epoch {}, revision {}", fence.epoch, fence.revision));
         pairs(&[
@@ -248,6 +254,7 @@ impl HostStatusView {
             ("Open vSwitch", self.ovs_text()),
             ("IPsec daemon", self.ipsec_daemon.clone()),
             ("tunnels up", format!("{} of {}", self.tunnels_up, self.tunnels)),
+            ("tunnel traffic", traffic.unwrap_or_else(|| "not measured yet; ask again in 5 s".into())),
         ])
     }
 }
@@ -334,7 +341,10 @@ impl View for HostView {
         };
         let vms = vm::section(&self.vm_interfaces, &format!("--host {}", self.name));
         match &self.status {
-            Some(status) => format!("{kept}{roles}as the leader sees it:\n{}{vms}", indent(&status.text())),
+            Some(status) => format!(
+                "{kept}{roles}as the leader sees it:\n{}{vms}",
+                indent(&status.text(self.tunnel_traffic))
+            ),
             None => kept + &roles,
         }
     }

@@ -30,6 +30,7 @@ pub mod snapshot;
 mod tests;
 pub mod topology;
 pub mod trace;
+pub mod traffic;
 pub mod upgrade;
 pub mod verification;
 pub mod vif_map;

@@ -114,6 +114,9 @@ pub struct LinkView {
     pub is_active: Option<bool>,
     /// The BFD interval.
     pub interval_ms: u32,
+    /// What `from` sends and receives; omitted until it is measured, and in lists of topologies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<super::traffic::TrafficView>,
 }
 
 impl From<v1::Topology> for TopologyView {
@@ -236,6 +239,7 @@ impl From<&v1::Link> for LinkView {
             is_direct: link.is_direct,
             is_active: link.is_active,
             interval_ms: link.interval_ms,
+            traffic: link.traffic.map(Into::into),
         }
     }
 }

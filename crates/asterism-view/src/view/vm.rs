@@ -4,7 +4,7 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::View;
+use super::{View, traffic::TrafficView};
 use crate::output::table::{indent, list, names, pairs};
 
 /// The most interfaces that `network show` and `host show` print.
@@ -30,11 +30,14 @@ pub struct VmView {
     pub link: String,
     /// Why the switch could not open the port's device.
     pub error: String,
+    /// What the VM sends and receives; omitted until it is measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub traffic: Option<TrafficView>,
 }
 
 impl From<v1::VmInterface> for VmView {
     fn from(message: v1::VmInterface) -> Self {
-        let link = link_word(&message);
+        let (link, traffic) = (link_word(&message), message.traffic.map(TrafficView::from));
         let v1::VmInterface {
             network,
             host,
@@ -49,17 +52,20 @@ impl From<v1::VmInterface> for VmView {
             error,
             ..
         } = message;
-        Self { name, vm, network, host, port, mac, interface, vlan, addresses, mtu, link, error }
+        Self { name, vm, network, host, port, mac, interface, vlan, addresses, mtu, link, error, traffic }
     }
 }
 
 impl View for VmView {
     const KIND: &'static str = "Vm";
-    const COLUMNS: &'static [&'static str] = &["VM", "NETWORK", "HOST", "PORT", "MAC", "ADDRESSES"];
+    const COLUMNS: &'static [&'static str] =
+        &["VM", "NETWORK", "HOST", "PORT", "MAC", "ADDRESSES", "SENT", "RECEIVED"];
 
     fn cells(&self) -> Vec<String> {
         let vm = if self.name.is_empty() { &self.vm } else { &self.name };
-        [vm, &self.network, &self.host, &self.port, &self.mac, &self.addresses.join(",")]
+        let [sent, received] =
+            self.traffic.map(|it| [it.sent.text(), it.received.text()]).unwrap_or_default();
+        [vm, &self.network, &self.host, &self.port, &self.mac, &self.addresses.join(","), &sent, &received]
             .map(String::clone)
             .to_vec()
     }

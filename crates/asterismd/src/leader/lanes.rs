@@ -7,7 +7,7 @@ use asterism_model::{
 };
 use asterism_ovsdb::{
     ClaimError, FenceRefusal, HostSession, SessionConfig, SessionState, TlsConfig, Transacted, Trust,
-    TunnelSecrets, WaitingFor,
+    TunnelSecrets, WaitingFor, traffic::TrafficMeter,
 };
 use asterism_planner::{Event, reconciler::ClaimOutcome};
 use tokio::{
@@ -157,6 +157,11 @@ impl Lanes {
         };
         let tls = TlsConfig { trust, identity: Some(identity.identity.clone()), required_name: None };
         Ok(SessionConfig { tls: Some(tls), ..self.config.clone() })
+    }
+
+    pub fn traffic(&self) -> BTreeMap<HostId, TrafficMeter> {
+        let meter = |lane: &HostLane| Some(lane.session.as_ref()?.traffic().clone());
+        self.hosts.iter().filter_map(|(host, lane)| Some((*host, meter(lane)?))).collect()
     }
 
     pub fn disconnect(&mut self, host: HostId) {

@@ -373,7 +373,7 @@ impl Leading<'_> {
         if start < self.next_view {
             return Some(self.next_view);
         }
-        let mut view = LeaderView::of(&self.reconciler, &self.pools);
+        let mut view = LeaderView::of(&self.reconciler, &self.lanes, &self.pools);
         if let Some(leading) = &mut view.leading {
             leading.vms =
                 self.vms.update(&self.context.replica.read_stale().state, leading, &self.context.clock);

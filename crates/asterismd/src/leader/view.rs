@@ -6,6 +6,7 @@ use std::{
 };
 
 use asterism_model::{HostId, ObservedPool, PoolId, StateVersion, XapiUuid};
+use asterism_ovsdb::traffic::TrafficMeter;
 use asterism_planner::{
     Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
     pools::{Blocked, Obstacle, PoolLane, PoolSession},
@@ -15,6 +16,7 @@ use asterism_planner::{
 use tokio::sync::watch;
 
 use super::{
+    lanes::Lanes,
     pools::{PoolLanes, PoolWatch},
     vms::VmHistory,
 };
@@ -45,6 +47,7 @@ pub struct LeadingView {
     /// Whether there is nothing to plan, and nothing to do on any host that answers.
     pub is_at_rest: bool,
     pub vms: VmHistory,
+    pub traffic: BTreeMap<HostId, TrafficMeter>,
 }
 
 /// The state of a pool's XAPI, and the work in progress there.
@@ -87,7 +90,7 @@ impl LeaderView {
         Self { leading: None }
     }
 
-    pub(super) fn of(reconciler: &Reconciler, pools: &PoolLanes) -> Self {
+    pub(super) fn of(reconciler: &Reconciler, hosts: &Lanes, pools: &PoolLanes) -> Self {
         let mut watches: BTreeMap<PoolId, PoolWatch> = pools.watch().collect();
         let health = reconciler.pools().map(|(id, lane)| (id, PoolHealth::of(lane, watches.remove(&id))));
         Self {
@@ -101,6 +104,7 @@ impl LeaderView {
                 pools: health.collect(),
                 is_at_rest: reconciler.is_at_rest(),
                 vms: VmHistory::default(),
+                traffic: hosts.traffic(),
             }),
         }
     }

@@ -1,6 +1,7 @@
 //! Converts the leader's view of the hosts for the API and the metrics.
 
 mod links;
+mod traffic;
 
 use std::collections::BTreeSet;
 
@@ -19,6 +20,7 @@ use crate::{
     leader::{LeaderView, LeadingView},
 };
 pub use links::{Link, LinkKind, ends, links};
+pub use traffic::Meters;
 
 /// The reason that waiting clients get in read-only mode.
 pub const READ_ONLY: &str = "read-only mode: the leader changes nothing";
@@ -175,7 +177,11 @@ pub struct End<'a> {
     interface: &'a ObservedInterface,
 }
 
-impl End<'_> {
+impl<'a> End<'a> {
+    pub fn name(self) -> &'a str {
+        &self.interface.name
+    }
+
     pub fn state(self) -> BfdState {
         self.interface.bfd_state
     }

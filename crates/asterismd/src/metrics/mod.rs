@@ -13,6 +13,7 @@ mod raft;
 mod sheet;
 #[cfg(test)]
 mod tests;
+mod traffic;
 mod work;
 
 use std::time::Duration;
@@ -57,6 +58,7 @@ impl Metrics {
         hosts::fill(&mut sheet, &targets, leading, &self.counters);
         pools::fill(&mut sheet, &view.state, leading, &self.clock, &self.counters);
         networks::fill(&mut sheet, &view.state, leading);
+        traffic::fill(&mut sheet, &view.state, leading);
         sheet
     }
 

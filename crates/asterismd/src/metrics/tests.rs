@@ -66,6 +66,7 @@ impl Stage {
             pools: [].into(),
             is_at_rest: true,
             vms: Default::default(),
+            traffic: [].into(),
         };
         self.show.send_replace(Arc::new(LeaderView { leading: Some(leading) }));
     }

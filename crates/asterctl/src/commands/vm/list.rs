@@ -11,7 +11,7 @@ use crate::{context::Context, output::OutputArgs};
 /// List the interfaces of VMs on private networks.
 ///
 /// Shows each port as its host reports it, with the VM data from XCP-ng, libvirt, OpenStack or Proxmox VE.
-/// Halted VMs are not listed.
+/// Halted VMs are not listed. SENT and RECEIVED are measured from the first call on, and appear after 5 s.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -14,6 +14,10 @@ fn hosts() -> Vec<HostView> {
     let well = v1::Host {
         vm_count: None,
         vm_interfaces: Vec::new(),
+        tunnel_traffic: Some(v1::Traffic {
+            sent: Some(v1::Rate { packets_per_second: 340, bytes_per_second: 340_000 }),
+            received: None,
+        }),
         id: 1,
         name: "p1/a".into(),
         ovsdb: "tcp:10.10.1.1:6640".into(),
@@ -108,15 +112,16 @@ fn hosts_for_people() {
               NETWORK  ROLE          MOVING TO  WAITING FOR
               blue     root standby  -          until p1/c answers
             as the leader sees it:
-              session:       lost since 2026-02-25T06:14:20Z
-              last error:    connection refused
-              phase:         disconnected
-              waiting for:   the next attempt
-              target:        3 rows off
-              fence:         -
-              Open vSwitch:  -
-              IPsec daemon:  -
-              tunnels up:    0 of 0
+              session:         lost since 2026-02-25T06:14:20Z
+              last error:      connection refused
+              phase:           disconnected
+              waiting for:     the next attempt
+              target:          3 rows off
+              fence:           -
+              Open vSwitch:    -
+              IPsec daemon:    -
+              tunnels up:      0 of 0
+              tunnel traffic:  sent 340 p/s, 2.7 Mbit/s; received 0 p/s, 0.0 Mbit/s
         "#]],
     );
 }
@@ -125,7 +130,7 @@ fn hosts_for_people() {
 fn an_old_open_vswitch_is_shown_with_what_it_lacks() {
     let status = v1::HostStatus { ovs_version: "2.12.1".into(), ..Default::default() };
     let text = HostView::from(v1::Host { status: Some(status), ..Default::default() }).text();
-    assert!(text.contains("Open vSwitch:  2.12.1, older than 2.13: not tested; upgrade it"), "{text}");
+    assert!(text.contains("Open vSwitch:    2.12.1, older than 2.13: not tested; upgrade it"), "{text}");
 }
 
 #[test]
@@ -174,6 +179,16 @@ fn hosts_for_programs() {
                     }
                   ],
                   "xapi": null,
+                  "tunnel_traffic": {
+                    "sent": {
+                      "packets_per_second": 340,
+                      "bytes_per_second": 340000
+                    },
+                    "received": {
+                      "packets_per_second": 0,
+                      "bytes_per_second": 0
+                    }
+                  },
                   "status": {
                     "session": "connected",
                     "since": "2026-02-25T06:13:20.000Z",
@@ -234,6 +249,13 @@ fn hosts_for_programs() {
                 successor: null
                 waiting_for: until p1/c answers
               xapi: null
+              tunnel_traffic:
+                sent:
+                  packets_per_second: 340
+                  bytes_per_second: 340000
+                received:
+                  packets_per_second: 0
+                  bytes_per_second: 0
               status:
                 session: lost
                 since: "2026-02-25T06:14:20.000Z"

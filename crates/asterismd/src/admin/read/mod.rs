@@ -83,7 +83,7 @@ impl Reader {
         let shown = self.view.borrow().clone();
         let (state, leading) = (&view.state, shown.leading.as_ref());
         let targets = Targets::of(state);
-        let inventory = leading.map(|leading| Inventory::of(state, leading));
+        let inventory = leading.map(|leading| Inventory::of(state, leading, request.host.is_some()));
         let hosts = convert::list_hosts(state, request)?.into_iter().map(|host| {
             let lane = leading.and_then(|leading| leading.lane(host.id));
             let mut message = convert::host(state, host);
@@ -113,7 +113,7 @@ impl Reader {
     ) -> Result<v1::ListNetworksResponse, ApiError> {
         let shown = self.view.borrow().clone();
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
-        let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading));
+        let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
         let networks = networks.into_iter().map(|network| {
             let mut message = convert::network(&view.state, network);
             if let Some(leading) = &shown.leading {
@@ -137,10 +137,11 @@ impl Reader {
         let shown = self.view.borrow().clone();
         let verdicts = shown.leading.as_ref().map(|leading| self.verdicts(leading));
         let networks = convert::list_networks(&view.state, request.network.as_ref())?;
-        let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading));
+        let inventory = shown.leading.as_ref().map(|leading| Inventory::of(&view.state, leading, false));
         let topologies = networks.into_iter().map(|network| {
             let mut topology = convert::topology(&view.state, network);
-            topology.links = links(&view.state, shown.leading.as_ref(), network);
+            let meters = inventory.as_ref().filter(|_| request.network.is_some()).map(|it| &it.meters);
+            topology.links = links(&view.state, shown.leading.as_ref(), meters, network);
             if let (Some(leading), Some(verdicts)) = (&shown.leading, &verdicts) {
                 let findings = leading.findings.iter().filter(|found| found.network() == network.id);
                 let waiting = findings.filter(|found| matches!(found, Finding::Waiting { .. }));
@@ -193,7 +194,12 @@ fn add_health(state: &NetworkState, leading: &LeadingView, verdicts: &Verdicts, 
 }
 
 /// A network's links with their BFD state.
-fn links(state: &NetworkState, leading: Option<&LeadingView>, network: &PrivateNetwork) -> Vec<v1::Link> {
+fn links(
+    state: &NetworkState,
+    leading: Option<&LeadingView>,
+    meters: Option<&live::Meters<'_>>,
+    network: &PrivateNetwork,
+) -> Vec<v1::Link> {
     let convert = |link: live::Link<'_>| {
         let [at_from, at_to] = link.states();
         v1::Link {
@@ -210,6 +216,7 @@ fn links(state: &NetworkState, leading: Option<&LeadingView>, network: &PrivateN
                 LinkKind::Probe => Some(false),
             },
             interval_ms: link.ends.into_iter().flatten().map(live::End::interval_ms).max().unwrap_or(0),
+            traffic: meters.zip(link.ends[0]).and_then(|(meters, end)| meters.tunnel(link.from, end.name())),
         }
     };
     let mut links: Vec<v1::Link> = live::links(state, leading, network).into_iter().map(convert).collect();

@@ -14,7 +14,10 @@ use asterism_planner::{
 use asterism_raft::View;
 
 use super::{Reader, require_leading};
-use crate::{leader::LeadingView, live};
+use crate::{
+    leader::LeadingView,
+    live::{self, Meters},
+};
 
 impl Reader {
     pub fn vms(&self, view: &View, request: &v1::ListVmsRequest) -> Result<v1::ListVmsResponse, ApiError> {
@@ -24,7 +27,7 @@ impl Reader {
         let hosts = convert::list_hosts(state, &hosts)?;
         let shown = self.view.borrow().clone();
         let leading = require_leading(&shown)?;
-        let inventory = Inventory::of(state, leading);
+        let inventory = Inventory::of(state, leading, request.host.is_some());
 
         let wanted: BTreeSet<NetworkId> = networks.iter().map(|network| network.id).collect();
         let search = request.find.as_ref().map(|text| inventory.directory().search(text));
@@ -59,13 +62,15 @@ impl Reader {
 pub(super) struct Inventory<'a> {
     state: &'a NetworkState,
     leading: &'a LeadingView,
+    pub meters: Meters<'a>,
     directory: OnceCell<Directory<'a>>,
     by_network: OnceCell<BTreeMap<NetworkId, Vec<VmPort<'a>>>>,
 }
 
 impl<'a> Inventory<'a> {
-    pub(super) fn of(state: &'a NetworkState, leading: &'a LeadingView) -> Self {
-        Self { state, leading, directory: OnceCell::new(), by_network: OnceCell::new() }
+    pub(super) fn of(state: &'a NetworkState, leading: &'a LeadingView, is_for_one_host: bool) -> Self {
+        let meters = Meters::of(leading, is_for_one_host);
+        Self { state, leading, meters, directory: OnceCell::new(), by_network: OnceCell::new() }
     }
 
     pub(super) fn add_to_host(&self, lane: &'a LaneStatus, is_detailed: bool, host: &mut v1::Host) {
@@ -73,6 +78,7 @@ impl<'a> Inventory<'a> {
         host.vm_count = lane.evidence.answers().then(|| live::count(owners(ports()).len()));
         if is_detailed {
             host.vm_interfaces = self.interfaces(ports());
+            host.tunnel_traffic = self.meters.tunnels(lane.host);
         }
     }
 
@@ -141,6 +147,7 @@ impl<'a> Inventory<'a> {
             is_link_up: guest.is_link_up,
             error: guest.error.clone().unwrap_or_default(),
             is_protected: guest.is_protected,
+            traffic: self.meters.vm(host, port),
         })
     }
 }

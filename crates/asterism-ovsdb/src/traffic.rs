@@ -1,0 +1,186 @@
+//! Measures the traffic of a host's interfaces while somebody asks for it.
+//!
+//! The switch rewrites `Interface.statistics` every few seconds, so the column is not part of pictures. A
+//! second monitor reports its old and new values, whose difference is the rate. It runs only for a while
+//! after the last question.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use serde_json::{Value, json};
+use tokio::{sync::Notify, time::Instant};
+
+use crate::{
+    message::Notification,
+    replica::Replica,
+    rpc::{PendingReply, RpcSession},
+    schema::DATABASE,
+};
+
+const MONITOR_ID: &str = "asterism-traffic";
+/// How long the measurement continues after a question. Longer than the interval of any usual scraper.
+const WANTED_FOR: Duration = Duration::from_secs(300);
+/// The default and the minimum of `Open_vSwitch.other_config:stats-update-interval`.
+const UPDATED_EACH: Duration = Duration::from_secs(5);
+
+/// Traffic in one direction, per second.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Rate {
+    pub packets: u64,
+    pub bytes: u64,
+}
+
+/// The traffic of an interface, as its switch sees it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Traffic {
+    pub sent: Rate,
+    pub received: Rate,
+}
+
+/// By the names of the interfaces. Those without traffic are missing.
+pub type Rates = BTreeMap<String, Traffic>;
+
+/// The handle for questions about one host.
+#[derive(Debug, Clone, Default)]
+pub struct TrafficMeter(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    asked: Notify,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    wanted_until: Option<Instant>,
+    /// The latest rates, and when the switch is overdue with the next ones.
+    rates: Option<(Arc<Rates>, Instant)>,
+}
+
+impl TrafficMeter {
+    /// The latest rates. The first question starts the measurement, and has no answer yet.
+    pub fn read(&self) -> Option<Arc<Rates>> {
+        self.state().wanted_until = Some(Instant::now() + WANTED_FOR);
+        self.0.asked.notify_one();
+        self.latest()
+    }
+
+    /// The same without starting or prolonging the measurement.
+    pub fn latest(&self) -> Option<Arc<Rates>> {
+        self.state().rates.clone().filter(|(_, until)| Instant::now() < *until).map(|(rates, _)| rates)
+    }
+
+    fn is_wanted(&self) -> bool {
+        self.state().wanted_until.is_some_and(|until| Instant::now() < until)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PartialEq for TrafficMeter {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for TrafficMeter {}
+
+/// The measurement in one session.
+pub(crate) struct Measurement {
+    meter: TrafficMeter,
+    is_running: bool,
+    /// The last request. The session does not send one that nobody waits for.
+    request: Option<PendingReply>,
+    updated_at: Option<Instant>,
+}
+
+impl Measurement {
+    pub fn new(meter: TrafficMeter) -> Self {
+        Self { meter, is_running: false, request: None, updated_at: None }
+    }
+
+    /// Waits until the measurement should start. Cancel safe.
+    pub async fn due(&self) {
+        while self.is_running || !self.meter.is_wanted() {
+            self.meter.0.asked.notified().await;
+        }
+    }
+
+    /// If the request fails, there are no rates in this session.
+    pub fn start(&mut self, session: &RpcSession) {
+        let select = json!({ "initial": false, "insert": false, "delete": false, "modify": true });
+        let tables = json!({ "Interface": [{ "columns": ["name", "statistics"], "select": select }] });
+        self.request = session.send("monitor", json!([DATABASE, MONITOR_ID, tables])).ok();
+        self.is_running = true;
+    }
+
+    /// Returns whether the notification belongs to the measurement.
+    pub fn apply(&mut self, notification: &Notification, session: &RpcSession, replica: &Replica) -> bool {
+        if notification.params[0] != MONITOR_ID {
+            return false;
+        }
+        if self.is_running && !self.meter.is_wanted() {
+            self.request = session.send("monitor_cancel", json!([MONITOR_ID])).ok();
+            self.is_running = self.request.is_none();
+        }
+        let setting = replica.root().and_then(|(_, root)| root.get("other_config", "stats-update-interval"));
+        let setting =
+            setting.and_then(|ms| ms.parse::<u32>().ok()).map(|ms| Duration::from_millis(ms.into()));
+        let (now, each) = (Instant::now(), setting.unwrap_or_default().max(UPDATED_EACH));
+        // A busy switch is late. After a longer pause, nothing had changed meanwhile.
+        let elapsed = self.updated_at.map(|at| now - at).filter(|elapsed| (each..each * 2).contains(elapsed));
+        let rates = rates(&notification.params[1]["Interface"], elapsed.unwrap_or(each));
+        if !rates.is_empty() {
+            self.updated_at = Some(now);
+            self.meter.state().rates = Some((Arc::new(rates), now + each * 3));
+        }
+        true
+    }
+}
+
+/// Reads a `<table-update>` (RFC 7047 §4.1.6). Counters that are new or were reset give no rate.
+fn rates(rows: &Value, elapsed: Duration) -> Rates {
+    let traffic = |row: &Value| {
+        let counter = |age: &str, key: &str| {
+            row[age]["statistics"][1].as_array()?.iter().find(|pair| pair[0] == key)?[1].as_u64()
+        };
+        let per_second = |key| {
+            let count = counter("new", key)?.checked_sub(counter("old", key)?)?;
+            u64::try_from((u128::from(count) * 1000).div_ceil(elapsed.as_millis())).ok()
+        };
+        let rate = |packets, bytes| Some(Rate { packets: per_second(packets)?, bytes: per_second(bytes)? });
+        let (sent, received) = (rate("tx_packets", "tx_bytes")?, rate("rx_packets", "rx_bytes")?);
+        Some((row["new"]["name"].as_str()?.to_owned(), Traffic { sent, received }))
+    };
+    rows.as_object().into_iter().flat_map(|rows| rows.values()).filter_map(traffic).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_counters_that_grew_give_a_rate() {
+        let counters = |packets: u64| {
+            let pairs =
+                [("rx_bytes", packets * 100), ("rx_packets", packets), ("tx_bytes", 7), ("tx_packets", 1)];
+            json!(["map", pairs])
+        };
+        let row = |name: &str, old: Value, new: u64| json!({ "old": { "statistics": old }, "new": { "name": name, "statistics": counters(new) } });
+        let rows = json!({
+            "1": row("grown", counters(10), 60),
+            "2": row("reset", counters(60), 10),
+            "3": row("new", json!(["map", []]), 10),
+        });
+        let received = Rate { packets: 10, bytes: 1000 };
+        assert_eq!(
+            rates(&rows, UPDATED_EACH),
+            [("grown".into(), Traffic { received, ..Traffic::default() })].into()
+        );
+    }
+}

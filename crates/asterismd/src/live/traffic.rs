@@ -1,0 +1,66 @@
+//! Converts the traffic of hosts' interfaces for the API and the metrics.
+
+use std::{cell::RefCell, collections::BTreeMap, sync::Arc};
+
+use asterism_api::v1;
+use asterism_model::HostId;
+use asterism_ovsdb::traffic::{Rate, Rates, Traffic};
+
+use crate::leader::LeadingView;
+
+/// In a cluster with more bridges on all hosts together, only a question about one host starts a measurement.
+/// The leader would otherwise spend its time on counters.
+const MOST_BRIDGES: usize = 10_000;
+
+/// The traffic for one answer.
+pub struct Meters<'a> {
+    leading: &'a LeadingView,
+    /// Whether the answer starts measurements.
+    is_asking: bool,
+    read: RefCell<BTreeMap<HostId, Option<Arc<Rates>>>>,
+}
+
+impl<'a> Meters<'a> {
+    pub fn of(leading: &'a LeadingView, is_for_one_host: bool) -> Self {
+        let bridges: usize = leading.evidence.pictures.values().map(|picture| picture.bridges.len()).sum();
+        Self { leading, is_asking: is_for_one_host || bridges <= MOST_BRIDGES, read: RefCell::default() }
+    }
+
+    /// What a VM sends and receives. Its switch counts the other way round.
+    pub fn vm(&self, host: HostId, port: &str) -> Option<v1::Traffic> {
+        let Traffic { sent, received } = self.rates(host)?.get(port).copied().unwrap_or_default();
+        Some(sum([Traffic { sent: received, received: sent }]))
+    }
+
+    pub fn tunnel(&self, host: HostId, name: &str) -> Option<v1::Traffic> {
+        Some(sum(self.rates(host)?.get(name).copied()))
+    }
+
+    /// All of Asterism's tunnels on a host together.
+    pub fn tunnels(&self, host: HostId) -> Option<v1::Traffic> {
+        let (picture, rates) = (self.leading.evidence.pictures.get(&host)?, self.rates(host)?);
+        let ports = picture.bridges.values().flat_map(|bridge| bridge.ports.values());
+        let interfaces = ports.flat_map(|port| port.interfaces.values());
+        Some(sum(interfaces.filter_map(|interface| rates.get(interface.name.as_str()).copied())))
+    }
+
+    fn rates(&self, host: HostId) -> Option<Arc<Rates>> {
+        let meter = self.leading.traffic.get(&host)?;
+        let read = || if self.is_asking { meter.read() } else { meter.latest() };
+        self.read.borrow_mut().entry(host).or_insert_with(read).clone()
+    }
+}
+
+fn sum(all: impl IntoIterator<Item = Traffic>) -> v1::Traffic {
+    let add = |total: Option<v1::Rate>, rate: Rate| {
+        let v1::Rate { packets_per_second, bytes_per_second } = total.unwrap_or_default();
+        Some(v1::Rate {
+            packets_per_second: packets_per_second.saturating_add(rate.packets),
+            bytes_per_second: bytes_per_second.saturating_add(rate.bytes),
+        })
+    };
+    all.into_iter().fold(v1::Traffic::default(), |total, traffic| v1::Traffic {
+        sent: add(total.sent, traffic.sent),
+        received: add(total.received, traffic.received),
+    })
+}

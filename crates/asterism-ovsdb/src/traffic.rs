@@ -15,9 +15,10 @@ use tokio::{sync::Notify, time::Instant};
 
 use crate::{
     message::Notification,
+    plugin::known_name,
     replica::Replica,
     rpc::{PendingReply, RpcSession},
-    schema::DATABASE,
+    schema::{DATABASE, Table},
 };
 
 const MONITOR_ID: &str = "asterism-traffic";
@@ -114,7 +115,7 @@ impl Measurement {
     /// If the request fails, there are no rates in this session.
     pub fn start(&mut self, session: &RpcSession) {
         let select = json!({ "initial": false, "insert": false, "delete": false, "modify": true });
-        let tables = json!({ "Interface": [{ "columns": ["name", "statistics"], "select": select }] });
+        let tables = json!({ "Interface": [{ "columns": ["statistics"], "select": select }] });
         self.request = session.send("monitor", json!([DATABASE, MONITOR_ID, tables])).ok();
         self.is_running = true;
     }
@@ -134,7 +135,12 @@ impl Measurement {
         let (now, each) = (Instant::now(), setting.unwrap_or_default().max(UPDATED_EACH));
         // A busy switch is late. After a longer pause, nothing had changed meanwhile.
         let elapsed = self.updated_at.map(|at| now - at).filter(|elapsed| (each..each * 2).contains(elapsed));
-        let rates = rates(&notification.params[1]["Interface"], elapsed.unwrap_or(each));
+        let rate = |(uuid, row): (&String, &Value)| {
+            let name = known_name(replica.row(Table::Interface, uuid.parse().ok()?)?);
+            Some((name.to_owned(), traffic(row, elapsed.unwrap_or(each))?))
+        };
+        let rates: Rates =
+            notification.params[1]["Interface"].as_object().into_iter().flatten().filter_map(rate).collect();
         if !rates.is_empty() {
             self.updated_at = Some(now);
             self.meter.state().rates = Some((Arc::new(rates), now + each * 3));
@@ -143,21 +149,17 @@ impl Measurement {
     }
 }
 
-/// Reads a `<table-update>` (RFC 7047 §4.1.6). Counters that are new or were reset give no rate.
-fn rates(rows: &Value, elapsed: Duration) -> Rates {
-    let traffic = |row: &Value| {
-        let counter = |age: &str, key: &str| {
-            row[age]["statistics"][1].as_array()?.iter().find(|pair| pair[0] == key)?[1].as_u64()
-        };
-        let per_second = |key| {
-            let count = counter("new", key)?.checked_sub(counter("old", key)?)?;
-            u64::try_from((u128::from(count) * 1000).div_ceil(elapsed.as_millis())).ok()
-        };
-        let rate = |packets, bytes| Some(Rate { packets: per_second(packets)?, bytes: per_second(bytes)? });
-        let (sent, received) = (rate("tx_packets", "tx_bytes")?, rate("rx_packets", "rx_bytes")?);
-        Some((row["new"]["name"].as_str()?.to_owned(), Traffic { sent, received }))
+/// Reads a `<row-update>` (RFC 7047 §4.1.6). Counters that are new or were reset give no rate.
+fn traffic(row: &Value, elapsed: Duration) -> Option<Traffic> {
+    let counter = |age: &str, key: &str| {
+        row[age]["statistics"][1].as_array()?.iter().find(|pair| pair[0] == key)?[1].as_u64()
     };
-    rows.as_object().into_iter().flat_map(|rows| rows.values()).filter_map(traffic).collect()
+    let per_second = |key| {
+        let count = counter("new", key)?.checked_sub(counter("old", key)?)?;
+        u64::try_from((u128::from(count) * 1000).div_ceil(elapsed.as_millis())).ok()
+    };
+    let rate = |packets, bytes| Some(Rate { packets: per_second(packets)?, bytes: per_second(bytes)? });
+    Some(Traffic { sent: rate("tx_packets", "tx_bytes")?, received: rate("rx_packets", "rx_bytes")? })
 }
 
 #[cfg(test)]
@@ -167,20 +169,15 @@ mod tests {
     #[test]
     fn only_counters_that_grew_give_a_rate() {
         let counters = |packets: u64| {
-            let pairs =
-                [("rx_bytes", packets * 100), ("rx_packets", packets), ("tx_bytes", 7), ("tx_packets", 1)];
-            json!(["map", pairs])
+            json!([["rx_bytes", packets * 100], ["rx_packets", packets], ["tx_bytes", 7], ["tx_packets", 1]])
         };
-        let row = |name: &str, old: Value, new: u64| json!({ "old": { "statistics": old }, "new": { "name": name, "statistics": counters(new) } });
-        let rows = json!({
-            "1": row("grown", counters(10), 60),
-            "2": row("reset", counters(60), 10),
-            "3": row("new", json!(["map", []]), 10),
-        });
+        let after = |old: Value| {
+            let [old, new] = [old, counters(60)].map(|pairs| json!({ "statistics": ["map", pairs] }));
+            traffic(&json!({ "old": old, "new": new }), UPDATED_EACH)
+        };
         let received = Rate { packets: 10, bytes: 1000 };
-        assert_eq!(
-            rates(&rows, UPDATED_EACH),
-            [("grown".into(), Traffic { received, ..Traffic::default() })].into()
-        );
+        assert_eq!(after(counters(10)), Some(Traffic { received, sent: Rate::default() }));
+        assert_eq!(after(counters(61)), None);
+        assert_eq!(after(json!([])), None);
     }
 }

@@ -148,7 +148,7 @@ if os.fork() == 0:
         time.sleep(0.01 - time.monotonic() % 0.01)";
         Tool::new("python3").args(["-c", flood]).inside(lab.vm("blue-p1h3")?.netns()).run("flooding")?;
         for (command, place) in [
-            ("topology blue", "/items/0/links/1/traffic/sent"),
+            ("topology blue", "/links/1/traffic/sent"),
             ("vm list --host p1/h3", "/items/0/traffic/sent"),
             ("vm list --host p1/h2", "/items/0/traffic/received"),
             ("host show p1/h1", "/tunnel_traffic/received"),

@@ -1,9 +1,9 @@
 //! Compares target and observed rows of a host.
 //!
 //! It changes only rows with our key, except on the bridge of an adopted network, and for `forward-bpdu` on a
-//! bridge that a pool made for us. A row that differs is
-//! changed in place; no row is removed to be added again unchanged. A port is identified by its tunnels, not
-//! by its name. Where a foreign row prevents a change, the diff omits the change and reports a [`Conflict`].
+//! bridge that a pool made for us. A row that differs is changed in place; no row is removed to be added
+//! again unchanged. A port is identified by its tunnels, not by its name. Where a foreign row prevents a
+//! change, the diff omits the change and reports a [`Conflict`].
 
 use std::{borrow::Cow, collections::BTreeSet};
 

@@ -67,25 +67,28 @@ impl Inspector<'_> {
         let is_tunnel = |name: &&str| bridge.ports.values().any(|port| port.name == *name);
         let (tunnels, mirrored): (Vec<&str>, Vec<&str>) =
             settings.mirror_outputs.iter().map(String::as_str).partition(is_tunnel);
-        let trunks = settings.trunks.iter().map(String::as_str).collect();
-        let tagged = settings.tagged.iter().map(String::as_str).collect();
-        let unmirror = || format!("`ovs-vsctl clear bridge {} mirrors`", bridge.name);
-        let clear = |column: &str| format!("`ovs-vsctl clear port PORT {column}`");
-        let mirror = "a mirror sends to PORTS, so no other frames pass there";
-        // `trace` compares the tags of its two ends itself.
-        let found: [(Severity, Vec<&str>, bool, &str, &dyn Fn() -> String); 4] = [
-            (Severity::Broken, tunnels, false, mirror, &unmirror),
-            (Severity::Note, mirrored, true, mirror, &unmirror),
-            (Severity::Note, trunks, true, "`trunks` drops untagged frames on PORTS", &|| clear("trunks")),
-            (Severity::Note, tagged, false, "`tag` limits PORTS to one VLAN", &|| clear("tag")),
-        ];
-        for (severity, ports, is_limited, text, command) in found.into_iter().filter(|it| !it.1.is_empty()) {
+        let mut report = |severity, ports: Vec<&str>, is_limited: bool, text: &str, cleared: &str| {
+            if ports.is_empty() {
+                return;
+            }
             let text = text.replace("PORTS", &named(&ports, label));
-            let remedy = format!("if that is not intended, run {} on {label}", command());
-            let problem = place.problem(severity, Kind::FramesLost, text, remedy);
-            let ports = ports.iter().filter(|_| is_limited).map(|&port| port.into()).collect();
-            self.found.problems.push(Problem { ports, ..problem });
-        }
+            let remedy = format!("if that is not intended, run `ovs-vsctl clear {cleared}` on {label}");
+            let ports = ports.into_iter().filter(|_| is_limited).map(Into::into).collect();
+            self.found
+                .problems
+                .push(Problem { ports, ..place.problem(severity, Kind::FramesLost, text, remedy) });
+        };
+        let (mirror, mirrors) = (
+            "a mirror sends to PORTS, so no other frames pass there",
+            format!("bridge {} mirrors", bridge.name),
+        );
+        report(Severity::Broken, tunnels, false, mirror, &mirrors);
+        report(Severity::Note, mirrored, true, mirror, &mirrors);
+        let [trunks, tagged] =
+            [&settings.trunks, &settings.tagged].map(|it| it.iter().map(String::as_str).collect());
+        report(Severity::Note, trunks, true, "`trunks` drops untagged frames on PORTS", "port PORT trunks");
+        // `trace` compares the tags of its two ends itself.
+        report(Severity::Note, tagged, false, "`tag` limits PORTS to one VLAN", "port PORT tag");
     }
 
     /// Only a note, since a transport may use a NIC that the switch does not show.

@@ -177,11 +177,7 @@ pub struct End<'a> {
     interface: &'a ObservedInterface,
 }
 
-impl<'a> End<'a> {
-    pub fn name(self) -> &'a str {
-        &self.interface.name
-    }
-
+impl End<'_> {
     pub fn state(self) -> BfdState {
         self.interface.bfd_state
     }

@@ -3,7 +3,7 @@
 use std::{cell::RefCell, collections::BTreeMap, sync::Arc};
 
 use asterism_api::v1;
-use asterism_model::HostId;
+use asterism_model::{HostId, NetworkId, target::tunnel_name};
 use asterism_ovsdb::traffic::{Rate, Rates, Traffic};
 
 use crate::leader::LeadingView;
@@ -32,16 +32,26 @@ impl<'a> Meters<'a> {
         Some(sum([Traffic { sent: received, received: sent }]))
     }
 
-    pub fn tunnel(&self, host: HostId, name: &str) -> Option<v1::Traffic> {
-        Some(sum(self.rates(host)?.get(name).copied()))
+    /// What a host sends and receives through a tunnel. Each direction is counted where it arrives, since a
+    /// userspace switch counts twice what it sends into a tunnel.
+    pub fn tunnel(&self, network: NetworkId, host: HostId, peer: HostId) -> Option<v1::Traffic> {
+        let (sent, received) = (self.received(network, peer, host), self.received(network, host, peer));
+        Some(sum([Traffic { sent: sent?, received: received? }]))
     }
 
-    /// All of Asterism's tunnels on a host together.
+    /// All of a host's tunnels together, without what it sends to hosts that do not answer.
     pub fn tunnels(&self, host: HostId) -> Option<v1::Traffic> {
-        let (picture, rates) = (self.leading.evidence.pictures.get(&host)?, self.rates(host)?);
-        let ports = picture.bridges.values().flat_map(|bridge| bridge.ports.values());
-        let interfaces = ports.flat_map(|port| port.interfaces.values());
-        Some(sum(interfaces.filter_map(|interface| rates.get(interface.name.as_str()).copied())))
+        let tunnels = self.leading.evidence.pictures.get(&host)?.tunnels();
+        let total = sum(tunnels.map(|(network, peer, _)| Traffic {
+            sent: self.received(network, peer, host).unwrap_or_default(),
+            received: self.received(network, host, peer).unwrap_or_default(),
+        }));
+        self.rates(host).and(Some(total))
+    }
+
+    fn received(&self, network: NetworkId, host: HostId, from: HostId) -> Option<Rate> {
+        let rates = self.rates(host)?;
+        Some(rates.get(tunnel_name(network, from).as_str()).copied().unwrap_or_default().received)
     }
 
     fn rates(&self, host: HostId) -> Option<Arc<Rates>> {

@@ -216,7 +216,7 @@ fn links(
                 LinkKind::Probe => Some(false),
             },
             interval_ms: link.ends.into_iter().flatten().map(live::End::interval_ms).max().unwrap_or(0),
-            traffic: meters.zip(link.ends[0]).and_then(|(meters, end)| meters.tunnel(link.from, end.name())),
+            traffic: meters.and_then(|meters| meters.tunnel(network.id, link.from, link.to)),
         }
     };
     let mut links: Vec<v1::Link> = live::links(state, leading, network).into_iter().map(convert).collect();

@@ -51,7 +51,7 @@ impl Steering {
     /// A host shows other rows or BFD states.
     pub fn observe(&mut self, host: HostId, before: &ObservedHost, after: &ObservedHost, at: Tick) {
         for (uuid, bridge) in &after.bridges {
-            let is_same = before.bridges.get(uuid).is_some_and(|known| known.is_one_with(bridge));
+            let is_same = before.bridges.get(uuid) == Some(bridge);
             let Some(network) = bridge.network else { continue };
             let turns = || self.turns.get(&network).is_some_and(|turns| turns.contains_key(&host));
             if !is_same || before.lags != after.lags && turns() {

@@ -6,7 +6,7 @@ use std::{
 };
 
 use asterism_model::{HostId, HostTarget, NetworkId, NetworkState, Shape, Wiring};
-use asterism_planner::{Targets, check, diff, loop_guard::Layout, target};
+use asterism_planner::{Targets, check, diff, links::Fabric, loop_guard::Layout, target};
 
 use super::{
     FakeHost, World,
@@ -73,7 +73,9 @@ impl World {
                 let (links, all) = (self.links_in_use(network.id), Ok(members.iter().copied().collect()));
                 assert!(members.iter().all(|host| flood(&links, *host) == all), "{}", self.describe());
             }
-            for host in &members {
+            // Arbitrary choices may leave a move waiting, and a move drains first uplinks on purpose.
+            let is_calm = Fabric::of(targets.members(), network).is_some_and(|fabric| fabric.is_calm());
+            for host in members.iter().filter(|_| is_calm) {
                 let Some(first) = targets.uplinks(*host, network.id).first().copied() else { continue };
                 assert_eq!(
                     self.active_uplink(network.id, *host),

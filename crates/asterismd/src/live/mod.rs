@@ -305,8 +305,8 @@ fn failover_ms(
     let Some(detection) = intervals.max().map(budget::detection_time) else { return (None, None) };
     let topology = state.topologies().get(&network.id);
     let root_standby = topology.and_then(|it| it.stars.get(&it.pool_center.as_ref()?.holder)?.standby);
-    let protected: BTreeSet<HostId> =
-        of(LinkKind::Backup).map(|link| link.from).chain(root_standby).collect();
+    let backups = of(LinkKind::Backup).filter(|link| is_up(link.state()));
+    let protected: BTreeSet<HostId> = backups.map(|link| link.from).chain(root_standby).collect();
     let ms = |time: std::time::Duration| u32::try_from(time.as_millis()).ok();
     if of(LinkKind::Uplink).all(|link| protected.contains(&link.from)) {
         (ms(detection), ms(detection))

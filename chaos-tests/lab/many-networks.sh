@@ -14,8 +14,10 @@ main() {
         printf "$row" "" NETWORKS "CREATED, s" "IDLE, %" MiB "LOST AT REST" "LOST IN ADD" "DEATH, ms"
         return
     fi
-    kind=$1 count=$2 work=$(mktemp -d)
+    kind=$1 count=${2:-}
+    [[ $count =~ ^[1-9][0-9]*$ ]] || { echo "NETWORKS is \`$count\`: expected a number from 1" >&2; exit 2; }
     [[ $kind =~ ^(stars|mesh|ovn)$ ]] || { echo "unknown kind \`$kind\`: expected stars, mesh or ovn" >&2; exit 2; }
+    work=$(mktemp -d)
     trap 'lab down >/dev/null 2>&1; jobs -p | xargs -r kill 2>/dev/null; rm -r "$work"' EXIT
     start_laboratory
     [ "$kind" != ovn ] || start_ovn

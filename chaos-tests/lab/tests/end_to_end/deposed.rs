@@ -19,11 +19,11 @@ fn a_leader_paused_with_writes_in_flight_is_refused_and_becomes_a_follower() {
         // The old leader's kernel repeats what it sent.
         lab.release_writes(old)?;
         let refused = wait_for_refusals(&lab, old, HOSTS)?;
-        claimed.assert_untouched(&lab)?;
+        claimed.assert_no_older_leader_wrote(&lab)?;
         lab.controller_mut(old)?.resume()?;
         assert_follows(&lab, old)?;
         eprintln!("hosts refused {refused} writes of c{old}");
-        claimed.assert_untouched(&lab)
+        claimed.assert_no_older_leader_wrote(&lab)
     });
 }
 
@@ -43,11 +43,11 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
             let output = ["transaction fenced", "stepping down"].map(|words| log.matches(words).count());
             if output.into_iter().all(|count| count > 0) { Ok(()) } else { Err(format!("{output:?}")) }
         })?;
-        claimed.assert_untouched(&lab)?;
+        claimed.assert_no_older_leader_wrote(&lab)?;
         lab.rejoin_controller(old)?;
         assert_follows(&lab, old)?;
         eprintln!("hosts refused {refused} writes of c{old}");
-        claimed.assert_untouched(&lab)
+        claimed.assert_no_older_leader_wrote(&lab)
     });
 }
 

@@ -103,7 +103,7 @@ fn a_survivor_of_three_is_recovered_and_the_old_leader_that_wakes_up_leaves_the_
                 if logs.iter().any(has_learnt) { Ok(()) } else { Err("nobody did".to_owned()) }
             },
         )?;
-        recovered.assert_untouched(&lab)?;
+        recovered.assert_no_older_leader_wrote(&lab)?;
         let endpoint = lab.controller_mut(survivor)?.endpoint().to_string();
         let words = ["--endpoints", &endpoint, "pool", "add", "spare", "--wait", "committed"];
         lab.asterctl_ok(&words)?;

@@ -165,8 +165,28 @@ pub(crate) struct Before {
 }
 
 impl Before {
+    /// Waits until the leader has stopped writing. It makes switches clear addresses shortly after the last
+    /// tunnel of a network has come up.
     pub(crate) fn look(lab: &Lab) -> Result<Self> {
-        Ok(Self { rows: lab.rows()?, fences: lab.fences()?, journals: lab.journals()? })
+        let look = || -> Result<_> {
+            let before = Self { journals: lab.journals()?, rows: lab.rows()?, fences: lab.fences()? };
+            std::thread::sleep(CALM);
+            Ok((lab.writes_since(&before.journals)?, before))
+        };
+        wait::until("no host is written", PATIENCE, || match look().map_err(|error| error.chain())? {
+            (writes, before) if writes.is_empty() => Ok(before),
+            (writes, _) => Err(format!("{writes:?}")),
+        })
+    }
+
+    /// Asserts that every write since came from the leader of that time or a later one. On a busy machine,
+    /// BFD may fail for a moment, and a leader then has something to write.
+    pub(crate) fn assert_no_older_leader_wrote(&self, lab: &Lab) -> Result<()> {
+        for (host, write) in lab.writes_since(&self.journals)? {
+            let epoch = write.fence.as_ref().map(|fence| fence.epoch);
+            assert!(epoch >= Some(self.fences[&host].epoch), "{host}: {write:?}");
+        }
+        self.assert_fences_kept(lab)
     }
 
     /// Asserts that only fences were written, and that no fence decreased. Rewriting a value counts as a

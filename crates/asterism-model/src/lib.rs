@@ -37,6 +37,7 @@ pub mod name;
 pub mod network;
 pub mod observed;
 pub mod ovs_version;
+pub mod pasted;
 pub mod pool;
 pub mod pool_objects;
 pub mod pool_report;

@@ -251,6 +251,14 @@ impl Membership {
         Ok(Some(MemberEvent::Invited(invitation.clone())))
     }
 
+    /// Makes the node an ordinary member, also if it was joining, rejoining or removed.
+    pub(crate) fn forget(&mut self, node: NodeId) {
+        self.invited.remove(&node);
+        self.retired.remove(&node);
+        self.renewing.remove(&node);
+        self.readmitted.remove(&node);
+    }
+
     /// Starts a timeline with the current members. All other known nodes are retired.
     pub(crate) fn survived_by(&mut self, lost: impl IntoIterator<Item = NodeId>) {
         self.retired.extend(lost);

@@ -52,8 +52,8 @@ impl StateVersion {
 }
 
 impl NetworkState {
-    /// `None` before `cluster init`.
-    pub fn version(&self) -> Option<StateVersion> {
+    /// The recorded events, oldest first, except those about the controllers.
+    pub fn changes(&self) -> impl DoubleEndedIterator<Item = &Event> {
         let is_of_controllers = |kind: &EventKind| {
             matches!(
                 kind,
@@ -62,12 +62,16 @@ impl NetworkState {
                     | EventKind::ClockCorrected { .. }
             )
         };
-        let newest = self.events.iter().rev().find(|event| !is_of_controllers(&event.kind));
+        self.events.iter().map(|event| &**event).filter(move |event| !is_of_controllers(&event.kind))
+    }
+
+    /// `None` before `cluster init`.
+    pub fn version(&self) -> Option<StateVersion> {
         Some(StateVersion {
             cluster: self.cluster.as_ref()?.id,
             epoch: self.epoch,
             revision: self.revision,
-            change: newest.map(|event| Change::of(event)).unwrap_or_default(),
+            change: self.changes().next_back().map(Change::of).unwrap_or_default(),
         })
     }
 

@@ -10,9 +10,10 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-model", &[]),
     ("asterism-planner", &["asterism-model"]),
     ("asterism-recording", &["asterism-model", "asterism-planner"]),
-    ("asterism-pki", &["asterism-model"]),
+    ("asterism-file", &[]),
+    ("asterism-pki", &["asterism-file", "asterism-model"]),
     // asterism-raft and asterism-api use asterism-pki in tests only.
-    ("asterism-raft", &["asterism-model", "asterism-pki"]),
+    ("asterism-raft", &["asterism-file", "asterism-model", "asterism-pki"]),
     ("asterism-ovsdb", &["asterism-model", "asterism-pki"]),
     ("asterism-xapi", &["asterism-model", "asterism-pki"]),
     ("asterism-api", &["asterism-model", "asterism-pki"]),
@@ -25,6 +26,7 @@ const OURS: &[(&str, &[&str])] = &[
         "asterism-chaos",
         &[
             "asterism-api",
+            "asterism-file",
             "asterism-lab",
             "asterism-model",
             "asterism-planner",
@@ -33,11 +35,15 @@ const OURS: &[(&str, &[&str])] = &[
             "asterism-simulation",
         ],
     ),
-    ("asterism-lab", &["asterism-model", "asterism-api", "asterism-pki", "asterism-xapi-sim"]),
+    (
+        "asterism-lab",
+        &["asterism-file", "asterism-model", "asterism-api", "asterism-pki", "asterism-xapi-sim"],
+    ),
     (
         "asterismd",
         &[
             "asterism-api",
+            "asterism-file",
             "asterism-http",
             "asterism-model",
             "asterism-ovsdb",
@@ -50,7 +56,17 @@ const OURS: &[(&str, &[&str])] = &[
     ),
     (TESTKIT, &["asterism-model", "asterism-planner"]),
     (RIG, &["asterism-api", "asterism-model", "asterism-pki", "asterism-xapi-sim"]),
-    ("asterctl", &["asterism-api", "asterism-http", "asterism-model", "asterism-pki", "asterism-view"]),
+    (
+        "asterctl",
+        &[
+            "asterism-api",
+            "asterism-file",
+            "asterism-http",
+            "asterism-model",
+            "asterism-pki",
+            "asterism-view",
+        ],
+    ),
 ];
 
 /// The tests of any crate may use these.

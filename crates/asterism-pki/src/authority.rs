@@ -1,18 +1,33 @@
 //! The cluster's own CA.
 
-use openssl::{pkey::PKey, rand::rand_bytes, rsa::Rsa};
-use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
-    KeyPair, KeyUsagePurpose, SerialNumber,
+use std::net::IpAddr;
+
+use openssl::{
+    asn1::{Asn1Time, Asn1Type},
+    bn::{BigNum, MsbOption},
+    ec::{EcGroup, EcKey},
+    error::ErrorStack,
+    hash::MessageDigest,
+    nid::Nid,
+    pkey::{Id, PKey, Private},
+    rsa::Rsa,
+    x509::{
+        X509, X509Builder, X509Name,
+        extension::{
+            AuthorityKeyIdentifier, BasicConstraints, ExtendedKeyUsage, KeyUsage, SubjectAlternativeName,
+            SubjectKeyIdentifier,
+        },
+    },
 };
-use time::OffsetDateTime;
 
 use crate::{Certificate, DAY, Holder, PkiError, PrivateKey, Subject};
 
 /// A certificate is valid from an hour before it is made: clocks of machines differ.
 const BEFORE: i64 = 3600;
-/// Bytes of a serial number: random, and positive as RFC 5280 §4.1.2.2 has it.
-const SERIAL: usize = 16;
+/// A serial number is random, and positive as RFC 5280 §4.1.2.2 has it.
+const SERIAL_BITS: i32 = 127;
+/// The end of the year 9999, the latest time in a certificate.
+const LATEST: i64 = 253_402_300_799;
 
 /// Certificates for tests and the laboratory are valid from 2000 to 2099, so they do not depend on the clock.
 const TIMELESS: (i64, i64) = (946_684_800, 4_070_908_800);
@@ -29,7 +44,8 @@ pub enum Keys {
 
 /// An authority's certificate and key.
 pub struct Authority {
-    issuer: Issuer<'static, KeyPair>,
+    certificate: X509,
+    key: PKey<Private>,
     certificate_pem: String,
     key_pem: String,
     /// Seconds since the Unix epoch.
@@ -49,16 +65,21 @@ impl Authority {
     /// # Errors
     /// The key can't be made.
     pub fn create(name: &str, keys: Keys, now: i64, days: i64) -> Result<Self, PkiError> {
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let ends = now + days * DAY;
-        set_validity(&mut params, now, ends)?;
-        let key = make_key(keys)?;
-        let certificate_pem = params.self_signed(&key).map_err(make("signing the authority"))?.pem();
-        let key_pem = key.serialize_pem();
-        Ok(Self { issuer: Issuer::new(params, key), certificate_pem, key_pem, ends })
+        let ends = now.saturating_add(days.saturating_mul(DAY));
+        if ends > LATEST {
+            return Err(PkiError::Days { days, most: (LATEST - now) / DAY });
+        }
+        let create = || {
+            let (key, name) = (make_key(keys)?, distinguished_name(&[(Nid::COMMONNAME, name)])?);
+            let mut new = begin(&name, &key, now, ends)?;
+            new.set_issuer_name(&name)?;
+            new.append_extension(BasicConstraints::new().critical().ca().pathlen(0).build()?)?;
+            new.append_extension(KeyUsage::new().critical().key_cert_sign().crl_sign().build()?)?;
+            let certificate = sign(new, &key)?;
+            let Issued { certificate_pem, key_pem } = to_pem(&certificate, &key)?;
+            Ok(Self { certificate, key, certificate_pem, key_pem, ends })
+        };
+        create().map_err(|source| PkiError::OpenSsl { doing: "creating the CA", source })
     }
 
     /// Creates a CA for tests and laboratories that is valid at any time.
@@ -81,11 +102,13 @@ impl Authority {
         if !certificate.is_of_key(key) {
             return Err(PkiError::OtherKey);
         }
-        let (certificate_pem, key_pem) = (certificate.to_pem(), key.to_pem());
-        let key = KeyPair::from_pem(&key_pem).map_err(make("reading the authority's key"))?;
-        let issuer = Issuer::from_ca_cert_pem(&certificate_pem, key)
-            .map_err(make("reading the authority's certificate"))?;
-        Ok(Self { issuer, certificate_pem, key_pem, ends: certificate.ends() })
+        Ok(Self {
+            certificate: certificate.inner().clone(),
+            key: key.inner().clone(),
+            certificate_pem: certificate.to_pem(),
+            key_pem: key.to_pem(),
+            ends: certificate.ends(),
+        })
     }
 
     pub fn certificate_pem(&self) -> &str {
@@ -126,25 +149,49 @@ impl Authority {
     /// A name is malformed; the key can't be made.
     pub fn issue_between(&self, subject: &Subject, starts: i64, ends: i64) -> Result<Issued, PkiError> {
         let names = subject.names()?;
-        let mut params = CertificateParams::new(names).map_err(make("naming the certificate's holder"))?;
-        params.distinguished_name = DistinguishedName::new();
-        if matches!(subject, Subject::Host { .. }) {
-            // Open vSwitch's IPsec monitor finds the common name only if another attribute follows it in RFC
-            // 4514 order, which is the reverse of this one.
-            params.distinguished_name.push(DnType::OrganizationName, "Asterism");
-        }
-        params.distinguished_name.push(DnType::CommonName, subject.common_name());
-        params.is_ca = IsCa::ExplicitNoCa;
-        params.use_authority_key_identifier_extension = true;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        let issued = self.sign_new(subject, &names, starts, ends);
+        issued.map_err(|source| PkiError::OpenSsl { doing: "signing the certificate", source })
+    }
+
+    fn sign_new(
+        &self,
+        subject: &Subject,
+        names: &[String],
+        starts: i64,
+        ends: i64,
+    ) -> Result<Issued, ErrorStack> {
+        let (key, common_name) = (make_key(subject.keys())?, subject.common_name());
+        // Open vSwitch's IPsec monitor finds the common name only if another attribute follows it in RFC 4514
+        // order, which is the reverse of this one.
+        let organization =
+            matches!(subject, Subject::Host { .. }).then_some((Nid::ORGANIZATIONNAME, "Asterism"));
+        let parts: Vec<_> =
+            organization.into_iter().chain([(Nid::COMMONNAME, common_name.as_str())]).collect();
+        let mut new = begin(&distinguished_name(&parts)?, &key, starts, ends)?;
+        new.set_issuer_name(self.certificate.subject_name())?;
+        new.append_extension(BasicConstraints::new().critical().build()?)?;
+        new.append_extension(KeyUsage::new().critical().digital_signature().key_encipherment().build()?)?;
+        let mut purposes = ExtendedKeyUsage::new();
         if subject.serves() {
-            params.extended_key_usages.insert(0, ExtendedKeyUsagePurpose::ServerAuth);
+            purposes.server_auth();
         }
-        set_validity(&mut params, starts, ends)?;
-        let key = make_key(subject.keys())?;
-        let certificate = params.signed_by(&key, &self.issuer).map_err(make("signing the certificate"))?;
-        Ok(Issued { certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
+        new.append_extension(purposes.client_auth().build()?)?;
+        if !names.is_empty() {
+            let mut alternatives = SubjectAlternativeName::new();
+            for name in names {
+                if name.parse::<IpAddr>().is_ok() {
+                    alternatives.ip(name)
+                } else {
+                    alternatives.dns(name)
+                };
+            }
+            new.append_extension(alternatives.build(&new.x509v3_context(None, None))?)?;
+        }
+        if self.certificate.subject_key_id().is_some() {
+            let context = new.x509v3_context(Some(&self.certificate), None);
+            new.append_extension(AuthorityKeyIdentifier::new().keyid(true).build(&context)?)?;
+        }
+        to_pem(&sign(new, &self.key)?, &key)
     }
 }
 
@@ -162,34 +209,52 @@ impl std::fmt::Debug for Issued {
     }
 }
 
-fn set_validity(params: &mut CertificateParams, starts: i64, ends: i64) -> Result<(), PkiError> {
-    let moment = |seconds: i64| OffsetDateTime::from_unix_timestamp(seconds);
-    let (Ok(from), Ok(until)) = (moment(starts - BEFORE), moment(ends)) else {
-        return Err(PkiError::Days { days: (ends - starts) / DAY, most: i64::from(u16::MAX) });
-    };
-    params.not_before = from;
-    params.not_after = until;
-    let mut serial = [0; SERIAL];
-    rand_bytes(&mut serial)
-        .map_err(|source| PkiError::OpenSsl { doing: "generating a serial number", source })?;
-    serial[0] &= 0x7f;
-    params.serial_number = Some(SerialNumber::from(serial.to_vec()));
-    Ok(())
+fn distinguished_name(parts: &[(Nid, &str)]) -> Result<X509Name, ErrorStack> {
+    let mut name = X509Name::builder()?;
+    for (field, text) in parts {
+        name.append_entry_by_nid_with_type(*field, text, Asn1Type::UTF8STRING)?;
+    }
+    Ok(name.build())
 }
 
-fn make_key(keys: Keys) -> Result<KeyPair, PkiError> {
+/// The fields that all certificates have, except the issuer.
+fn begin(subject: &X509Name, key: &PKey<Private>, starts: i64, ends: i64) -> Result<X509Builder, ErrorStack> {
+    let mut serial = BigNum::new()?;
+    serial.rand(SERIAL_BITS, MsbOption::MAYBE_ZERO, false)?;
+    let mut new = X509::builder()?;
+    new.set_version(2)?;
+    new.set_serial_number(&*serial.to_asn1_integer()?)?;
+    new.set_subject_name(subject)?;
+    new.set_pubkey(key)?;
+    new.set_not_before(&*Asn1Time::from_unix(starts - BEFORE)?)?;
+    new.set_not_after(&*Asn1Time::from_unix(ends)?)?;
+    new.append_extension(SubjectKeyIdentifier::new().build(&new.x509v3_context(None, None))?)?;
+    Ok(new)
+}
+
+fn sign(mut new: X509Builder, key: &PKey<Private>) -> Result<X509, ErrorStack> {
+    let digest = match key.id() {
+        Id::ED25519 => MessageDigest::null(),
+        Id::EC if key.bits() > 256 => MessageDigest::sha384(),
+        _ => MessageDigest::sha256(),
+    };
+    new.sign(key, digest)?;
+    Ok(new.build())
+}
+
+fn make_key(keys: Keys) -> Result<PKey<Private>, ErrorStack> {
     match keys {
-        Keys::Ecdsa => KeyPair::generate().map_err(make("generating a key")),
-        Keys::Rsa { bits } => {
-            let pem = Rsa::generate(bits)
-                .and_then(PKey::from_rsa)
-                .and_then(|key| key.private_key_to_pem_pkcs8())
-                .map_err(|source| PkiError::OpenSsl { doing: "generating an RSA key", source })?;
-            KeyPair::from_pem(&String::from_utf8_lossy(&pem)).map_err(make("reading an RSA key"))
+        Keys::Ecdsa => {
+            PKey::from_ec_key(EcKey::generate(&*EcGroup::from_curve_name(Nid::X9_62_PRIME256V1)?)?)
         }
+        Keys::Rsa { bits } => PKey::from_rsa(Rsa::generate(bits)?),
     }
 }
 
-fn make(doing: &'static str) -> impl FnOnce(rcgen::Error) -> PkiError {
-    move |source| PkiError::Make { doing, source }
+fn to_pem(certificate: &X509, key: &PKey<Private>) -> Result<Issued, ErrorStack> {
+    let text = |pem: Vec<u8>| String::from_utf8(pem).expect("PEM is ASCII");
+    Ok(Issued {
+        certificate_pem: text(certificate.to_pem()?),
+        key_pem: text(key.private_key_to_pem_pkcs8()?),
+    })
 }

@@ -54,8 +54,7 @@ impl Certificate {
     pub fn all_from_pem(what: &str, pem: &[u8]) -> Result<Vec<Self>, PkiError> {
         let found = pem::certificates(what, pem)?.into_iter().map(Self::read);
         let found: Result<Vec<Self>, ErrorStack> = found.collect();
-        let found = found.map_err(|source| PkiError::OpenSsl { doing: "reading a certificate", source })?;
-        if found.is_empty() { Err(PkiError::NoCertificate { what: what.to_owned() }) } else { Ok(found) }
+        found.map_err(|source| PkiError::OpenSsl { doing: "reading a certificate", source })
     }
 
     /// Parses a certificate from a TLS handshake.
@@ -81,6 +80,10 @@ impl Certificate {
             ends: seconds(x509.not_after())?,
             x509,
         })
+    }
+
+    pub(crate) fn inner(&self) -> &X509 {
+        &self.x509
     }
 
     pub fn common_name(&self) -> &str {

@@ -2,17 +2,11 @@
 
 use std::{io, path::PathBuf};
 
-use asterism_model::{address::MachineError, text::TextError};
+use asterism_model::{address::MachineError, pasted::Pasted, text::TextError};
 
 /// Why a certificate can't be read or created.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
-    #[error("{doing}")]
-    Make {
-        doing: &'static str,
-        #[source]
-        source: rcgen::Error,
-    },
     #[error("{doing}")]
     OpenSsl {
         doing: &'static str,
@@ -45,6 +39,8 @@ pub enum PkiError {
         without it"
     )]
     Passphrase { what: String },
+    #[error("{error}; {pasted}")]
+    Pasted { error: Box<PkiError>, pasted: Pasted },
     #[error("the key does not belong to the CA's certificate")]
     OtherKey,
     #[error("the certificate is not a CA certificate: it may not sign others")]

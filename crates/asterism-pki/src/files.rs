@@ -2,12 +2,12 @@
 //! overwritten.
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
+    fs, io,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
+use asterism_file::{Existing, Readers};
 use nix::unistd::geteuid;
 
 use crate::{Authority, Certificate, Chain, Issued, PkiError, PrivateKey};
@@ -17,9 +17,6 @@ pub const AUTHORITY: &str = "ca";
 
 /// The subdirectory for the old files of a renewal.
 pub const REPLACED: &str = "replaced";
-
-const PRIVATE: u32 = 0o600;
-const PUBLIC: u32 = 0o644;
 
 /// Where the certificate `name` is.
 pub fn certificate_path(dir: &Path, name: &str) -> PathBuf {
@@ -102,8 +99,8 @@ pub fn write_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiErro
     if let Some(path) = [&certificate, &key].into_iter().find(|path| path.exists()) {
         return Err(PkiError::Exists { path: path.clone() });
     }
-    write_new(&key, issued.key_pem.as_bytes(), PRIVATE)?;
-    write_new(&certificate, issued.certificate_pem.as_bytes(), PUBLIC)
+    write_new(&key, issued.key_pem.as_bytes(), Readers::Owner)?;
+    write_new(&certificate, issued.certificate_pem.as_bytes(), Readers::All)
 }
 
 /// Writes a directory as Xen Orchestra's plugin sdn-controller reads it: its option `cert-dir`.
@@ -113,14 +110,14 @@ pub fn write_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiErro
 pub fn write_for_orchestra(dir: &Path, authority: &Authority, issued: &Issued) -> Result<(), PkiError> {
     fs::create_dir_all(dir).map_err(io_error("making", dir))?;
     let files = [
-        (dir.join("client-key.pem"), issued.key_pem.as_str(), PRIVATE),
-        (dir.join("client-cert.pem"), issued.certificate_pem.as_str(), PUBLIC),
-        (dir.join("ca-cert.pem"), authority.certificate_pem(), PUBLIC),
+        (dir.join("client-key.pem"), issued.key_pem.as_str(), Readers::Owner),
+        (dir.join("client-cert.pem"), issued.certificate_pem.as_str(), Readers::All),
+        (dir.join("ca-cert.pem"), authority.certificate_pem(), Readers::All),
     ];
     if let Some((path, ..)) = files.iter().find(|(path, ..)| path.exists()) {
         return Err(PkiError::Exists { path: path.clone() });
     }
-    files.iter().try_for_each(|(path, text, mode)| write_new(path, text.as_bytes(), *mode))
+    files.iter().try_for_each(|(path, text, readers)| write_new(path, text.as_bytes(), *readers))
 }
 
 /// Replaces a certificate and its key. The old pair is kept in [`REPLACED`] under the certificate's serial
@@ -133,23 +130,18 @@ pub fn replace_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiEr
     let old = read_chain(&certificate, None)?;
     let (kept, kept_in) = (format!("{name}.{}", old.own().serial()), dir.join(REPLACED));
     fs::create_dir_all(&kept_in).map_err(io_error("making", &kept_in))?;
-    for (path, text, mode, kept) in [
-        (&key, &issued.key_pem, PRIVATE, key_path(&kept_in, &kept)),
-        (&certificate, &issued.certificate_pem, PUBLIC, certificate_path(&kept_in, &kept)),
-    ] {
-        let new = path.with_extension("new");
-        // An interrupted renewal may have left this unused file.
-        match fs::remove_file(&new) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(io_error("removing", &new)(error));
-            }
-            Ok(()) | Err(_) => {}
-        }
-        write_new(&new, text.as_bytes(), mode)?;
-        fs::hard_link(path, &kept).map_err(io_error("keeping", path))?;
-        fs::rename(&new, path).map_err(io_error("replacing", path))?;
+    let files = [
+        (&key, &issued.key_pem, Readers::Owner, key_path(&kept_in, &kept)),
+        (&certificate, &issued.certificate_pem, Readers::All, certificate_path(&kept_in, &kept)),
+    ];
+    // After an interrupted renewal, the old pair is there already.
+    for (path, _, _, kept) in files.iter().filter(|(.., kept)| !kept.exists()) {
+        write_new(kept, &read(path)?, Readers::Owner)?;
     }
-    Ok(())
+    files.iter().try_for_each(|(path, text, readers, _)| {
+        asterism_file::write(path, text.as_bytes(), *readers, Existing::ReplaceKey)
+            .map_err(io_error("replacing", path))
+    })
 }
 
 /// Writes a secret that does not belong to a certificate.
@@ -157,21 +149,16 @@ pub fn replace_pair(dir: &Path, name: &str, issued: &Issued) -> Result<(), PkiEr
 /// # Errors
 /// The file is there already.
 pub fn write_secret(path: &Path, text: &str) -> Result<(), PkiError> {
-    write_new(path, text.as_bytes(), PRIVATE)
+    write_new(path, text.as_bytes(), Readers::Owner)
 }
 
-fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), PkiError> {
-    let mut file = create(path, mode).map_err(|error| {
+fn write_new(path: &Path, content: &[u8], readers: Readers) -> Result<(), PkiError> {
+    asterism_file::write(path, content, readers, Existing::Refuse).map_err(|error| {
         if error.kind() == io::ErrorKind::AlreadyExists {
             return PkiError::Exists { path: path.to_owned() };
         }
-        io_error("making", path)(error)
-    })?;
-    file.write_all(content).and_then(|()| file.sync_all()).map_err(io_error("writing", path))
-}
-
-fn create(path: &Path, mode: u32) -> io::Result<File> {
-    OpenOptions::new().write(true).create_new(true).mode(mode).open(path)
+        io_error("writing", path)(error)
+    })
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, PkiError> {

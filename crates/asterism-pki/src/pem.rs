@@ -4,7 +4,7 @@
 //! that `openssl` writes, and a single certificate or key in DER. Returns normalised PEM, which all libraries
 //! read. Errors never contain a key.
 
-use asterism_model::text;
+use asterism_model::{pasted::Pasted, text};
 use openssl::{
     pkey::{PKey, Private},
     x509::X509,
@@ -26,6 +26,10 @@ impl PrivateKey {
             let key = PKey::private_key_from_der(content).map(Self);
             return key.map_err(|_| PkiError::Binary { what: what.to_owned() });
         }
+        Self::from_pem(what, content).map_err(|error| explain(error, what, content))
+    }
+
+    fn from_pem(what: &str, content: &[u8]) -> Result<Self, PkiError> {
         let text = decode(what, content)?;
         let block = blocks(what, &text)?.into_iter().find(|block| block.label.ends_with("PRIVATE KEY"));
         let Some(block) = block else { return Err(PkiError::NoKey { what: what.to_owned() }) };
@@ -54,19 +58,32 @@ impl std::fmt::Debug for PrivateKey {
     }
 }
 
-/// All certificates of a file's content, in its order.
+/// All certificates of a file's content, one at least, in its order.
 pub(crate) fn certificates(what: &str, content: &[u8]) -> Result<Vec<X509>, PkiError> {
     if is_der(content) {
         let found = X509::from_der(content).map(|found| vec![found]);
         return found.map_err(|_| PkiError::Binary { what: what.to_owned() });
     }
+    from_pem(what, content).map_err(|error| explain(error, what, content))
+}
+
+fn from_pem(what: &str, content: &[u8]) -> Result<Vec<X509>, PkiError> {
     let text = decode(what, content)?;
     let blocks = blocks(what, &text)?;
     // `X509 CERTIFICATE` and `TRUSTED CERTIFICATE` are OpenSSL's; a `CERTIFICATE REQUEST` is none.
     let certificates = blocks.iter().filter(|block| block.label.ends_with("CERTIFICATE"));
     let read =
         certificates.map(|block| X509::from_pem(block.to_pem().as_bytes()).map_err(|_| block.damaged(what)));
-    read.collect()
+    let found: Vec<X509> = read.collect::<Result<_, _>>()?;
+    if found.is_empty() { Err(PkiError::NoCertificate { what: what.to_owned() }) } else { Ok(found) }
+}
+
+/// Adds the likely cause of an error, if the text was changed by pasting.
+fn explain(error: PkiError, what: &str, content: &[u8]) -> PkiError {
+    match decode(what, content).ok().and_then(|text| Pasted::find(&text)) {
+        Some(pasted) => PkiError::Pasted { error: Box::new(error), pasted },
+        None => error,
+    }
 }
 
 /// Whether it is one ASN.1 sequence (X.690 §8.1.3), as every certificate and key. `0` begins a text, too.

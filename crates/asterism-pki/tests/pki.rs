@@ -164,7 +164,11 @@ fn a_pair_is_replaced_and_the_old_one_kept() {
     let issued = authority.issue(&node(1, "10.0.0.9"), NOW, 9).unwrap();
     let error = files::write_pair(dir.path(), "node1", &issued).unwrap_err();
     assert!(matches!(error, PkiError::Exists { .. }), "{error}");
+    let (link, target) = (dir.path().join("node1.key"), dir.path().join("elsewhere"));
+    fs::rename(&link, &target).unwrap();
+    std::os::unix::fs::symlink(&target, &link).unwrap();
     files::replace_pair(dir.path(), "node1", &issued).unwrap();
+    assert!(link.is_symlink() && fs::read_to_string(target).unwrap() == issued.key_pem);
     assert_eq!(fs::read(dir.path().join("node1.pem")).unwrap(), issued.certificate_pem.as_bytes());
     let kept = Certificate::from_pem("old", &old).unwrap().serial();
     let kept = dir.path().join(files::REPLACED).join(format!("node1.{kept}.pem"));
@@ -214,4 +218,23 @@ fn contents(dir: &Path) -> Vec<(String, Vec<u8>)> {
     let mut found: Vec<_> = fs::read_dir(dir).unwrap().map(|entry| read(entry.unwrap())).collect();
     found.sort();
     found
+}
+
+#[test]
+fn certificates_of_a_companys_authority_name_it_exactly() {
+    let dir = tempfile::tempdir().unwrap();
+    let openssl = |words: &str| {
+        let output = std::process::Command::new("openssl").args(words.split(' ')).current_dir(&dir).output();
+        assert!(output.as_ref().unwrap().status.success(), "{words}: {output:?}");
+    };
+    for (key, subject) in [
+        ("rsa:2048", "/DC=com/DC=example/CN=own"),
+        ("ec -pkeyopt ec_paramgen_curve:P-384", "/OU=a/OU=b/CN=own+UID=7 -multivalue-rdn"),
+        ("ed25519", "/C=CH/O=Z\u{fc}rich/CN=own -utf8"),
+    ] {
+        openssl(&format!("req -x509 -newkey {key} -nodes -keyout ca.key -subj {subject} -out ca.pem"));
+        let issued = files::open_authority(dir.path()).unwrap().issue_timeless(&node(1, "10.0.0.1")).unwrap();
+        fs::write(dir.path().join("node.pem"), issued.certificate_pem).unwrap();
+        openssl("verify -purpose sslserver -CAfile ca.pem node.pem");
+    }
 }

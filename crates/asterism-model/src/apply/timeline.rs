@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 use super::Applied;
 use crate::{
-    Effect, EventKind, Host, HostId, Management, NetworkState, NodeId, Pool, PoolId, Refusal,
-    event::TimelineCause, pool::Standing,
+    Command, Effect, EventKind, Host, HostId, Management, NetworkState, NodeId, Operation, Pool, PoolId,
+    Refusal, Reply, Timestamp, event::TimelineCause, pool::Standing,
 };
 
 /// The number of epochs in each timeline's range. A leader that hosts refuse tries again with a new epoch at
@@ -76,6 +76,24 @@ impl NetworkState {
         self.let_newcomers_leave(pools, hosts, revision);
         self.begin_timeline(epoch, TimelineCause::Restored { taken_at });
         Ok(Effect::Done)
+    }
+
+    /// The state with which `asterismd recover` starts a cluster. It does not pass through the log.
+    ///
+    /// # Errors
+    /// The last epoch is used up.
+    pub fn recovered_by(
+        mut self,
+        survivor: NodeId,
+        lost: BTreeSet<NodeId>,
+        at: Timestamp,
+    ) -> Result<Self, Refusal> {
+        self.membership.forget(survivor);
+        let operation = Operation::RecoverCluster { survivor, lost };
+        match self.apply(&Command { request: None, at, caller: None, operation }) {
+            Reply::Applied { .. } => Ok(self),
+            Reply::Refused(refusal) => Err(refusal),
+        }
     }
 
     /// Continues this state with one controller, after all others were permanently lost.

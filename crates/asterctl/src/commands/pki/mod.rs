@@ -83,7 +83,7 @@ fn problem(error: PkiError) -> anyhow::Error {
     let text = asterism_model::chain(&error);
     match error {
         PkiError::Days { .. } | PkiError::Twice { .. } | PkiError::Address(_) => usage(text),
-        PkiError::Make { .. }
+        PkiError::Pasted { .. }
         | PkiError::OpenSsl { .. }
         | PkiError::NoCertificate { .. }
         | PkiError::NoKey { .. }

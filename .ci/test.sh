@@ -62,7 +62,7 @@ laboratory() {
 # These tests wait most of the time. The daemon's take as long as all others together.
 components() {
     local name
-    tests daemon --test-threads 3 &
+    tests daemon --test-threads 3 --skip external_ &
     for name in "${!program[@]}"; do
         [[ $name =~ $computing|^(lab|chaos|daemon)$ ]] || tests "$name" --test-threads 4 --skip external_
     done
@@ -76,6 +76,7 @@ external() {
     # 3,000 new seeds find a failure that occurs once in 1,000 with a probability of 95 %.
     check env SIMULATION_SEEDS=3000 chrt --idle 0 "${seeds[@]}" fresh:: -- --nocapture &
     tests cli external_
+    tests daemon external_
     tests lab --test-threads 2 external_
     # An older and a newer Open vSwitch than that of Debian 12.
     for release in bullseye trixie; do

@@ -10,7 +10,7 @@ use std::{
 };
 
 use asterism_api::{Client, ClientConfig, Security, v1};
-use asterism_model::AccessRole;
+use asterism_model::{AccessRole, FeatureLevel};
 use asterism_pki::{Authority, Issued, Subject, files};
 use nix::{
     sys::signal::{Signal, kill},
@@ -94,6 +94,9 @@ impl Cluster {
         };
         self.ask(&members[..1]);
         until("the cluster is initialised", async || self.client.call(request.clone()).await).await;
+        let status = v1::GetClusterStatusRequest { local: true };
+        let level = FeatureLevel::HIGHEST.number();
+        self.until_answer("all features are enabled", status, |it| it.feature_level == level).await;
         self.ask(members);
     }
 
@@ -137,8 +140,19 @@ impl Cluster {
 
     /// Sends SIGTERM, and waits for the exit.
     pub async fn terminate(&mut self, node: u64) -> ExitStatus {
-        kill(Pid::from_raw(self.processes[&node].id().cast_signed()), Signal::SIGTERM).unwrap();
+        self.signal(node, Signal::SIGTERM);
         self.ended(node).await
+    }
+
+    /// Stops the process while `meanwhile` runs.
+    pub fn pause(&self, node: u64, meanwhile: impl FnOnce()) {
+        self.signal(node, Signal::SIGSTOP);
+        meanwhile();
+        self.signal(node, Signal::SIGCONT);
+    }
+
+    fn signal(&self, node: u64, signal: Signal) {
+        kill(Pid::from_raw(self.processes[&node].id().cast_signed()), signal).unwrap();
     }
 
     pub async fn ended(&mut self, node: u64) -> ExitStatus {

@@ -122,6 +122,9 @@ impl ReplicaConfig {
             // A leader without a majority falls silent from time to time, so that the one voter that it still
             // reaches may elect another.
             quorum_loss_probe_interval: Some(millis(election_max).saturating_mul(5).div_ceil(2)),
+            // A follower that lost entries is refused before openraft learns of it, unless its version
+            // reports no history. Then the leader sends them again, instead of panicking.
+            allow_log_reversion: Some(true),
             backoff: BACKOFF.to_owned(),
             ..openraft::Config::default()
         };

@@ -5,6 +5,7 @@
 //! log/             RocksDB: entries, vote, and the identity again
 //! snapshots/       the newest and the one before
 //! set-aside/       what stood here before the node began again with an empty directory
+//! set-aside.1/     what was set aside earlier, and so on
 //! ```
 //!
 //! A directory is bound to its cluster and node at the first start. The identity is stored twice, so that a
@@ -16,6 +17,7 @@ use std::{
     sync::Arc,
 };
 
+use asterism_file::{Existing, Readers};
 use asterism_model::{DirectoryId, Name, NodeId, chain};
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +26,7 @@ use crate::{
     blocking::Blocking,
     disk::{
         Batch, LogDisk, Slot,
-        files::{SnapshotFiles, make_dir, write_file},
+        files::{SnapshotFiles, make_dir, sync_dir},
         rocks::RocksLog,
     },
     failure::Failure,
@@ -56,8 +58,8 @@ impl Identity {
     }
 }
 
-/// Moves the data of a node that is being readmitted aside, replacing any data that was set aside earlier.
-/// Can be repeated after an interruption. Blocks.
+/// Moves a node's data aside. Data that was set aside earlier is kept. Can be repeated after an interruption.
+/// Blocks.
 ///
 /// # Errors
 /// The directory can't be written.
@@ -71,12 +73,30 @@ pub fn set_aside(dir: &Path) -> io::Result<()> {
             Ok(()) | Err(_) => {}
         }
     }
-    match fs::remove_dir_all(&kept) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        Ok(()) | Err(_) => {}
+    if fs::remove_dir(&new).is_err() {
+        if kept.exists() {
+            let mut names = (1_u64..).map(|number| dir.join(format!("{SET_ASIDE}.{number}")));
+            fs::rename(&kept, names.find(|name| !name.exists()).expect("a name is free"))?;
+        }
+        fs::rename(&new, &kept)?;
     }
-    fs::rename(&new, &kept)?;
-    fs::File::open(dir)?.sync_all()
+    sync_dir(dir)
+}
+
+/// The directory itself and those that were set aside in it, as far as they have a log.
+pub(crate) fn copies_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    if dir.join(SETTING_ASIDE).exists() {
+        set_aside(dir)?;
+    }
+    let mut copies = match fs::read_dir(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?,
+    };
+    copies.retain(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(SET_ASIDE)));
+    copies.push(dir.to_owned());
+    copies.retain(|copy| copy.join("log").exists());
+    copies.sort();
+    Ok(copies)
 }
 
 /// An open data directory.
@@ -190,7 +210,8 @@ impl Opening<'_> {
         }
         let mut text = serde_json::to_vec_pretty(identity).expect("an identity has no fallible serialiser");
         text.push(b'\n');
-        write_file(self.dir, IDENTITY, &text).map_err(|error| self.io(error))
+        asterism_file::write(&self.dir.join(IDENTITY), &text, Readers::All, Existing::Replace)
+            .map_err(|error| self.io(error))
     }
 
     fn has_snapshots(&self) -> Result<bool, StartError> {

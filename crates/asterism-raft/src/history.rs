@@ -41,6 +41,8 @@ impl From<Option<&LogId>> for Position {
 pub struct History {
     /// A random number for each start, the newest last.
     pub starts: Vec<u64>,
+    /// The number of all starts; 0 from a version that does not count them.
+    pub count: u64,
     /// The term of the last vote before the newest start.
     pub term: u64,
     /// The greatest entry that was ever in its log before the newest start.
@@ -50,19 +52,25 @@ pub struct History {
 }
 
 impl History {
-    /// Begins a start on the directory; returns once that is durable.
+    /// Begins a start on the directory; returns once that is durable. After a crash, the log may end before
+    /// `snapshot`, the last entry of a snapshot that was installed.
     ///
     /// # Errors
     /// The disk failed.
-    pub async fn begin(log: &LogStore) -> io::Result<Self> {
+    pub async fn begin(log: &LogStore, snapshot: Option<LogId>) -> io::Result<Self> {
         let mut starts: Vec<u64> = log.value(Slot::Starts)?.unwrap_or_default();
-        starts.push(rand::random());
+        let (counted, up_to): (u64, u64) = log.value(Slot::StartCount)?.unwrap_or_default();
+        let start = rand::random();
+        starts.push(start);
+        // An older version may have added starts without counting them.
+        let count = counted + starts.iter().rev().take_while(|start| **start != up_to).count() as u64;
         starts.drain(..starts.len().saturating_sub(MAX_STARTS));
-        log.save(Slot::Starts, &starts).await?;
+        log.note(Slot::Starts, &starts)?;
+        log.save(Slot::StartCount, &(count, start)).await?;
         let bounds = log.bounds();
-        let last = bounds.last.max(bounds.truncated);
+        let last = bounds.last.max(bounds.truncated).max(snapshot);
         let term = log.vote()?.map_or(0, |vote| vote.leader_id().term);
-        Ok(Self { starts, term, last: last.as_ref().into(), readmissions: 0 })
+        Ok(Self { starts, count, term, last: last.as_ref().into(), readmissions: 0 })
     }
 }
 
@@ -70,6 +78,7 @@ impl From<&History> for proto::DirectoryHistory {
     fn from(history: &History) -> Self {
         Self {
             starts: history.starts.clone(),
+            count: history.count,
             term: history.term,
             last_term: history.last.term,
             last_index: history.last.index,
@@ -83,6 +92,7 @@ impl From<&proto::DirectoryHistory> for History {
         let last = Position { term: reported.last_term, index: reported.last_index };
         Self {
             starts: reported.starts.clone(),
+            count: reported.count,
             term: reported.term,
             last,
             readmissions: reported.readmissions,
@@ -96,6 +106,9 @@ pub struct Promise {
     pub directory: DirectoryId,
     /// The last start that was met.
     start: u64,
+    /// The number of its starts up to that one; 0 if unknown.
+    #[serde(default)]
+    count: u64,
     /// The greatest known term in which the peer voted, for this node or for itself.
     term: u64,
     /// The greatest entry that it acknowledged to this node.
@@ -126,6 +139,8 @@ pub enum Loss {
         promised: u64,
         found: u64,
     },
+    /// Another process answers at the node's address.
+    Rival,
     /// The peer reports that another replica refused it.
     SelfReported(String),
 }
@@ -137,6 +152,7 @@ impl fmt::Display for Loss {
             Self::MissingStart => {
                 f.write_str("its data directory is an older copy: its last known start is missing")
             }
+            Self::Rival => f.write_str("it is a copy: another process runs under its node id"),
             Self::SelfReported(why) => f.write_str(why),
             Self::MissingEntries { promised, found } => write!(
                 f,
@@ -157,6 +173,7 @@ impl Promise {
         Self {
             directory,
             start,
+            count: reported.count,
             term: reported.term,
             last: reported.last,
             sent: Position::default(),
@@ -179,15 +196,24 @@ impl Promise {
         self.sent
     }
 
-    /// Whether the directory still has what is remembered of it.
+    pub fn start(&self) -> u64 {
+        self.start
+    }
+
+    /// Whether the directory still has what is remembered of it. The first release reports no history.
     ///
     /// # Errors
     /// What it has lost.
-    pub fn check(&self, reported: &History) -> Result<(), Loss> {
-        if reported.starts.last() == Some(&self.start) {
-            return Ok(());
+    pub fn check(&self, reported: Option<&History>) -> Result<(), Loss> {
+        if self.start == DENIED {
+            return Err(Loss::MissingStart);
         }
-        if !reported.starts.contains(&self.start) && reported.starts.len() < MAX_STARTS {
+        let Some(reported) = reported.filter(|it| it.starts.last() != Some(&self.start)) else {
+            return Ok(());
+        };
+        let is_long_ago = reported.starts.len() >= MAX_STARTS
+            && (self.count == 0 || reported.count.saturating_sub(self.count) >= MAX_STARTS as u64);
+        if !reported.starts.contains(&self.start) && !is_long_ago {
             return Err(Loss::MissingStart);
         }
         if reported.last < self.last {
@@ -202,9 +228,9 @@ impl Promise {
     /// Records a contact with a checked directory. Returns whether the record changed.
     pub fn meet(&mut self, reported: &History) -> bool {
         let Some(start) = reported.starts.last() else { return false };
-        let is_new = *start != self.start;
-        self.start = *start;
-        is_new
+        let is_new = (*start, reported.count) != (self.start, self.count);
+        (self.start, self.count) = (*start, reported.count);
+        self.acknowledge(reported.term, reported.last) || is_new
     }
 
     /// Records that the node voted or followed in that term, and has the log up to `last`. Returns whether
@@ -243,7 +269,8 @@ mod tests {
     use super::*;
 
     fn history(starts: &[u64], term: u64, index: u64) -> History {
-        History { starts: starts.to_vec(), term, last: Position { term, index }, readmissions: 0 }
+        let count = starts.len() as u64;
+        History { starts: starts.to_vec(), count, term, last: Position { term, index }, readmissions: 0 }
     }
 
     /// Met at its second start, and then it acknowledged entry 9 in term 3.
@@ -255,28 +282,30 @@ mod tests {
 
     #[test]
     fn a_directory_that_was_only_restarted_is_accepted() {
-        promise().check(&history(&[11, 12], 2, 4)).unwrap();
-        promise().check(&history(&[11, 12, 13], 3, 9)).unwrap();
+        promise().check(Some(&history(&[11, 12], 2, 4))).unwrap();
+        promise().check(Some(&history(&[11, 12, 13], 3, 9))).unwrap();
         // Entries of its own that no leader confirmed gave way to later ones.
-        promise().check(&history(&[11, 12, 13, 14], 4, 7)).unwrap();
+        promise().check(Some(&history(&[11, 12, 13, 14], 4, 7))).unwrap();
     }
 
     #[test]
     fn an_older_copy_is_refused_whatever_it_was_copied_from() {
-        assert_eq!(promise().check(&history(&[11, 13], 2, 4)), Err(Loss::MissingStart));
-        let behind = promise().check(&history(&[11, 12, 13], 3, 8)).unwrap_err();
+        assert_eq!(promise().check(Some(&history(&[11, 13], 2, 4))), Err(Loss::MissingStart));
+        let behind = promise().check(Some(&history(&[11, 12, 13], 3, 8))).unwrap_err();
         assert_eq!(behind.to_string(), "its data directory ends at entry 8, but it had acknowledged entry 9");
         let mut voted = promise();
         voted.acknowledge(7, Position::default());
         let forgetful = History { term: 6, ..history(&[11, 12, 13], 3, 9) };
-        assert_eq!(voted.check(&forgetful), Err(Loss::MissingVote { promised: 7, found: 6 }));
+        assert_eq!(voted.check(Some(&forgetful)), Err(Loss::MissingVote { promised: 7, found: 6 }));
     }
 
     #[test]
     fn a_peer_that_missed_all_starts_judges_by_the_entries() {
         let starts: Vec<u64> = (100..).take(MAX_STARTS).collect();
-        promise().check(&history(&starts, 3, 9)).unwrap();
-        assert!(matches!(promise().check(&history(&starts, 3, 8)), Err(Loss::MissingEntries { .. })));
+        let after = |count, index| promise().check(Some(&History { count, ..history(&starts, 3, index) }));
+        after(66, 9).unwrap();
+        assert!(matches!(after(66, 8), Err(Loss::MissingEntries { .. })));
+        assert_eq!(after(65, 9), Err(Loss::MissingStart), "the second start would still be listed");
     }
 
     #[test]
@@ -285,6 +314,7 @@ mod tests {
         assert!(!reverted.deny(4, Position { term: 3, index: 9 }), "a later leader may have removed it");
         assert!(!reverted.deny(3, Position { term: 3, index: 10 }), "it never had that one");
         assert!(reverted.deny(3, Position { term: 3, index: 9 }));
-        assert_eq!(reverted.check(&history(&[11, 12], 2, 4)), Err(Loss::MissingStart));
+        assert_eq!(reverted.check(None), Err(Loss::MissingStart), "also if it runs the first release now");
+        assert_eq!(reverted.check(Some(&history(&[11, 12], 2, 4))), Err(Loss::MissingStart));
     }
 }

@@ -35,12 +35,11 @@ pub use error::{
     TransferError,
 };
 pub use meters::{Meters, ProposalLabels};
-pub use net::{PeerConnector, PeerService, PlainPeers, Refused, TlsPeers};
-pub use recovery::{Findings, RecoverError, Survivor};
+pub use net::{Inspection, PeerConnector, PeerService, PlainPeers, Refused, TlsPeers};
+pub use recovery::{Contents, RecoverError, Survivor};
 pub use rehearsal::{occupant, rehearse};
 pub use replica::{
-    Applied, Inspection, Leadership, MemberStatus, Peer, Proposed, RaftService, Replica, Role, Status, View,
-    WINDOW_BYTES,
+    Applied, Leadership, MemberStatus, Peer, Proposed, RaftService, Replica, Role, Status, View, WINDOW_BYTES,
 };
 
 /// The pieces of a replica, for simulations and tests that put them together on other disks, networks and
@@ -59,8 +58,11 @@ pub mod parts {
         failure::Failure,
         history::Position,
         log::{LogStore, RecordError},
-        machine::{SnapshotData, SnapshotError, Snapshots, StateMachine},
-        net::{Addresses, Clearance, Clock, LocalNode, LossReport, Misdirected, past},
+        machine::{SnapshotData, SnapshotError, Snapshots, StateMachine, read_snapshot},
+        net::{
+            Addresses, Clearance, Clock, Description, LocalNode, LossReport, Misdirected, Question, Sender,
+            past,
+        },
         proto::Envelope,
         types::{
             Address, Answer, CommittedLeaderId, Entry, LeaderId, LogId, Membership, Payload, Proposal,

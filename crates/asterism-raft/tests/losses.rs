@@ -10,9 +10,11 @@ use std::{
 
 use asterism_model::{DirectoryId, NodeId};
 use asterism_raft::parts::{
-    Addresses, Blocking, CommittedLeaderId, Entry, Failure, Identity, LocalNode, LogId, LogStore, LossReport,
-    Misdirected, Payload, Position, SimLog, SimSnapshots, Snapshots, StateMachine,
+    Addresses, Blocking, CommittedLeaderId, Entry, Envelope, Failure, Identity, LocalNode, LogId, LogStore,
+    LossReport, Misdirected, Payload, Position, SimLog, SimSnapshots, Snapshots, StateMachine, TokioTypes,
+    Vote,
 };
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 
 const LATELY: Duration = Duration::from_secs(10);
 
@@ -123,4 +125,39 @@ async fn a_node_that_lost_data_reports_it_and_judges_no_peer() {
     lost.local_node.take_loss_report(NodeId(2), LossReport::Data, "its data directory is an older copy");
     lost.accepts(&renewed).await.unwrap();
     assert_eq!(lost.local_node.require_clearance().unwrap_err().loss(), Some(LossReport::Own));
+}
+
+#[tokio::test]
+async fn an_older_copy_is_refused_after_any_number_of_starts() {
+    let (disks, now) = ([1, 2].map(|_| Arc::new(SimLog::default())), Arc::default());
+    let judge = start(1, &disks[0], &now).await;
+    for round in 0..200 {
+        let backup = Arc::new(disks[1].copy());
+        judge.accepts(&start(2, &disks[1], &now).await).await.unwrap();
+        assert!(judge.accepts(&start(2, &backup, &now).await).await.is_err(), "after {round} starts");
+    }
+    for _ in 0..200 {
+        start(2, &disks[1], &now).await;
+    }
+    judge.accepts(&start(2, &disks[1], &now).await).await.expect("a peer may miss any number of starts");
+}
+
+#[tokio::test]
+async fn a_member_that_denies_an_acknowledged_entry_is_refused_even_without_a_history() {
+    let (disks, now) = ([1, 2].map(|_| Arc::new(SimLog::default())), Arc::default());
+    let (leader, follower) = (start(1, &disks[0], &now).await, start(2, &disks[1], &now).await);
+    leader.accepts(&follower).await.unwrap();
+    let request = AppendEntriesRequest::<TokioTypes> {
+        vote: Vote::new_committed(1, 1),
+        prev_log_id: Some(id(5)),
+        entries: Vec::new(),
+        leader_commit: None,
+    };
+    leader.local_node.appended(NodeId(2), &request, &AppendEntriesResponse::Success).unwrap();
+    let of_first_release = Envelope { history: None, ..follower.local_node.write(NodeId(1), &()).unwrap() };
+    leader.local_node.check(&of_first_release).expect("a downgrade is no loss");
+
+    let denied = leader.local_node.appended(NodeId(2), &request, &AppendEntriesResponse::Conflict);
+    assert!(denied.is_err(), "openraft must not get the answer");
+    assert!(matches!(leader.local_node.check(&of_first_release), Err(Misdirected::Lost { .. })));
 }

@@ -182,12 +182,12 @@ async fn a_recovered_survivor_keeps_its_entries_and_refuses_the_lost_nodes() {
     let config = cluster.config(survivor);
     let open = eventually("the directory to be free", async || {
         let config = config.clone();
-        let opened = tokio::task::spawn_blocking(move || Survivor::open(config)).await.unwrap();
+        let opened = tokio::task::spawn_blocking(move || Survivor::open(config, None)).await.unwrap();
         opened.map_err(|error| error.to_string())
     })
     .await;
-    let findings = open.findings().unwrap();
-    assert_eq!(findings.voters.len(), 3);
+    let findings = &open.chosen.1;
+    assert_eq!(findings.members.len(), 3);
     assert!(findings.last >= index && findings.committed <= findings.last, "{findings:?}");
     let recovered = open.recover(Timestamp(7)).await.unwrap();
     assert_eq!(recovered.epoch(), EPOCHS_PER_TIMELINE);
@@ -228,7 +228,7 @@ async fn a_directory_from_which_nothing_is_to_be_recovered_is_left_alone() {
         cluster.kill(node);
         let error = eventually("the directory to be free", async || {
             let config = cluster.config(node);
-            match tokio::task::spawn_blocking(move || Survivor::open(config)).await.unwrap() {
+            match tokio::task::spawn_blocking(move || Survivor::open(config, None)).await.unwrap() {
                 Err(RecoverError::Start(error)) => Err(error.to_string()),
                 refused => Ok(refused.unwrap_err().to_string()),
             }

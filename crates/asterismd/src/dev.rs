@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::Context as _;
 use asterism_api::{Client, ClientConfig, Failure, Reason, Security, client::ATTEMPT_TIMEOUT, v1};
+use asterism_file::{Existing, Readers};
 use asterism_model::{ClusterId, HostPort, NodeId};
 use asterism_pki::{InitialPki, Subject, files};
 
@@ -53,8 +54,13 @@ impl Dev {
             let now = i64::try_from(Clock::start().wall().0 / 1000).unwrap_or(i64::MAX);
             let pki = InitialPki { nodes, admin: ADMIN.parse()?, days: DAYS };
             pki.make(&dir.join(CERTIFICATES), now).context("creating certificates")?;
-            fs::write(&configuration, configure(listen))
-                .with_context(|| format!("writing {}", configuration.display()))?;
+            asterism_file::write(
+                &configuration,
+                configure(listen).as_bytes(),
+                Readers::All,
+                Existing::Refuse,
+            )
+            .with_context(|| format!("writing {}", configuration.display()))?;
         }
         let config = Config::load(&configuration)?;
         Ok(Self { dir, temporary, config })

@@ -1,6 +1,7 @@
 //! The controller replica's process: arguments, configuration, logging, signals. All else is in the library.
 
 use std::{
+    env,
     io::{self, Write as _},
     path::{Path, PathBuf},
     pin::pin,
@@ -8,7 +9,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use asterism_model::HostPort;
+use asterism_model::{HostPort, pasted};
 use asterismd::{
     Config,
     clock::Clock,
@@ -53,6 +54,10 @@ enum Command {
     /// nodes had stored are lost, so first try everything to bring back a majority. Without --yes it changes
     /// nothing, and lists what may be lost.
     Recover {
+        /// Recover from this copy of the data directory [default: the one with the most changes, among
+        /// data_dir and those set aside in it]
+        #[arg(long, value_name = "DIR")]
+        from: Option<PathBuf>,
         /// Recover the cluster
         #[arg(long)]
         yes: bool,
@@ -75,7 +80,12 @@ enum Command {
 const REFUSED: u8 = 1;
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let arguments = Arguments::try_parse().unwrap_or_else(|error| {
+        if error.use_stderr() {
+            explain_pasted();
+        }
+        error.exit()
+    });
     match start(&arguments) {
         Ok(code) => code,
         Err(error) => {
@@ -87,6 +97,13 @@ fn main() -> ExitCode {
 
 fn print_error(error: &anyhow::Error) {
     eprintln!("asterismd: {error:#}");
+    explain_pasted();
+}
+
+fn explain_pasted() {
+    pasted::notes(env::args_os(), env::vars_os())
+        .iter()
+        .for_each(|note| eprintln!("asterismd: note: {note}"));
 }
 
 fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
@@ -97,7 +114,7 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
     let recovery = match &arguments.command {
         Some(Command::Dev { dir, listen }) => return develop(dir.as_deref(), listen),
-        Some(Command::Recover { yes }) => Some(*yes),
+        Some(Command::Recover { from, yes }) => Some((from.clone(), *yes)),
         None => None,
     };
     let config = Config::load(&arguments.config)?;
@@ -106,8 +123,8 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     }
     logging::init(&config.log)?;
     let runtime = runtime()?;
-    if let Some(yes) = recovery {
-        return runtime.block_on(asterismd::recover::run(config, yes));
+    if let Some((from, yes)) = recovery {
+        return runtime.block_on(asterismd::recover::run(config, from, yes));
     }
     match runtime.block_on(asterismd::run(config)) {
         Ok(exit) => exit.leave(),

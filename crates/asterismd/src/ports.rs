@@ -52,6 +52,15 @@ impl Ports {
     }
 }
 
+/// Whether only one socket can listen at these addresses. Both can be bound.
+pub fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+    let covers =
+        |all: SocketAddr, it: SocketAddr| all.ip().is_unspecified() && (all.is_ipv6() || it.is_ipv4());
+    one.port() == other.port()
+        && one.port() != 0
+        && (one.ip() == other.ip() || covers(one, other) || covers(other, one))
+}
+
 fn bind(key: &'static str, address: SocketAddr) -> Result<TcpSocket, PortError> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
     let bound = socket.and_then(|socket| {

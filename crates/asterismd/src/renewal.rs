@@ -4,11 +4,12 @@
 //! The other replicas refuse such a member. The leader removes it from consensus, makes it restart with an
 //! empty directory, and invites it again with the same id. Each step is replicated, so that the next leader
 //! continues. This needs a majority without the member, which has all committed entries.
+//! A member with changes that the majority lacks keeps its data until an operator has decided.
 
 use std::time::Duration;
 
 use asterism_model::{Invitation, MemberChange, MemberRole, Membership, NodeId};
-use asterism_raft::{MemberStatus, Peer, Refused, Status};
+use asterism_raft::{Inspection, MemberStatus, Peer, Refused, Status};
 use tracing::{info, warn};
 
 use crate::members::{LoggedProblems, MembershipTask, STEP, VoterSet, is_member, log_once};
@@ -49,7 +50,7 @@ impl MembershipTask {
         refused: &Refused,
     ) -> Result<(), String> {
         if refused.has_rival {
-            return Err(two_processes(node));
+            return Err(format!("two processes run as node {}: stop the copy", node.0));
         }
         if refused.lasting < DUPLICATE_WAIT {
             return Ok(());
@@ -61,6 +62,7 @@ impl MembershipTask {
         if found.loss.is_none() && found.refused.is_none() {
             return Ok(());
         }
+        require_no_other_changes(node, &found)?;
         self.check_without(node).await?;
         warn!(%node, problem = %refused.loss, "a member lost data: it will restart with an empty data directory");
         self.propose(MemberChange::Renew { node, invitation }).await
@@ -76,6 +78,7 @@ impl MembershipTask {
         let found = found.map_err(|why| {
             format!("node {node} must restart with an empty data directory, but does not answer: {why}")
         })?;
+        require_no_other_changes(node, &found)?;
         // A node that has lost nothing keeps its directory.
         if found.refused.is_some() || !found.is_empty && found.loss.is_some() {
             let renewed = self.replica.renew_member(&peer, found.loss.as_deref(), STEP).await;
@@ -91,21 +94,17 @@ impl MembershipTask {
     }
 }
 
+fn require_no_other_changes(node: NodeId, found: &Inspection) -> Result<(), String> {
+    if found.has_other_changes {
+        return Err(format!(
+            "node {node} has changes that the cluster lacks, and keeps its data; see `asterctl doctor`"
+        ));
+    }
+    Ok(())
+}
+
 /// The invitation with which a member rejoins.
 fn invitation_of(member: &MemberStatus) -> Invitation {
     let role = if member.voter { MemberRole::Voter } else { MemberRole::Learner };
     Invitation { address: member.peer.address.clone(), role, replaces: None }
-}
-
-/// Why a member is refused while it seems to be well.
-pub fn two_processes(node: NodeId) -> String {
-    format!(
-        "two processes run as node {}, each with its own copy of the data directory: stop the copy",
-        node.0
-    )
-}
-
-/// Describes a refused member for operators.
-pub fn describe(node: NodeId, refused: &Refused) -> String {
-    if refused.has_rival { two_processes(node) } else { refused.loss.to_string() }
 }

@@ -8,7 +8,7 @@
 use std::{fmt, fs, path::Path, sync::Arc};
 
 use anyhow::{Context as _, bail};
-use asterism_model::{SealedSecret, SecretOwner, hex, text};
+use asterism_model::{SealedSecret, SecretOwner, hex, pasted::Pasted, text};
 use asterism_pki::files::require_private;
 use openssl::{
     error::ErrorStack,
@@ -102,8 +102,9 @@ impl Keyring {
             the lines before";
         let lines = text.lines().map(str::trim).zip(1..).filter(|(line, _)| !line.is_empty());
         let keys = lines.map(|(line, number)| {
-            ClusterKey::parse(line)
-                .with_context(|| format!("{shown}: line {number} is not a key; {expected}"))
+            ClusterKey::parse(line).with_context(|| {
+                Pasted::explain(format_args!("{shown}: line {number} is not a key; {expected}"), line)
+            })
         });
         let keys = keys.collect::<anyhow::Result<Vec<ClusterKey>>>()?;
         if keys.is_empty() {

@@ -237,6 +237,18 @@ mod tests {
     }
 
     #[test]
+    fn an_authority_for_hosts_that_may_not_sign_is_refused() {
+        let (dir, authority) =
+            (files(), authority(vec![BasicConstraints::new().critical().build().unwrap()]));
+        fs::write(dir.path().join("other-ca.pem"), authority.certificate_pem()).unwrap();
+        files::write_pair(dir.path(), "other", &authority.issue(&node(9), NOW, 90).unwrap()).unwrap();
+        let table =
+            "ovsdb.tls = { cert = 'other.pem', key = 'other.key', authority = 'other-ca.pem' }\n[tls]";
+        let refusals = check(&load(dir.path(), "[tls]", table), NOW).refusals.concat();
+        assert!(refusals.starts_with("ovsdb.tls.authority: it may not sign others"), "{refusals}");
+    }
+
+    #[test]
     fn all_problems_are_reported_at_once() {
         let dir = files();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

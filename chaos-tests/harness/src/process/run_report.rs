@@ -3,6 +3,7 @@
 use std::{fmt, fs, path::Path};
 
 use anyhow::Context as _;
+use asterism_file::{Existing, Readers};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -98,8 +99,13 @@ impl RunReport {
     /// When the directory can't be written to.
     pub fn write(&self, dir: &Path) -> anyhow::Result<()> {
         let file = dir.join(FILE);
-        fs::write(&file, serde_json::to_string(self)? + "\n")
-            .with_context(|| format!("writing {}", file.display()))
+        asterism_file::write(
+            &file,
+            (serde_json::to_string(self)? + "\n").as_bytes(),
+            Readers::All,
+            Existing::Replace,
+        )
+        .with_context(|| format!("writing {}", file.display()))
     }
 
     pub fn has_kept_all(&self) -> bool {

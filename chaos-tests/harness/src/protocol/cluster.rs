@@ -3,10 +3,16 @@
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
 };
 
-use asterism_raft::{View, parts::StateMachine};
-use openraft::async_runtime::watch::WatchReceiver as _;
+use asterism_model::{Command, Operation, Timestamp};
+use asterism_raft::{
+    View,
+    parts::{Proposal, StateMachine},
+};
+use openraft::{AsyncRuntime as _, async_runtime::watch::WatchReceiver as _};
+use openraft_rt_sim::SimRuntime;
 
 use super::{Raft, network::Links};
 use crate::sim::Rng;
@@ -42,4 +48,21 @@ impl Cluster {
     pub fn machines(&self) -> MutexGuard<'_, BTreeMap<u64, StateMachine>> {
         self.machines.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Writes through whichever of the nodes leads, and returns the committed index.
+pub(super) async fn write(
+    links: &Links,
+    nodes: impl IntoIterator<Item = u64>,
+    operation: Operation,
+) -> Option<u64> {
+    for raft in nodes.into_iter().filter_map(|id| links.raft(id)) {
+        let command = Command { caller: None, request: None, at: Timestamp(0), operation: operation.clone() };
+        let written =
+            SimRuntime::timeout(Duration::from_secs(1), raft.client_write(Proposal::new(command))).await;
+        if let Ok(Ok(written)) = written {
+            return Some(written.log_id.index);
+        }
+    }
+    None
 }

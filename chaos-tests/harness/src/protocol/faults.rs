@@ -55,11 +55,18 @@ pub enum FaultKind {
     Wipe {
         node: u64,
     },
-    /// A second machine runs for a while on a copy of this one's disk.
+    /// Further machines run for a while on copies of these disks.
     Clone {
-        node: u64,
+        nodes: BTreeSet<u64>,
         stopped_after: Duration,
     },
+    /// A crash loop.
+    Restarts {
+        node: u64,
+        times: u64,
+    },
+    /// Comes after the checks of all other faults; see `disaster.rs`.
+    Disaster,
 }
 
 impl fmt::Display for Fault {
@@ -75,6 +82,7 @@ pub(super) fn plan(rng: &mut Rng, replicas: u64, phase: Duration) -> Vec<Fault> 
     loop {
         at += rng.millis(50, 2_500);
         if at >= phase {
+            plan.extend(rng.chance(50).then_some(Fault { at: phase, kind: FaultKind::Disaster }));
             return plan;
         }
         plan.push(Fault { at, kind: draw(rng, replicas) });
@@ -99,6 +107,7 @@ fn draw(rng: &mut Rng, replicas: u64) -> FaultKind {
         (3, 11),
         (1, 12),
         (1, 13),
+        (1, 14),
     ]) {
         0 => FaultKind::Crash { nodes: [node].into(), power: true, back_after },
         1 => FaultKind::Crash { nodes: [node].into(), power: false, back_after },
@@ -126,7 +135,11 @@ fn draw(rng: &mut Rng, replicas: u64) -> FaultKind {
         10 => FaultKind::Backup { node },
         11 => FaultKind::Revert { node },
         12 => FaultKind::Wipe { node },
-        _ => FaultKind::Clone { node, stopped_after: rng.millis(500, 5_000) },
+        13 => FaultKind::Restarts { node, times: rng.between(60, 130) },
+        _ => {
+            let nodes = (1..=replicas).filter(|other| *other == node || rng.chance(50)).collect();
+            FaultKind::Clone { nodes, stopped_after: rng.millis(500, 5_000) }
+        }
     }
 }
 

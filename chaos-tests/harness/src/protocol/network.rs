@@ -12,9 +12,11 @@ use std::{
 use asterism_model::NodeId;
 use asterism_raft::parts::{
     Address, CommittedLeaderId, Envelope, LogId, LossReport, Misdirected, SnapshotData, Vote, past,
+    read_snapshot,
 };
 use openraft::{
     AsyncRuntime as _, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2,
+    async_runtime::watch::WatchReceiver as _,
     errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::RPCOption,
     raft::{
@@ -239,7 +241,7 @@ impl Client {
                 return;
             };
             let served = serve(peer.clone(), envelope.clone()).await;
-            let reply = served.and_then(|answer| Ok((peer.own().write(from)?, answer)));
+            let reply = served.and_then(|answer| Ok((peer.network.own.write(from)?, answer)));
             if let (Some(back), true) = (links.way(to, from), links.is_alive(from, boot_id)) {
                 SimRuntime::sleep(back).await;
                 let _ = sender.send(reply);
@@ -306,9 +308,7 @@ impl Client {
         let local_node = &self.network.own.local_node;
         let opened = local_node.open_answer::<()>(envelope, NodeId(self.to));
         let ((), sender) = opened.map_err(|problem| Unanswered::Refused(problem.to_string()))?;
-        let met =
-            local_node.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), takes_part);
-        met.await.map_err(|error| Unanswered::Refused(error.to_string()))
+        local_node.meet(&sender, takes_part).await.map_err(|error| Unanswered::Refused(error.to_string()))
     }
 
     /// The peer voted for this node, or has the log up to `last`.
@@ -318,7 +318,7 @@ impl Client {
     }
 }
 
-/// The disk failed, and this replica ends.
+/// The answer must not count.
 fn unnoted(error: std::io::Error) -> RPCError<Types> {
     RPCError::Unreachable(Unreachable::new(&error))
 }
@@ -336,15 +336,16 @@ impl RaftNetworkV2<Types> for Client {
         let serve = move |peer: Peer| {
             let rpc = sent.clone();
             async move {
-                peer.require_same_past(&rpc)?;
-                let last = rpc.entries.last().map(|entry| &entry.log_id).or(rpc.prev_log_id.as_ref());
-                peer.note_leader(from, &rpc.vote, last)?;
-                peer.raft.append_entries(rpc).await.ok()
+                let (term, last) = (peer.raft.metrics().borrow_watched().current_term, past::last_of(&rpc));
+                peer.local_node.examine_entries(NodeId(from), term, &rpc).ok()?;
+                peer.local_node.require_clearance().ok()?;
+                let answer = peer.raft.append_entries(rpc).await.ok()?;
+                peer.local_node.note_entries(NodeId(from), last, &answer);
+                Some(answer)
             }
         };
         let answer = self.consult(RPCTypes::AppendEntries, deadline, serve).await?;
-        let known_peers = &self.network.own.local_node.known_peers;
-        known_peers.appended(NodeId(self.to), &rpc, &answer).map_err(unnoted)?;
+        self.network.own.local_node.appended(NodeId(self.to), &rpc, &answer).map_err(unnoted)?;
         Ok(answer)
     }
 
@@ -357,7 +358,7 @@ impl RaftNetworkV2<Types> for Client {
         let serve = move |peer: Peer| {
             let rpc = rpc.clone();
             async move {
-                peer.note_leader(from, &rpc.vote, None)?;
+                peer.note_candidate(from, rpc.vote.leader_id().term)?;
                 peer.local_node.require_entries(rpc.last_log_id.as_ref()).ok()?;
                 peer.raft.vote(rpc).await.ok()
             }
@@ -399,7 +400,9 @@ impl RaftNetworkV2<Types> for Client {
                 if past::is_beyond(&vote, last.as_ref()) {
                     return None;
                 }
-                peer.note_leader(from, &vote, last.as_ref())?;
+                let (_, state) = read_snapshot(&snapshot.snapshot).ok()?;
+                peer.local_node.examine_snapshot(NodeId(from), &vote, last, &state).ok()?;
+                peer.local_node.require_clearance().ok()?;
                 peer.raft.install_full_snapshot(vote, snapshot).await.ok()
             }
         };

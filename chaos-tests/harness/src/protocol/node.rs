@@ -4,16 +4,17 @@ use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
+use std::time::Duration;
 
-use asterism_model::{DirectoryId, NodeId};
+use asterism_model::{DirectoryId, NetworkState, NodeId, Timestamp};
 use asterism_raft::{
-    ReplicaConfig,
+    Contents, ReplicaConfig,
     parts::{
         Addresses, Blocking, Clearance, Failure, Fault, Identity, LocalNode, LogStore, Snapshots,
         StateMachine, Vote, openraft_config,
     },
 };
-use openraft::{AsyncRuntime as _, Instant as _};
+use openraft::{AsyncRuntime as _, Instant as _, async_runtime::watch::WatchReceiver as _};
 use openraft_rt_sim::{SimInstant, SimRuntime};
 
 use super::{
@@ -34,6 +35,10 @@ pub(super) struct Node {
     pub id: u64,
     storage: Arc<Storage>,
     backup: Option<Arc<Storage>>,
+    /// Backups, copies and replaced disks, which an operator may put back.
+    former: Vec<Arc<Storage>>,
+    /// Former disks that are still on the machine.
+    aside: Vec<Arc<Storage>>,
     boot_id: BootId,
     copies: BootId,
     pub alive: Option<Alive>,
@@ -57,15 +62,21 @@ impl Node {
     pub fn new(id: u64, seed: u64, broken: Option<Breakage>) -> Self {
         let mut rng = Rng::of(seed, &format!("machine {id}"));
         let storage = Storage::new(identity(id, &mut rng), broken);
-        Self { id, storage, backup: None, boot_id: 0, copies: 0, alive: None, broken, rng }
+        Self::on(id, storage, broken, rng)
+    }
+
+    fn on(id: u64, storage: Arc<Storage>, broken: Option<Breakage>, rng: Rng) -> Self {
+        let (former, aside) = Default::default();
+        Self { id, storage, backup: None, former, aside, boot_id: 0, copies: 0, alive: None, broken, rng }
     }
 
     /// Another machine with a copy of this one's disk and identity.
     pub fn copy(&mut self) -> Self {
         let rng = Rng::of(self.rng.below(u64::MAX), "copy");
         self.copies += 1;
-        let (storage, boot_id) = (self.storage.copy(), COPIES * self.copies);
-        Self { id: self.id, storage, backup: None, boot_id, copies: 0, alive: None, broken: self.broken, rng }
+        let storage = self.storage.copy();
+        self.former.push(storage.clone());
+        Self { boot_id: COPIES * self.copies, ..Self::on(self.id, storage, self.broken, rng) }
     }
 
     pub fn is_copy(&self) -> bool {
@@ -74,6 +85,7 @@ impl Node {
 
     pub fn back_up(&mut self) {
         self.backup = Some(self.storage.copy());
+        self.former.extend(self.backup.clone());
     }
 
     pub fn has_backup(&self) -> bool {
@@ -83,8 +95,43 @@ impl Node {
     /// Restores the last backup. The machine must be down.
     pub fn revert(&mut self) {
         if let Some(backup) = &self.backup {
-            self.storage = backup.copy();
+            self.former.push(std::mem::replace(&mut self.storage, backup.copy()));
         }
+    }
+
+    /// Puts any former disk back, if there is one. The machine must be down.
+    pub fn take_former_disk(&mut self, rng: &mut Rng) -> bool {
+        if self.former.is_empty() {
+            return false;
+        }
+        let former = self.former[rng.index(self.former.len())].copy();
+        self.former.push(std::mem::replace(&mut self.storage, former));
+        true
+    }
+
+    /// Empties the disk, and keeps its data on the machine.
+    pub fn set_aside(&mut self) {
+        self.aside.push(self.storage.clone());
+        self.wipe();
+    }
+
+    /// What `asterismd recover` finds on the machine, which must be down.
+    pub fn copies(&self) -> Result<Vec<Contents>, String> {
+        let read = |storage: &Arc<Storage>| {
+            let (log, snapshots) = open(Mounted::new(storage.clone()), Blocking::Inline, Failure::default())?;
+            Contents::read(&log, &snapshots).map_err(|error| error.to_string())
+        };
+        self.aside.iter().chain([&self.storage]).filter_map(|it| read(it).transpose()).collect()
+    }
+
+    /// `asterismd recover --yes`
+    pub async fn recover(&mut self, contents: &Contents) -> Result<(), String> {
+        let survivor = asterism_raft::Peer { node: NodeId(self.id), address: address(self.id).0 };
+        let recovered = contents.recover(&survivor, Timestamp(0)).map_err(|error| error.to_string())?;
+        self.set_aside();
+        let (log, snapshots) =
+            open(Mounted::new(self.storage.clone()), Blocking::Inline, Failure::default())?;
+        recovered.write(&log, &snapshots).await.map_err(|error| error.to_string())
     }
 
     /// Empties the disk. The machine must be down.
@@ -93,7 +140,7 @@ impl Node {
         if self.broken == Some(Breakage::LossesHidden) {
             identity.incarnation = self.storage.identity.incarnation;
         }
-        self.storage = Storage::new(identity, self.broken);
+        self.former.push(std::mem::replace(&mut self.storage, Storage::new(identity, self.broken)));
         self.backup = None;
     }
 
@@ -106,12 +153,9 @@ impl Node {
         let (disk, failure) = (Mounted::new(self.storage.clone()), Failure::default());
         let sync_worker = SyncWorker::new(Rng::of(self.rng.below(u64::MAX), "spindle"));
         let queued = Blocking::Queued(Arc::new(sync_worker));
-        let log = LogStore::open(disk.clone(), queued, failure.clone());
-        let log = log.map_err(|error| format!("the log of {} is refused: {error}", self.id))?;
-        let snapshots = Snapshots::open(disk.clone(), log.bounds().purged);
-        let snapshots =
-            snapshots.map_err(|error| format!("the snapshots of {} are refused: {error}", self.id))?;
-        log.reach_back_to(&snapshots);
+        let opened = open(disk.clone(), queued, failure.clone());
+        let (log, snapshots) =
+            opened.map_err(|error| format!("the disk of {} is refused: {error}", self.id))?;
         let machine = StateMachine::new(snapshots, Blocking::Inline, failure.clone());
         let vote = log.vote().map_err(|error| format!("the vote of {}: {error}", self.id))?;
         let at = address(self.id).0;
@@ -136,11 +180,10 @@ impl Node {
         let peer = Peer {
             node: self.id,
             boot_id: self.boot_id,
+            network: network.clone(),
             raft: raft.clone(),
             local_node: local_node.clone(),
             machine: machine.clone(),
-            log: log.clone(),
-            is_silent,
             renewal: renewal.clone(),
         };
         if self.is_copy() {
@@ -192,6 +235,40 @@ impl Node {
         let gate = self.alive.as_ref().map(|alive| &alive.local_node.gate);
         gate.is_some_and(|gate| gate.state() == Clearance::Granted && gate.is_complete())
     }
+
+    pub fn state(&self) -> Option<Arc<NetworkState>> {
+        self.alive.as_ref().map(|alive| alive.machine.view().state)
+    }
+
+    /// For the report of a failure.
+    pub fn describe(&self) -> String {
+        let id = self.id;
+        let Some(alive) = &self.alive else { return format!("{id}: down") };
+        let (it, view) = (alive.raft.metrics().borrow_watched().clone(), alive.machine.view());
+        let (membership, gate) = (view.state.membership(), &alive.local_node.gate);
+        let refused = alive.local_node.known_peers.refused(Duration::MAX);
+        format!(
+            "{id}: {:?} of {}, members {:?}, invited {:?}, renewing {:?}, applied {} of {:?}, {:?}, awaits {:?}, \
+             refuses {:?}",
+            it.state,
+            it.vote,
+            Vec::from_iter(it.membership_config.nodes().map(|(node, _)| *node)),
+            membership.invited().keys(),
+            membership.renewing().keys(),
+            view.index,
+            it.last_log_index,
+            gate.state(),
+            gate.awaited(),
+            Vec::from_iter(refused.into_iter().map(|(node, it)| (node, it.loss))),
+        )
+    }
+}
+
+fn open(disk: Arc<Mounted>, blocking: Blocking, failure: Failure) -> Result<(LogStore, Snapshots), String> {
+    let log = LogStore::open(disk.clone(), blocking, failure).map_err(|error| error.to_string())?;
+    let snapshots = Snapshots::open(disk, log.bounds().purged).map_err(|error| error.to_string())?;
+    log.reach_back_to(&snapshots);
+    Ok((log, snapshots))
 }
 
 fn identity(id: u64, rng: &mut Rng) -> Identity {

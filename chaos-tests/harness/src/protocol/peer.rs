@@ -8,73 +8,78 @@ use std::{
     time::Duration,
 };
 
-use asterism_model::{DirectoryId, NodeId};
-use asterism_raft::parts::{
-    Clearance, Envelope, LocalNode, LogId, LogStore, Position, StateMachine, Vote, past,
+use asterism_model::NodeId;
+use asterism_raft::{
+    Inspection,
+    parts::{Description, Envelope, LocalNode, Question, Sender, StateMachine},
 };
-use openraft::{AsyncRuntime as _, async_runtime::watch::WatchReceiver as _, raft::AppendEntriesRequest};
+use openraft::{AsyncRuntime as _, async_runtime::watch::WatchReceiver as _};
 use openraft_rt_sim::SimRuntime;
 
 use super::{
-    Raft, Types,
-    network::{BootId, Network, Own, Refusal, Unanswered},
+    Raft,
+    network::{BootId, Network, Refusal, Unanswered},
 };
+
+/// As in production.
+const PROBE: Duration = Duration::from_secs(2);
+const PROBE_BEFORE_ANSWER: Duration = Duration::from_millis(200);
 
 /// One boot of a machine, as the network sees it.
 #[derive(Clone)]
 pub(super) struct Peer {
     pub node: u64,
     pub boot_id: BootId,
+    pub network: Network,
     pub raft: Raft,
     pub local_node: Arc<LocalNode>,
     pub machine: StateMachine,
-    pub log: LogStore,
-    pub is_silent: bool,
     /// Set when the cluster asks this node to restart with an empty disk.
     pub renewal: Arc<AtomicBool>,
 }
 
-/// A node's description of itself.
-#[derive(Debug, Clone)]
-pub(super) struct Description {
-    pub is_empty: bool,
-    pub is_refused: bool,
-    /// Why the asker does not accept its disk.
-    pub loss: Option<String>,
-    /// The greatest entry that the asker sent as a leader.
-    sent: Option<Position>,
-}
-
 impl Peer {
-    pub fn own(&self) -> Own {
-        let Self { node, boot_id, local_node, is_silent, .. } = self.clone();
-        Own { node, boot_id, local_node, is_silent }
-    }
-
     /// Whether this replica and the sender may both take part. `takes_part` is false for messages that also a
     /// sender that lost data may send.
     pub async fn admit(&self, envelope: &Envelope, takes_part: bool) -> Result<(), Refusal> {
         let sender = self.local_node.check(envelope)?;
         self.local_node.require_clearance()?;
-        let known_peers = &self.local_node.known_peers;
-        let met = known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), takes_part).await;
-        met.map_err(|_| Refusal::stopped())
+        if self.local_node.known_peers.is_new_start(&sender) {
+            return self.meet_newcomer(sender, true).await;
+        }
+        self.local_node.meet(&sender, takes_part).await.map_err(|_| Refusal::stopped())
+    }
+
+    async fn meet_newcomer(&self, sender: Sender, counts: bool) -> Result<(), Refusal> {
+        let Self { network, local_node, .. } = self.clone();
+        let meeting = SimRuntime::spawn(async move {
+            local_node.require_alone(&sender, network.probe(sender.node.0, PROBE).await.ok())?;
+            if counts {
+                local_node.meet(&sender, false).await.map_err(|_| Refusal::stopped())
+            } else {
+                Ok(())
+            }
+        });
+        meeting.await.map_err(|_| Refusal::stopped())?
     }
 
     /// Answers even if this node may not participate.
-    async fn describe(&self, envelope: &Envelope) -> Result<Description, Refusal> {
+    async fn describe(&self, envelope: &Envelope, question: Question) -> Result<Description, Refusal> {
         let sender = self.local_node.check(envelope)?;
-        let met = self
-            .local_node
-            .known_peers
-            .meet(sender.node, sender.directory, sender.history.as_ref(), false)
-            .await;
-        met.map_err(|_| Refusal::stopped())?;
-        let is_refused = matches!(self.local_node.gate.state(), Clearance::Refused(_));
+        if self.local_node.known_peers.is_new_start(&sender) {
+            let meeting = self.meet_newcomer(sender.clone(), !question.is_refused);
+            SimRuntime::timeout(PROBE_BEFORE_ANSWER, meeting).await.unwrap_or(Ok(()))?;
+        } else {
+            self.local_node.meet(&sender, false).await.map_err(|_| Refusal::stopped())?;
+        }
+        Ok(self.description(&sender, &question))
+    }
+
+    fn description(&self, asker: &Sender, question: &Question) -> Description {
         let config = self.raft.metrics().borrow_watched().membership_config.clone();
+        let members = config.nodes().map(|(node, address)| (*node, address.0.clone())).collect();
         let is_voter = config.voter_ids().any(|voter| voter == self.node);
-        let sent = self.local_node.known_peers.sent(sender.node, is_voter);
-        Ok(Description { is_empty: self.members().is_empty(), is_refused, loss: None, sent })
+        self.local_node.describe(asker.node, question, members, is_voter)
     }
 
     fn renew(&self, envelope: &Envelope, loss: Option<&str>) -> Result<(), Refusal> {
@@ -82,34 +87,21 @@ impl Peer {
         if let Some(loss) = loss {
             self.local_node.gate.refuse(loss);
         }
-        if matches!(self.local_node.gate.state(), Clearance::Refused(_)) {
+        if self.local_node.gate.refusal().is_some() {
             self.renewal.store(true, Ordering::SeqCst);
         }
         Ok(())
     }
 
-    /// Notes what the log of a leader or candidate holds, before it is answered.
-    pub fn note_leader(&self, from: u64, vote: &Vote, last: Option<&LogId>) -> Option<()> {
-        self.local_node.known_peers.led(NodeId(from), vote.leader_id().term, last.into()).ok()
+    /// Notes the term of a candidate, before it is answered.
+    pub fn note_candidate(&self, from: u64, term: u64) -> Option<()> {
+        self.local_node.known_peers.led(NodeId(from), term, Default::default()).ok()
     }
 
     /// Whether it stands for election, as in `Replica::allow_election`.
     pub fn stand_if_complete(&self) {
-        let gate = &self.local_node.gate;
-        self.raft.runtime_config().elect(gate.state() == Clearance::Granted && gate.is_complete());
-    }
-
-    /// Stops itself if the leader's log does not hold what was applied here.
-    pub fn require_same_past(&self, rpc: &AppendEntriesRequest<Types>) -> Option<()> {
-        let term = self.raft.metrics().borrow_watched().current_term;
-        match past::check(&self.machine, &self.log, term, rpc) {
-            Ok(Ok(())) => Some(()),
-            Ok(Err(sentence)) => {
-                self.machine.give_up(sentence);
-                None
-            }
-            Err(_) => None,
-        }
+        let may_lead = self.local_node.require_clearance().is_ok() && self.local_node.gate.is_complete();
+        self.raft.runtime_config().elect(may_lead);
     }
 
     pub fn members(&self) -> Vec<u64> {
@@ -121,27 +113,28 @@ impl Peer {
 /// Requests that are answered regardless of clearance.
 impl Network {
     pub async fn describe(&self, node: u64, deadline: Duration) -> Result<Description, Unanswered> {
-        let client = self.client(node);
-        let serve = |peer: Peer, envelope: Envelope| async move { peer.describe(&envelope).await };
+        let (client, question) = (self.client(node), self.own.local_node.question());
+        let serve =
+            move |peer: Peer, envelope: Envelope| async move { peer.describe(&envelope, question).await };
         let (envelope, description) = client.ask(deadline, serve).await?;
         client.open(&envelope, false).await?;
+        self.own.local_node.take_description(NodeId(node), &description);
         Ok(description)
     }
 
-    /// Describes a refused node and identifies its disk.
-    pub async fn inspect(
-        &self,
-        node: u64,
-        deadline: Duration,
-    ) -> Result<(DirectoryId, Description), Unanswered> {
-        let serve = |peer: Peer, envelope: Envelope| async move { peer.describe(&envelope).await };
-        let (envelope, mut description) = self.client(node).ask(deadline, serve).await?;
+    async fn probe(&self, node: u64, deadline: Duration) -> Result<(Sender, Description), Unanswered> {
+        let serve = |peer: Peer, envelope: Envelope| async move {
+            Ok(peer.description(&peer.local_node.check_member(&envelope)?, &Question::PROBE))
+        };
+        let (envelope, description) = self.client(node).ask(deadline, serve).await?;
         let opened = self.own.local_node.open_from_refused::<()>(&envelope, NodeId(node));
         let ((), sender) = opened.map_err(|problem| Unanswered::Refused(problem.to_string()))?;
-        let (directory, told) = (sender.directory, sender.history.as_ref());
-        let checked = self.own.local_node.known_peers.check(sender.node, directory, told);
-        description.loss = checked.err().map(|loss| loss.to_string());
-        Ok((directory, description))
+        Ok((sender, description))
+    }
+
+    pub async fn inspect(&self, node: u64, deadline: Duration) -> Result<Inspection, Unanswered> {
+        let (sender, description) = self.probe(node, deadline).await?;
+        Ok(self.own.local_node.inspection(&sender, description))
     }
 
     pub async fn renew(&self, node: u64, loss: Option<String>, deadline: Duration) -> Result<(), Unanswered> {

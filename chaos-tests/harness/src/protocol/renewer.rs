@@ -88,8 +88,8 @@ impl Renewer {
     }
 
     async fn begin_renewal(&self, metrics: &RaftMetrics<Types>, node: NodeId) -> Option<()> {
-        let (_, found) = self.network.inspect(node.0, ANSWER).await.ok()?;
-        if found.loss.is_none() && !found.is_refused {
+        let found = self.network.inspect(node.0, ANSWER).await.ok()?;
+        if found.loss.is_none() && found.refused.is_none() || found.has_other_changes {
             return None;
         }
         self.require_majority(metrics, None, Some(node.0)).await?;
@@ -107,11 +107,11 @@ impl Renewer {
                 if is_voter { ChangeMembers::RemoveVoters(gone) } else { ChangeMembers::RemoveNodes(gone) };
             return self.change(leave, false).await;
         }
-        let (directory, found) = self.network.inspect(node.0, ANSWER).await.ok()?;
-        if found.is_refused || !found.is_empty && found.loss.is_some() {
+        let found = self.network.inspect(node.0, ANSWER).await.ok().filter(|it| !it.has_other_changes)?;
+        if found.refused.is_some() || !found.is_empty && found.loss.is_some() {
             return self.network.renew(node.0, found.loss, STEP).await.ok();
         }
-        self.propose(MemberChange::Readmit { node, directory }).await
+        self.propose(MemberChange::Readmit { node, directory: found.directory }).await
     }
 
     async fn bring_in(
@@ -150,7 +150,8 @@ impl Renewer {
         let voters: BTreeSet<u64> = voters.filter(|voter| Some(*voter) != leaving).collect();
         let mut answering = 0;
         for voter in &voters {
-            let answers = *voter == self.peer.node || self.network.describe(*voter, ANSWER).await.is_ok();
+            let answers = *voter == self.peer.node
+                || self.network.describe(*voter, ANSWER).await.is_ok_and(|it| it.refused.is_none());
             answering += usize::from(answers);
         }
         (answering > voters.len() / 2).then_some(())

@@ -6,10 +6,10 @@ use std::{
     time::Duration,
 };
 
-use asterism_model::{ClusterId, Command, FeatureLevel, NodeId, Operation, Timestamp};
+use asterism_model::{ClusterId, FeatureLevel, Operation};
 use asterism_raft::{
     View,
-    parts::{Address, Fault as DiskFault, Proposal, Vote},
+    parts::{Address, Fault as DiskFault, Vote},
 };
 use openraft::{AsyncRuntime as _, Instant as _, ServerState, async_runtime::watch::WatchReceiver as _};
 use openraft_rt_sim::{SimInstant, SimRuntime};
@@ -18,7 +18,8 @@ use tokio::sync::watch;
 use super::{
     FIRST_PHASE, Fault, FaultKind, Options, TIMEOUT,
     client::Client,
-    cluster::Cluster,
+    cluster::{Cluster, write},
+    disaster::Disaster,
     network::{LinkQuality, Links},
     node::Node,
     recorder::Recorder,
@@ -39,8 +40,8 @@ const HEARING: Duration = Duration::from_millis(600);
 struct World<'a> {
     cluster: Arc<Cluster>,
     nodes: Vec<Node>,
-    /// A second machine with the identity of one of them, and until when it runs.
-    copy: Option<(Node, SimInstant)>,
+    /// Further machines with the identities of some of them, and until when they run.
+    copies: Vec<(Node, SimInstant)>,
     /// The last one that lost data; it may not be back yet.
     lost: Option<u64>,
     /// When a machine that is down is booted again.
@@ -61,7 +62,7 @@ pub(super) async fn execute(seed: u64, options: &Options, plan: &[Fault], record
     let mut world = World {
         cluster: cluster.clone(),
         nodes,
-        copy: None,
+        copies: Vec::new(),
         lost: None,
         due: BTreeMap::new(),
         votes: BTreeMap::new(),
@@ -101,6 +102,10 @@ pub(super) async fn execute(seed: u64, options: &Options, plan: &[Fault], record
     }
     world.heal().await;
     world.end().await;
+    if plan.last().is_some_and(|fault| fault.kind == FaultKind::Disaster) && !recorder.has_found() {
+        let (links, rng) = (cluster.links.clone(), Rng::of(seed, "disaster"));
+        Disaster { nodes: world.nodes, links, recorder, rng, seed }.run().await;
+    }
 }
 
 impl World<'_> {
@@ -182,22 +187,22 @@ impl World<'_> {
             }
             if self.node(id).is_to_be_renewed() {
                 self.recorder.note(format_args!("{id} begins again"));
-                self.restart_on(id, Node::wipe).await;
+                self.restart_on(id, Node::set_aside).await;
             }
             if self.due.get(&id).is_some_and(|due| *due <= SimInstant::now()) {
                 self.boot(id).await;
             }
         }
-        if let Some((copy, until)) = &self.copy {
+        for (copy, _) in &self.copies {
             let metrics = copy.alive.as_ref().map(|alive| alive.raft.metrics().borrow_watched().clone());
             if let Some(metrics) = metrics.filter(|metrics| metrics.state == ServerState::Leader) {
                 let id = COPY + copy.id;
                 self.recorder
                     .record("one leader per term", |history| history.leads(id, metrics.current_term));
             }
-            if *until <= SimInstant::now() {
-                self.stop_copy().await;
-            }
+        }
+        if self.copies.iter().any(|(_, until)| *until <= SimInstant::now()) {
+            self.stop_copies().await;
         }
     }
 
@@ -210,11 +215,25 @@ impl World<'_> {
         self.boot(id).await;
     }
 
-    async fn stop_copy(&mut self) {
-        let Some((mut copy, _)) = self.copy.take() else { return };
-        self.recorder.note(format_args!("the copy of {} is stopped", copy.id));
-        let links = self.cluster.links.clone();
-        copy.die(&links, false).await;
+    /// Copies that start beside a healthy cluster must not disturb it.
+    async fn start_copies(&mut self, ids: &BTreeSet<u64>, stopped_after: Duration) {
+        for id in ids {
+            let mut copy = self.node(*id).copy();
+            let booted = copy.boot(&self.cluster.links).await;
+            self.recorder.judge("copies start", booted.map(drop));
+            self.copies.push((copy, SimInstant::now() + stopped_after));
+        }
+        self.live_until(SimInstant::now() + HEARING).await;
+        let mut gates = self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.local_node.gate));
+        let verdict = gates.find_map(|gate| gate.refusal()).map_or(Ok(()), Err);
+        self.recorder.judge("copies do not displace originals", verdict);
+    }
+
+    async fn stop_copies(&mut self) {
+        for (mut copy, _) in std::mem::take(&mut self.copies) {
+            self.recorder.note(format_args!("the copy of {} is stopped", copy.id));
+            copy.die(&self.cluster.links, false).await;
+        }
     }
 
     /// Whether each accepts the others' disks, as they are now.
@@ -235,7 +254,7 @@ impl World<'_> {
         };
         let count = self.cluster.count;
         let raft = |id| self.cluster.links.raft(id);
-        self.copy.is_none()
+        self.copies.is_empty()
             && self.accept_one_another()
             && self.nodes.iter().all(Node::takes_part)
             && (1..=count).all(|id| self.cluster.view(id).is_some_and(is_settled))
@@ -328,24 +347,26 @@ impl World<'_> {
                     self.restart_on(*node, Node::wipe).await;
                 }
             }
-            FaultKind::Clone { node, stopped_after } => {
+            FaultKind::Clone { nodes, stopped_after } => {
                 if self.gather().await {
-                    let mut copy = self.node(*node).copy();
-                    let links = self.cluster.links.clone();
-                    let booted = copy.boot(&links).await;
-                    self.recorder.judge("copies start", booted.map(drop));
-                    self.copy = Some((copy, SimInstant::now() + *stopped_after));
-                    self.lost = Some(*node);
-                    self.live_until(SimInstant::now() + HEARING).await;
+                    self.start_copies(nodes, *stopped_after).await;
                 }
             }
+            FaultKind::Restarts { node, times } => {
+                for _ in 0..*times {
+                    self.kill(*node, false, Duration::ZERO).await;
+                    self.boot(*node).await;
+                    SimRuntime::sleep(Duration::from_millis(1)).await;
+                }
+            }
+            FaultKind::Disaster => {}
         }
     }
 
     /// Repairs all links and disks, and boots all machines.
     async fn repair(&mut self) {
         self.recorder.note(format_args!("all faults are repaired"));
-        self.stop_copy().await;
+        self.stop_copies().await;
         self.cluster.links.cut([]);
         self.cluster.links.set_quality(LinkQuality::HEALTHY);
         for id in 1..=self.cluster.count {
@@ -378,54 +399,14 @@ impl World<'_> {
                 return self.recorder.healed(u64::try_from(after.as_millis()).unwrap_or(u64::MAX));
             }
         }
-        let views: Vec<String> = (1..=self.cluster.count).map(|id| self.describe(id)).collect();
+        let views: Vec<String> = self.nodes.iter().map(Node::describe).collect();
         let what =
             format!("not recovered {TIMEOUT:?} after the last fault: {written:?} {}", views.join(", "));
         self.recorder.judge("healing", Err(what));
     }
 
-    fn describe(&mut self, id: u64) -> String {
-        let view = self.cluster.view(id);
-        let applied = view.as_ref().map(|view| view.index);
-        let (invited, renewing) = view.map_or_else(Default::default, |view| {
-            let membership = view.state.membership();
-            let ids = |nodes: &BTreeMap<_, _>| nodes.keys().copied().collect::<BTreeSet<NodeId>>();
-            (ids(membership.invited()), ids(membership.renewing()))
-        });
-        let Some(alive) = self.node(id).alive.as_ref() else { return format!("{id}: down") };
-        let it = alive.raft.metrics().borrow_watched().clone();
-        let (last, gate) = (it.last_log_index, &alive.local_node.gate);
-        format!(
-            "{id}: {:?} of {} in {}, members {:?}, invited {invited:?}, renewing {renewing:?}, applied {applied:?} of {last:?}, \
-             {:?}, awaits {:?}, refuses {:?}",
-            it.state,
-            it.vote,
-            it.current_term,
-            it.membership_config.nodes().map(|(node, _)| *node).collect::<Vec<_>>(),
-            gate.state(),
-            gate.awaited(),
-            alive
-                .local_node
-                .known_peers
-                .refused(Duration::MAX)
-                .into_values()
-                .map(|it| it.loss)
-                .collect::<Vec<_>>()
-        )
-    }
-
-    /// Writes through the current leader and returns the committed index.
     async fn write(&self, operation: Operation) -> Option<u64> {
-        for raft in (1..=self.cluster.count).filter_map(|id| self.cluster.links.raft(id)) {
-            let command =
-                Command { caller: None, request: None, at: Timestamp(0), operation: operation.clone() };
-            let written =
-                SimRuntime::timeout(Duration::from_secs(1), raft.client_write(Proposal::new(command))).await;
-            if let Ok(Ok(written)) = written {
-                return Some(written.log_id.index);
-            }
-        }
-        None
+        write(&self.cluster.links, 1..=self.cluster.count, operation).await
     }
 
     /// Runs the final checks.

@@ -30,7 +30,10 @@ pub use members::RestoreSnapshot;
 pub use security::Security;
 pub use stream::Follow;
 
-use crate::{Class, Failure, v1::AdminClient};
+use crate::{
+    Class, Failure,
+    v1::{self, AdminClient},
+};
 use attempt::{History, Verdict};
 use channel::Connections;
 use session::OpenedSession;
@@ -148,6 +151,23 @@ impl Client {
             R::send(admin, request)
         })
         .await
+    }
+
+    /// The status from a replica that belongs to a cluster, if any does. An emptied replica knows of none.
+    ///
+    /// # Errors
+    /// As [`Client::call`].
+    pub async fn cluster_status(&mut self) -> Result<v1::ClusterStatus, Failure> {
+        let request = v1::GetClusterStatusRequest { local: false };
+        let mut status = self.call(request).await?;
+        for endpoint in self.config.endpoints.clone().into_iter().skip(1) {
+            if status.cluster_id.is_some() {
+                break;
+            }
+            self.connections().preferred = Some(endpoint);
+            status = self.call(request).await?;
+        }
+        Ok(status)
     }
 
     /// Opens a stream that survives failures of single replicas; see [`Follow`].

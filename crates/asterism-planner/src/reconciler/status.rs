@@ -40,6 +40,11 @@ pub struct LaneStatus {
 }
 
 impl LaneStatus {
+    /// Whether the leader's first attempt to reach the host has not ended yet.
+    pub fn is_untried(&self) -> bool {
+        self.picture.is_none() && self.last_error.is_none()
+    }
+
     /// How the host differs from its target; in read-only mode, everything that would be changed. Computed on
     /// request; `None` if the host does not answer. `targets` must be from the current state.
     pub fn drift(&self, targets: &Targets<'_>) -> Option<Drift> {
@@ -96,6 +101,11 @@ impl Reconciler {
     /// any, nothing is claimed, written, called or proposed.
     pub fn lost_changes(&self) -> BTreeMap<HostId, StateVersion> {
         self.context.losses.certain()
+    }
+
+    /// Whether a host has changes that are either lost or a later leader's, and the log has yet to tell.
+    pub fn suspects_loss(&self) -> bool {
+        self.lanes.iter().any(|(host, _)| self.context.losses.is_doubtful(*host))
     }
 
     /// The findings of the last plan.

@@ -193,6 +193,10 @@ impl Inspector<'_> {
 
     fn inspect_host(&mut self, host: &Host, networks: &[&PrivateNetwork]) {
         let (id, label) = (host.id, self.label(host.id));
+        if self.lane(id).is_none_or(LaneStatus::is_untried) && !self.view.evidence.answers(id) {
+            let text = format!("{label}: the leader is still connecting to it");
+            return self.report(Severity::ComingUp, Kind::Unreachable, Place::host(id), text);
+        }
         if !self.view.evidence.answers(id) {
             let mut others = self.view.evidence.hosts.keys();
             let (severity, word) = if others.any(|other| self.view.evidence.is_joined(id, *other)) {

@@ -42,13 +42,11 @@ pub fn pending(state: &NetworkState, view: View<'_>, revision: u64) -> Vec<Probl
         let mut findings = view.findings.iter().filter(|finding| finding.network() == network);
         networks.contains(&network) && findings.any(Finding::delays_conversion)
     };
-    // A change of one host gives others new roles.
-    let is_in_changed = |problem: &Problem| problem.network.is_some_and(|network| scope.contains(network));
     let mut found = verify_within(state, view, &scope).problems;
     found.retain(|problem| match problem.severity {
         Severity::Broken | Severity::ComingUp => is_about(problem) && is_seen(problem),
         Severity::Note if problem.kind == Kind::Moving => problem.network.is_some_and(is_converting),
-        Severity::Note if problem.kind == Kind::Detour => problem.remedy.is_empty() && is_in_changed(problem),
+        Severity::Note if problem.kind == Kind::Detour => problem.remedy.is_empty(),
         Severity::Degraded | Severity::Note => false,
     });
     found

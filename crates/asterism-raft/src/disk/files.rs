@@ -1,14 +1,15 @@
-//! Snapshots as files in a directory: written to a temporary file, synced, renamed, and the directory synced.
+//! Snapshots as files in a directory.
 
 use std::{
     fs::{self, File},
-    io::{self, Write as _},
+    io,
     path::{Path, PathBuf},
 };
 
+use asterism_file::{Existing, Readers, UNFINISHED};
+
 use super::SnapshotDisk;
 
-const UNFINISHED: &str = "tmp";
 const DAMAGED: &str = "damaged";
 
 /// A directory of snapshots.
@@ -47,7 +48,7 @@ impl SnapshotDisk for SnapshotFiles {
     }
 
     fn write(&self, name: &str, content: &[u8]) -> io::Result<()> {
-        write_file(&self.dir, name, content)
+        asterism_file::write(&self.dir.join(name), content, Readers::All, Existing::Replace)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
@@ -59,16 +60,6 @@ impl SnapshotDisk for SnapshotFiles {
         fs::rename(self.dir.join(name), self.dir.join(format!("{name}.{DAMAGED}")))?;
         sync_dir(&self.dir)
     }
-}
-
-/// Writes `content` to `dir/name` atomically. The file is durable when this returns.
-pub fn write_file(dir: &Path, name: &str, content: &[u8]) -> io::Result<()> {
-    let unfinished = dir.join(format!("{name}.{UNFINISHED}"));
-    let mut file = File::create(&unfinished)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&unfinished, dir.join(name))?;
-    sync_dir(dir)
 }
 
 /// Creates a directory if absent, and syncs its entry. A power cut could otherwise lose the directory with

@@ -53,6 +53,8 @@ pub enum Slot {
     Promises,
     /// A number for each start on this directory.
     Starts,
+    /// How many starts there were up to one of those.
+    StartCount,
     /// The greatest entry that was ever removed from the log's end.
     Truncated,
     /// Why this directory must not take part any more.

@@ -43,8 +43,10 @@ impl RocksLog {
         // A record that a crash truncated was never synced, and is dropped. Any other damage is an error.
         // RocksDB's default would treat it as the end of the log and lose acknowledged votes and entries
         // (docs/adr/0001). Even this mode mistakes some damage for a crash.
-        wal::check(dir)?;
-        options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
+        options.set_wal_recovery_mode(match wal::check(dir)? {
+            wal::End::Plain => DBRecoveryMode::TolerateCorruptedTailRecords,
+            wal::End::Zeros => DBRecoveryMode::PointInTime,
+        });
         options.set_paranoid_checks(true);
         options.set_compression_type(DBCompressionType::None);
         let mut tables = BlockBasedOptions::default();
@@ -127,6 +129,7 @@ fn value_key(slot: Slot) -> [u8; 2] {
         Slot::Peers => b'r',
         Slot::Promises => b'a',
         Slot::Starts => b's',
+        Slot::StartCount => b'n',
         Slot::Truncated => b't',
         Slot::Refusal => b'x',
         Slot::Awaited => b'w',
@@ -182,6 +185,25 @@ mod tests {
         let table = std::fs::read(dir.path().join(name.trim_start_matches('/'))).unwrap();
         // The footer ends with four bytes of format version and eight bytes of magic number.
         assert_eq!(table.last_chunk::<12>().unwrap()[..4], 5_u32.to_le_bytes());
+    }
+
+    #[test]
+    fn a_last_record_whose_later_sectors_were_not_written_is_dropped() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = RocksLog::open(dir.path(), true).unwrap();
+        for (number, len) in [(1, 100), (2, 2000)] {
+            log.write(Batch { records: vec![(number, vec![7; len])], ..Batch::default() }).unwrap();
+        }
+        drop(log);
+        let mut files = std::fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().path());
+        let wal = files.find(|path| path.extension().is_some_and(|it| it == "log")).unwrap();
+        let mut content = std::fs::read(&wal).unwrap();
+        content[1024..].fill(0);
+        std::fs::write(wal, content).unwrap();
+        for _ in 0..2 {
+            let log = RocksLog::open(dir.path(), false).unwrap();
+            assert_eq!(log.read(0..9, usize::MAX).unwrap(), [(1, vec![7; 100])]);
+        }
     }
 
     #[test]

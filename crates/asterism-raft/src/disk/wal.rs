@@ -6,11 +6,12 @@
 //! cause any of them anywhere, and all acknowledged data after it would be lost. So the log counts as corrupt
 //! if the record is intact except for its header, or if an intact record follows.
 //!
-//! RocksDB itself refuses all other corruption.
+//! RocksDB itself refuses all other corruption. It would also refuse a last record of which only the first
+//! sectors were written, so that case is reported as [`End::Zeros`].
 
 use std::{
     ffi::OsStr,
-    fs::{self, File},
+    fs,
     io::{self, Read as _},
     path::Path,
 };
@@ -23,27 +24,50 @@ const HEADER: usize = 7;
 /// features.
 const KINDS: std::ops::RangeInclusive<u8> = 1..=4;
 
+/// The unit in which a disk writes.
+const SECTOR: usize = 512;
+
+/// How the newest log ends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum End {
+    Plain,
+    /// Within a record, with zeros from the border of a sector on. Everything before that record is intact.
+    Zeros,
+}
+
 /// Checks all write-ahead logs in the directory of a database.
 ///
 /// # Errors
 /// `InvalidData`: one is damaged.
-pub fn check(dir: &Path) -> io::Result<()> {
-    let entries = match fs::read_dir(dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        entries => entries?,
+pub fn check(dir: &Path) -> io::Result<End> {
+    let mut logs = match fs::read_dir(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(End::Plain),
+        entries => entries?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?,
     };
-    for entry in entries {
-        let path = entry?.path();
-        if path.extension() != Some(OsStr::new("log")) {
-            continue;
-        }
-        if let Some(place) = find_damage(File::open(&path)?)? {
+    logs.retain(|path| path.extension() == Some(OsStr::new("log")));
+    logs.sort();
+    let mut torn = Vec::new();
+    for path in &logs {
+        let log = fs::read(path)?;
+        if let Some(place) = find_damage(log.as_slice())? {
             let file = path.file_name().unwrap_or_default().display().to_string();
             let problem = format!("{file} is damaged at byte {place}, before its end");
             return Err(io::Error::new(io::ErrorKind::InvalidData, problem));
         }
+        torn.extend(ends_in_zeros(&log).map(|has_zeros| (path, has_zeros)));
     }
-    Ok(())
+    let is_newest_only = matches!(torn[..], [(path, true)] if Some(path) == logs.last());
+    Ok(if is_newest_only { End::Zeros } else { End::Plain })
+}
+
+/// Whether the first unreadable record includes the border of a sector after which there are only zeros.
+/// `None` if all records can be read.
+fn ends_in_zeros(log: &[u8]) -> Option<bool> {
+    let mut blocks = log.chunks(BLOCK).enumerate();
+    let place = blocks.find_map(|(number, block)| Some(number * BLOCK + first_unreadable(block)?))?;
+    let (_, len, _) = header(&log[place..])?;
+    let zeros = log.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1).next_multiple_of(SECTOR);
+    Some(zeros < log.len().min(place + HEADER + len))
 }
 
 /// The place of the first record that can't be read, if it was not torn.
@@ -186,6 +210,17 @@ mod tests {
                 assert_eq!(damage(&padded), None, "zeros from {cut} on");
             }
         }
+    }
+
+    #[test]
+    fn only_zeros_from_the_border_of_a_sector_are_a_torn_record() {
+        let mut log = Vec::new();
+        push(&mut log, &[7; 700]);
+        assert_eq!(ends_in_zeros(&log), None);
+        log[600..].fill(0);
+        assert_eq!(ends_in_zeros(&log), Some(false));
+        log[SECTOR..].fill(0);
+        assert_eq!(ends_in_zeros(&log), Some(true));
     }
 
     #[test]

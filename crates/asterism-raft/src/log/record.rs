@@ -84,6 +84,7 @@ enum Kind {
     Truncated = 23,
     Refusal = 24,
     Awaited = 25,
+    StartCount = 26,
 }
 
 impl From<Slot> for Kind {
@@ -99,6 +100,7 @@ impl From<Slot> for Kind {
             Slot::Truncated => Self::Truncated,
             Slot::Refusal => Self::Refusal,
             Slot::Awaited => Self::Awaited,
+            Slot::StartCount => Self::StartCount,
         }
     }
 }

@@ -8,11 +8,12 @@ mod raft;
 mod snapshots;
 
 use std::{
+    collections::BTreeSet,
     io,
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use asterism_model::{Command, NetworkState, NodeId, Reply};
+use asterism_model::{Command, NetworkState, NodeId, Reply, StateVersion};
 use bytes::Bytes;
 pub use format::SnapshotError;
 pub use snapshots::{OpenError, Snapshots};
@@ -82,6 +83,26 @@ impl StateMachine {
     /// Whether the members, as of the last entry that was applied, have that node among them.
     pub fn has_member(&self, node: NodeId) -> bool {
         self.lock().membership.get_node(&node.0).is_some()
+    }
+
+    /// Whether most voters, as of the last entry that was applied, fulfil a condition.
+    pub fn has_majority(&self, fulfils: impl Fn(NodeId) -> bool) -> bool {
+        let current = self.lock();
+        let sets = current.membership.membership().get_joint_config();
+        let is_met =
+            |set: &BTreeSet<u64>| set.iter().filter(|it| fulfils(NodeId(**it))).count() > set.len() / 2;
+        !sets.is_empty() && sets.iter().all(is_met)
+    }
+
+    /// The index of the last entry that was applied, and the version of the state after it.
+    pub fn version(&self) -> (u64, Option<StateVersion>) {
+        let current = self.lock();
+        (current.last.map_or(0, |last| last.index), current.state.version())
+    }
+
+    /// The last entry in the newest snapshot.
+    pub fn last_in_snapshot(&self) -> Option<LogId> {
+        self.shared.snapshots.last()
     }
 
     /// The last entry that was applied.
@@ -170,9 +191,4 @@ pub type SnapshotData = Bytes;
 /// Decodes the state and the metadata of a snapshot file.
 pub fn read_snapshot(bytes: &[u8]) -> Result<(SnapshotMeta, NetworkState), SnapshotError> {
     format::decode(bytes)
-}
-
-/// Checks a snapshot file and returns its metadata.
-pub fn decode_snapshot(bytes: &[u8]) -> Result<SnapshotMeta, SnapshotError> {
-    format::decode(bytes).map(|(meta, _)| meta)
 }

@@ -91,8 +91,12 @@ impl Snapshots {
 
     /// The last entry in the snapshot that counts if the newest one is damaged.
     pub fn spare(&self) -> Option<LogId> {
-        let spare = self.lock().spare?;
-        Some(LogId::new(CommittedLeaderId::new(spare.term), spare.index))
+        self.lock().spare.map(Name::last)
+    }
+
+    /// The last entry in the newest snapshot.
+    pub fn last(&self) -> Option<LogId> {
+        self.lock().newest.map(Name::last)
     }
 
     /// The newest snapshot, as it lies in its file, checked.
@@ -144,6 +148,10 @@ impl Name {
     fn of(last: Option<&LogId>) -> Self {
         let (term, index) = term_and_index(last);
         Self { index, term }
+    }
+
+    fn last(self) -> LogId {
+        LogId::new(CommittedLeaderId::new(self.term), self.index)
     }
 
     /// Digits enough that the order of the names is that of the numbers.

@@ -3,7 +3,7 @@
 //! Its own data directory can't show that it is an older copy, but its peers can. So the replica asks them
 //! after each start, before it takes part. A peer that remembers more than the directory contains refuses it.
 //! This refusal is stored on disk. From then on the replica only answers questions, until the cluster tells
-//! it to restart with an empty directory.
+//! it to restart with an empty directory. The same applies if the cluster has continued with another history.
 //!
 //! Entries that the replica itself sent as a leader are different. They count as soon as they are synced, but
 //! a peer can't know whether they were: a power cut may have removed them. A replica that lacks some
@@ -75,6 +75,13 @@ impl Gate {
         self.state.borrow().clone()
     }
 
+    pub fn refusal(&self) -> Option<String> {
+        match self.state() {
+            Clearance::Refused(why) => Some(why),
+            Clearance::Pending | Clearance::Granted => None,
+        }
+    }
+
     /// All peers that answer were asked.
     pub fn grant(&self) {
         self.state.send_if_modified(|state| {
@@ -88,6 +95,15 @@ impl Gate {
 
     /// A peer knows that this directory has lost data. This is final.
     pub fn refuse(&self, why: &str) {
+        self.close(why, "this replica's data directory has lost data, or is a copy");
+    }
+
+    /// A majority works with another history than this directory has. This is final.
+    pub fn stand_aside(&self, why: &str) {
+        self.close(&format!("two histories: {why}"), "the cluster has continued with another history");
+    }
+
+    fn close(&self, why: &str, cause: &str) {
         let is_new = self.state.send_if_modified(|state| {
             let is_first = !matches!(state, Clearance::Refused(_));
             if is_first {
@@ -96,11 +112,7 @@ impl Gate {
             is_first
         });
         if is_new {
-            tracing::error!(
-                why,
-                "this replica's data directory has lost data; it does not take part in the cluster until it has \
-                restarted with an empty directory"
-            );
+            tracing::error!(why, "{cause}; this replica takes no part; see `asterctl doctor`");
             // A failure is latched, and ends the replica.
             let _ = self.log.note_last(Slot::Refusal, &why);
         }

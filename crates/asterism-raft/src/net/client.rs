@@ -94,12 +94,11 @@ impl PeerClient {
 impl PeerClient {
     fn acknowledged(&self, vote: &Vote, last: Option<&LogId>) -> Result<(), RPCError<TokioTypes>> {
         let known_peers = self.network.links.known_peers();
-        known_peers.acknowledged(self.peer.node, vote.leader_id().term, last.into()).map_err(disk_failed)
+        known_peers.acknowledged(self.peer.node, vote.leader_id().term, last.into()).map_err(unreachable)
     }
 }
 
-/// The error after a disk failure, which stops this replica.
-fn disk_failed(error: std::io::Error) -> RPCError<TokioTypes> {
+fn unreachable(error: std::io::Error) -> RPCError<TokioTypes> {
     RPCError::Unreachable(Unreachable::new(&error))
 }
 
@@ -114,7 +113,7 @@ impl RaftNetworkV2<TokioTypes> for PeerClient {
         let deadline = if rpc.entries.is_empty() { option.soft_ttl() } else { self.network.append_deadline };
         let answer = self.network.links.call(&self.peer, self.class, Method::Append, &rpc, deadline).await;
         let answer = answer.map_err(|error| self.rpc_error(&error, RPCTypes::AppendEntries, deadline))?;
-        self.network.links.known_peers().appended(self.peer.node, &rpc, &answer).map_err(disk_failed)?;
+        self.network.links.local_node.appended(self.peer.node, &rpc, &answer).map_err(unreachable)?;
         Ok(answer)
     }
 

@@ -12,23 +12,21 @@ use std::{
     time::Duration,
 };
 
-use asterism_model::{DirectoryId, NodeId, Readmission};
-use openraft::{
-    AsyncRuntime,
-    raft::{AppendEntriesRequest, AppendEntriesResponse},
-};
+use asterism_model::{DirectoryId, NodeId, Readmission, StateVersion};
 
+use super::Sender;
 use crate::{
     disk::Slot,
     history::{History, Loss, Position, Promise},
     log::LogStore,
     machine::StateMachine,
-    types::Types,
 };
 
 /// If two processes use the same id, both keep sending messages. Late messages from before a restart stop
 /// within this time.
 const LATE_MESSAGES: Duration = Duration::from_secs(1);
+/// A refused node is asked every second. After this time without a refusal, the next one is a new case.
+const PAUSE: Duration = Duration::from_secs(5);
 
 /// The time since some moment, which never goes back.
 pub type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
@@ -59,6 +57,7 @@ struct Refusal {
     last: Duration,
     /// The node's number of readmissions at that time. A later readmission ends the refusal.
     readmissions: u64,
+    other_changes: Option<StateVersion>,
 }
 
 /// A peer whose messages are refused for its data directory.
@@ -69,6 +68,8 @@ pub struct Refused {
     pub lasting: Duration,
     /// The accepted directory with the same id has sent messages since, so two processes share the id.
     pub has_rival: bool,
+    /// The version of its state, if it was inspected and has changes that this node lacks.
+    pub other_changes: Option<StateVersion>,
 }
 
 impl KnownPeers {
@@ -98,7 +99,27 @@ impl KnownPeers {
         checked.inspect_err(|loss| known.refuse(node, loss.clone(), count(readmitted), (self.clock)()))
     }
 
-    /// Records a node's own report that it may not take part.
+    /// Whether this is the first message of a start, from a node of which an earlier start is known.
+    pub fn is_new_start(&self, sender: &Sender) -> bool {
+        let known = self.lock().promises.get(&sender.node).map(Promise::start);
+        known.zip(sender.start()).is_some_and(|(known, start)| known != start)
+    }
+
+    /// Whether the node's messages were refused for longer than late ones arrive, and none was accepted.
+    pub(super) fn is_steadily_refused(&self, node: NodeId) -> bool {
+        let known = self.lock();
+        known.refused.get(&node).is_some_and(|refusal| {
+            refusal.last - refusal.first >= LATE_MESSAGES && known.last_accepted(node) < Some(refusal.first)
+        })
+    }
+
+    pub(super) fn note_other_changes(&self, node: NodeId, version: Option<StateVersion>) {
+        if let Some(refusal) = self.lock().refused.get_mut(&node) {
+            refusal.other_changes = version;
+        }
+    }
+
+    /// Records a refusal that [`Self::check`] can't find.
     pub fn refuse(&self, node: NodeId, loss: Loss) {
         let readmissions = count(self.readmission(node));
         self.lock().refuse(node, loss, readmissions, (self.clock)());
@@ -140,29 +161,9 @@ impl KnownPeers {
     /// Whether a peer has checked and recorded this node's directory within that time. Followers exchange no
     /// other messages, but may have to check each other without the leader.
     pub fn has_answered(&self, node: NodeId, lately: Duration) -> bool {
-        let answered = self.lock().answered.get(&node).copied();
-        answered.is_some_and(|at| (self.clock)() - at < lately)
-    }
-
-    /// What a peer answered to entries.
-    pub fn appended<R: AsyncRuntime>(
-        &self,
-        node: NodeId,
-        request: &AppendEntriesRequest<Types<R>>,
-        answer: &AppendEntriesResponse<Types<R>>,
-    ) -> io::Result<()> {
-        let term = request.vote.leader_id().term;
-        match answer {
-            AppendEntriesResponse::Success => {
-                let last = request.entries.last().map(|entry| &entry.log_id);
-                self.acknowledged(node, term, last.or(request.prev_log_id.as_ref()).into())
-            }
-            AppendEntriesResponse::PartialSuccess(last) => {
-                self.acknowledged(node, term, last.as_ref().into())
-            }
-            AppendEntriesResponse::Conflict => self.denied(node, term, request.prev_log_id.as_ref().into()),
-            AppendEntriesResponse::HigherVote(_) => Ok(()),
-        }
+        let known = self.lock();
+        let refused = known.refused.get(&node).map(|refusal| refusal.last);
+        known.answered.get(&node).is_some_and(|at| (self.clock)() - *at < lately && Some(*at) > refused)
     }
 
     /// A node voted for this one in `term`, or followed it, and has the log up to `last`. A vote is noted
@@ -204,11 +205,13 @@ impl KnownPeers {
         }
     }
 
-    /// Records that a peer lacks an entry of this leader's `term` that it may have acknowledged.
-    fn denied(&self, node: NodeId, term: u64, entry: Position) -> io::Result<()> {
+    /// Records that a peer lacks an entry of this leader's `term`. Returns whether it had acknowledged it.
+    pub(super) fn denied(&self, node: NodeId, term: u64, entry: Position) -> io::Result<bool> {
         let mut known = self.lock();
-        let Some(promise) = known.promises.get_mut(&node) else { return Ok(()) };
-        if promise.deny(term, entry) { self.log.note(Slot::Promises, &known.promises) } else { Ok(()) }
+        if !known.promises.get_mut(&node).is_some_and(|promise| promise.deny(term, entry)) {
+            return Ok(false);
+        }
+        self.log.note(Slot::Promises, &known.promises).map(|()| true)
     }
 
     /// The node's number of readmissions when it joined with this directory.
@@ -225,13 +228,19 @@ impl KnownPeers {
         let (known, now) = (self.lock(), (self.clock)());
         let is_over = |node, refusal: &Refusal| count(self.readmission(node)) > refusal.readmissions;
         let refused = known.refused.iter().filter(|(node, refusal)| !is_over(**node, refusal));
-        let refused = refused.map(|(node, Refusal { loss, first, last, .. })| {
-            let accepted = known.accepted.get(node).copied();
-            let has_rival = accepted.is_some_and(|at| at > *first && now - at < lately);
+        let refused = refused.map(|(node, Refusal { loss, first, last, other_changes, .. })| {
+            let accepted = known.last_accepted(*node);
+            let has_rival =
+                *loss == Loss::Rival || accepted.is_some_and(|at| at > *first && now - at < lately);
             let is_late_message = has_rival && *last - *first < LATE_MESSAGES;
             // The refused process may have exited if another one was accepted since.
             let is_current = accepted < Some(*last) || now - *last < lately;
-            let refused = Refused { loss: loss.clone(), lasting: now - *first, has_rival };
+            let refused = Refused {
+                loss: loss.clone(),
+                lasting: now - *first,
+                has_rival,
+                other_changes: *other_changes,
+            };
             (is_current && !is_late_message).then_some((*node, refused))
         });
         refused.flatten().collect()
@@ -244,9 +253,17 @@ impl KnownPeers {
 
 impl Known {
     fn refuse(&mut self, node: NodeId, loss: Loss, readmissions: u64, now: Duration) {
-        let before = self.refused.get(&node).filter(|before| before.readmissions == readmissions);
-        let first = before.map_or(now, |before| before.first);
-        self.refused.insert(node, Refusal { loss, first, last: now, readmissions });
+        let goes_on = |before: &&Refusal| before.readmissions == readmissions && now - before.last < PAUSE;
+        let before = self.refused.get(&node).filter(goes_on);
+        let (first, other_changes) = before.map_or((now, None), |it| (it.first, it.other_changes));
+        self.refused.insert(node, Refusal { loss, first, last: now, readmissions, other_changes });
+    }
+
+    /// When a process of the node last showed that it is well. One that another replica has refused still
+    /// answers questions.
+    fn last_accepted(&self, node: NodeId) -> Option<Duration> {
+        let has_reported = self.refused.get(&node).is_some_and(|it| matches!(it.loss, Loss::SelfReported(_)));
+        self.accepted.get(&node).max(self.answered.get(&node).filter(|_| !has_reported)).copied()
     }
 
     fn check(
@@ -264,7 +281,7 @@ impl Known {
             return Err(Loss::OtherDirectory { readmissions });
         }
         let promise = self.promises.get(&node).filter(|promise| promise.is_of(directory, readmissions));
-        promise.zip(reported).map_or(Ok(()), |(promise, reported)| promise.check(reported))
+        promise.map_or(Ok(()), |promise| promise.check(reported))
     }
 
     /// Returns whether the record changed.

@@ -14,8 +14,8 @@ use serde::{Serialize, de::DeserializeOwned};
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use super::{
-    Addresses, Description, Gate, KnownPeers, LocalNode, MAX_MESSAGE_BYTES, PeerConnector,
-    SNAPSHOT_CHUNK_BYTES, SnapshotHead,
+    Addresses, Description, Gate, Inspection, KnownPeers, LocalNode, MAX_MESSAGE_BYTES, PeerConnector,
+    Question, SNAPSHOT_CHUNK_BYTES, SnapshotHead,
     local_node::{LossReport, Misdirected, Sender},
     peer_problems::{PeerProblems, ProblemChange},
     succession::Claim,
@@ -185,13 +185,7 @@ impl Links {
         let envelope = answer.inspect_err(|error| self.learn(peer, error))?.into_inner();
         let (body, sender) = self.local_node.open_answer(&envelope, peer.node).map_err(refused)?;
         self.local_node.addresses.record_message(peer.node, &envelope.address);
-        let met = self.local_node.known_peers.meet(
-            peer.node,
-            sender.directory,
-            sender.history.as_ref(),
-            takes_part,
-        );
-        met.await.map_err(refused)?;
+        self.local_node.meet(&sender, takes_part).await.map_err(refused)?;
         Ok(body)
     }
 
@@ -201,9 +195,27 @@ impl Links {
         }
     }
 
-    /// Asks a node that may be refused what it is and on which data directory it runs.
-    pub async fn inspect(&self, peer: &Peer, deadline: Duration) -> Result<(Sender, Description), CallError> {
-        let envelope = self.local_node.write(peer.node, &()).map_err(refused)?;
+    /// Asks a node about itself. Both judge and record each other.
+    pub async fn describe(&self, peer: &Peer, deadline: Duration) -> Result<Description, CallError> {
+        let question = self.local_node.question();
+        let description = self.call(peer, Class::Control, Method::Describe, &question, deadline).await?;
+        self.local_node.take_description(peer.node, &description);
+        Ok(description)
+    }
+
+    /// Asks and judges a node that may be refused.
+    pub async fn inspect(&self, peer: &Peer, deadline: Duration) -> Result<Inspection, CallError> {
+        let (sender, description) = self.probe(peer, deadline).await?;
+        Ok(self.local_node.inspection(&sender, description))
+    }
+
+    /// Asks which process answers at a node's address. Neither judges the other.
+    pub(super) async fn probe(
+        &self,
+        peer: &Peer,
+        deadline: Duration,
+    ) -> Result<(Sender, Description), CallError> {
+        let envelope = self.local_node.write(peer.node, &Question::PROBE).map_err(refused)?;
         let client = self.client(peer, Class::Control)?;
         let answer = within(deadline, send(client, Method::Describe, envelope, deadline)).await?.into_inner();
         let (description, sender) = self.local_node.open_from_refused(&answer, peer.node).map_err(refused)?;

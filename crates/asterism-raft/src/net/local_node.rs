@@ -4,11 +4,17 @@ use std::io;
 
 use asterism_model::{DirectoryId, Name, NodeId, StoredError};
 use bytes::Bytes;
+use openraft::{
+    AsyncRuntime,
+    raft::{AppendEntriesRequest, AppendEntriesResponse},
+};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     Addresses, Clock, KnownPeers,
     clearance::{Clearance, Gate},
+    majority::Majority,
+    past::last_of,
 };
 use crate::{
     data_dir::Identity,
@@ -16,7 +22,7 @@ use crate::{
     log::LogStore,
     machine::StateMachine,
     proto::{DirectoryHistory, Envelope},
-    types::LogId,
+    types::{LogId, Types},
 };
 
 /// The version of the message bodies. Newer ones are refused, so compatible releases send the same version.
@@ -30,13 +36,25 @@ pub struct LocalNode {
     /// The history of this node's data directory.
     pub history: DirectoryHistory,
     pub gate: Gate,
+    pub(super) majority: Majority,
+    pub(super) machine: StateMachine,
+    pub(super) log: LogStore,
 }
 
 /// The sender of an envelope, with its data directory.
+#[derive(Debug, Clone)]
 pub struct Sender {
     pub node: NodeId,
     pub directory: DirectoryId,
     pub history: Option<History>,
+    /// The leader of the working majority to which it belongs, if any.
+    pub leader: Option<NodeId>,
+}
+
+impl Sender {
+    pub(super) fn start(&self) -> Option<u64> {
+        self.history.as_ref()?.starts.last().copied()
+    }
 }
 
 /// The details that accompany a refusal's message.
@@ -69,7 +87,10 @@ pub enum Misdirected {
     /// What the sender had promised is lost.
     #[error("{loss}")]
     Lost { loss: Loss },
-    /// This node knows that its own directory lost data.
+    /// The same, but the sender belongs to a working majority and this node does not. The sender continues.
+    #[error("node {node} has no leader, and does not accept this node: {loss}")]
+    Doubted { node: NodeId, loss: Loss },
+    /// This node knows that its own directory is refused.
     #[error("{why}")]
     Suspended { why: String },
     #[error("node {node} has just started and asks the other replicas first")]
@@ -100,6 +121,7 @@ impl Misdirected {
             | Self::From { .. }
             | Self::Own { .. }
             | Self::Incarnation
+            | Self::Doubted { .. }
             | Self::Starting { .. }
             | Self::Behind { .. }
             | Self::Removed { .. }
@@ -121,8 +143,11 @@ impl LocalNode {
         machine: &StateMachine,
         clock: Clock,
     ) -> io::Result<Self> {
-        let history = History::begin(log).await?;
+        let history = History::begin(log, machine.last_in_snapshot()).await?;
         Ok(Self {
+            majority: Majority::new(identity.node, clock.clone(), machine.clone()),
+            machine: machine.clone(),
+            log: log.clone(),
             identity,
             known_peers: KnownPeers::open(log.clone(), machine.clone(), clock)?,
             addresses,
@@ -134,6 +159,11 @@ impl LocalNode {
     /// This node.
     pub fn node(&self) -> NodeId {
         self.identity.node
+    }
+
+    /// The leader of the working majority to which this node belongs, if any.
+    pub fn leader(&self) -> Option<NodeId> {
+        self.majority.leader().filter(|_| self.gate.state() == Clearance::Granted)
     }
 
     pub fn write<T: Serialize>(&self, to: NodeId, body: &T) -> Result<Envelope, Misdirected> {
@@ -148,19 +178,74 @@ impl LocalNode {
             body: body.into(),
             address: self.addresses.own().to_owned(),
             history: Some(DirectoryHistory { readmissions, ..self.history.clone() }),
+            leader: self.leader().map_or(0, |leader| leader.0),
         })
     }
 
-    /// Checks the names on an envelope, and whether its sender may take part. A node that lost data itself
-    /// can't judge others, but reports its own loss to them.
+    /// Checks the names on a request, and whether its sender may take part.
     pub fn check(&self, envelope: &Envelope) -> Result<Sender, Misdirected> {
+        let sender = self.check_member(envelope)?;
+        self.judge(&sender).map(|()| sender)
+    }
+
+    /// A node that was removed, or belongs to an old timeline, may not know this, and could continue with
+    /// others that do not know it either.
+    pub fn check_member(&self, envelope: &Envelope) -> Result<Sender, Misdirected> {
         let sender = self.check_names(envelope)?;
-        if matches!(self.gate.state(), Clearance::Refused(_)) {
-            return Ok(sender);
+        let is_retired = self.machine.read(|state| state.membership().retired().contains(&sender.node));
+        if is_retired && !self.machine.has_member(sender.node) {
+            return Err(Misdirected::Removed { from: sender.node });
         }
-        let checked = self.known_peers.check(sender.node, sender.directory, sender.history.as_ref());
-        checked.map_err(|loss| Misdirected::Lost { loss })?;
         Ok(sender)
+    }
+
+    /// A node that is refused itself judges nobody. One without a leader does not stop a working majority.
+    pub(super) fn judge(&self, sender: &Sender) -> Result<(), Misdirected> {
+        if self.gate.refusal().is_some() {
+            return Ok(());
+        }
+        self.known_peers.check(sender.node, sender.directory, sender.history.as_ref()).map_err(|loss| {
+            match sender.leader.is_some() && self.leader().is_none() {
+                true => Misdirected::Doubted { node: self.node(), loss },
+                false => Misdirected::Lost { loss },
+            }
+        })
+    }
+
+    /// Remembers a checked sender; see [`KnownPeers::meet`].
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub async fn meet(&self, sender: &Sender, takes_part: bool) -> io::Result<()> {
+        self.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), takes_part).await
+    }
+
+    /// Records what a follower answered to entries.
+    ///
+    /// # Errors
+    /// The answer must not reach openraft: the disk failed, or the follower denies what it had acknowledged.
+    pub fn appended<R: AsyncRuntime>(
+        &self,
+        node: NodeId,
+        request: &AppendEntriesRequest<Types<R>>,
+        answer: &AppendEntriesResponse<Types<R>>,
+    ) -> io::Result<()> {
+        let term = request.vote.leader_id().term;
+        let last = match answer {
+            AppendEntriesResponse::HigherVote(_) => return Ok(()),
+            AppendEntriesResponse::Success => last_of(request),
+            AppendEntriesResponse::PartialSuccess(last) => *last,
+            AppendEntriesResponse::Conflict => {
+                let is_lost = self.known_peers.denied(node, term, request.prev_log_id.as_ref().into())?;
+                return if is_lost {
+                    Err(io::Error::other("it lacks an entry that it acknowledged"))
+                } else {
+                    Ok(())
+                };
+            }
+        };
+        self.majority.is_followed_by(node);
+        self.known_peers.acknowledged(node, term, last.as_ref().into())
     }
 
     pub fn check_names(&self, envelope: &Envelope) -> Result<Sender, Misdirected> {
@@ -181,7 +266,8 @@ impl LocalNode {
         }
         let incarnation = envelope.incarnation.as_ref().try_into().map_err(|_| Misdirected::Incarnation)?;
         let directory = DirectoryId(u128::from_be_bytes(incarnation));
-        Ok(Sender { node: from, directory, history: envelope.history.as_ref().map(History::from) })
+        let leader = (envelope.leader != 0).then_some(NodeId(envelope.leader));
+        Ok(Sender { node: from, directory, history: envelope.history.as_ref().map(History::from), leader })
     }
 
     /// A peer refuses this node's directory, or reports that its own is refused. A peer that knows of fewer
@@ -215,14 +301,23 @@ impl LocalNode {
         Err(Misdirected::Behind { node: self.node(), awaited: awaited.index })
     }
 
-    /// Opens an answer of `expected`.
+    /// Opens an answer of `expected`. If a majority follows a leader that this node can't accept, this node
+    /// is the one that stays out.
     pub fn open_answer<T: DeserializeOwned>(
         &self,
         envelope: &Envelope,
         expected: NodeId,
     ) -> Result<(T, Sender), Misdirected> {
-        let sender = self.check(envelope)?;
+        let sender = self.check_names(envelope)?;
         require_from(&sender, expected)?;
+        self.judge(&sender).inspect_err(|problem| {
+            if let Misdirected::Doubted { loss, .. } = problem
+                && sender.leader == Some(expected)
+                && self.known_peers.is_steadily_refused(expected)
+            {
+                self.gate.stand_aside(&format!("a majority follows node {expected}, although {loss}"));
+            }
+        })?;
         let body = Self::body(envelope)?;
         self.known_peers.answered(expected);
         Ok((body, sender))

@@ -8,9 +8,11 @@ mod addresses;
 mod clearance;
 mod client;
 mod connector;
+mod description;
 mod known_peers;
 mod link;
 mod local_node;
+mod majority;
 mod merging;
 pub mod past;
 mod peer_problems;
@@ -18,24 +20,22 @@ mod rounds;
 mod service;
 mod succession;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 pub use addresses::Addresses;
 pub use clearance::{Clearance, Gate};
 pub use client::Network;
 pub use connector::{PeerConnector, PlainPeers, TlsPeers};
+pub use description::{Description, Inspection, Question};
 pub use known_peers::{Clock, KnownPeers, Refused};
 pub use link::{CallError, CallErrorKind, Class, Links, Method};
-pub use local_node::{LocalNode, LossReport, Misdirected};
+pub use local_node::{LocalNode, LossReport, Misdirected, Sender};
 pub use rounds::ReadRounds;
 use serde::{Deserialize, Serialize};
 pub use service::{PeerService, describe};
 pub use succession::Succession;
 
-use crate::{
-    history::Position,
-    types::{LogId, SnapshotMeta, Vote},
-};
+use crate::types::{LogId, SnapshotMeta, Vote};
 
 /// The largest message: a batch of entries (2 MiB), and one entry more, in its form between replicas.
 pub const MAX_MESSAGE_BYTES: usize = 16 << 20;
@@ -68,17 +68,4 @@ pub enum ReadIndex {
     Applied(LogId),
     NotLeader,
     NoQuorum,
-}
-
-/// What a node reports about itself before the first boot.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Description {
-    /// Node and address; empty before the first boot.
-    pub members: BTreeMap<u64, String>,
-    /// Why it takes no part, if it knows that its data directory is an older copy.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refused: Option<String>,
-    /// The greatest entry that the asker sent to this node as a leader.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sent: Option<Position>,
 }

@@ -1,14 +1,18 @@
 //! Checks whether a leader's log is plausible, and contains what was applied here.
+//!
+//! Applied entries are committed, so every later leader must have them. If it does not, two majorities have
+//! decided independently. This replica then keeps its data, and takes no part.
 
 use std::io;
 
-use openraft::{AsyncRuntime, raft::AppendEntriesRequest};
-
-use crate::{
-    log::LogStore,
-    machine::StateMachine,
-    types::{LogId, Types, Vote},
+use asterism_model::{NetworkState, NodeId};
+use openraft::{
+    AsyncRuntime,
+    raft::{AppendEntriesRequest, AppendEntriesResponse},
 };
+
+use super::LocalNode;
+use crate::types::{LogId, Types, Vote};
 
 /// Whether an entry is of a later term than its sender leads in. A replaced leader may try once more to send
 /// a snapshot, and reads the one that it received meanwhile. openraft would panic.
@@ -16,42 +20,73 @@ pub fn is_beyond(sender: &Vote, last: Option<&LogId>) -> bool {
     last.is_some_and(|last| last.committed_leader_id().term > sender.leader_id().term)
 }
 
-/// Applied entries are committed, so every later leader's log must have them. If it does not, two majorities
-/// decided independently. `term` is this replica's term. The inner error is the message for operators.
-///
-/// # Errors
-/// The log can't be read.
-pub fn check<R: AsyncRuntime>(
-    machine: &StateMachine,
-    log: &LogStore,
-    term: u64,
-    message: &AppendEntriesRequest<Types<R>>,
-) -> io::Result<Result<(), String>> {
-    let Some(applied) = machine.last_applied() else { return Ok(Ok(())) };
-    let entries = message.prev_log_id.iter().chain(message.entries.iter().map(|entry| &entry.log_id));
-    let mut entries = entries.filter(|entry| entry.index <= applied.index).peekable();
-    // A leader of an earlier term knows nothing of what came after it.
-    if entries.peek().is_none() || message.vote.leader_id().term < term {
-        return Ok(Ok(()));
-    }
-    for leader_entry in entries {
-        let own = if leader_entry.index == applied.index {
-            Some(applied)
-        } else {
-            entry_at(log, leader_entry.index)?
-        };
-        if own.is_some_and(|own| own != *leader_entry) {
-            return Ok(Err(format!(
-                "this replica applied entry {}, and the leader's log has a different entry there: the cluster \
-                continued without changes that this replica had acknowledged. Keep its data directory, and replace it \
-                with a new node",
-                leader_entry.index
-            )));
-        }
-    }
-    Ok(Ok(()))
+/// The entry up to which a message says what the leader's log contains.
+pub fn last_of<R: AsyncRuntime>(message: &AppendEntriesRequest<Types<R>>) -> Option<LogId> {
+    message.entries.last().map(|entry| entry.log_id).or(message.prev_log_id)
 }
 
-fn entry_at(log: &LogStore, index: u64) -> io::Result<Option<LogId>> {
-    if log.bounds().purged.is_some_and(|purged| index <= purged.index) { Ok(None) } else { log.id_at(index) }
+impl LocalNode {
+    /// Comes before openraft gets a leader's entries; `term` is this replica's. The gate may be closed
+    /// afterwards.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub fn examine_entries<R: AsyncRuntime>(
+        &self,
+        leader: NodeId,
+        term: u64,
+        message: &AppendEntriesRequest<Types<R>>,
+    ) -> io::Result<()> {
+        let leaders_term = message.vote.leader_id().term;
+        // A leader of an earlier term knows nothing of what came after it.
+        let applied = self.machine.last_applied().filter(|_| leaders_term >= term);
+        for theirs in message.prev_log_id.iter().chain(message.entries.iter().map(|entry| &entry.log_id)) {
+            let Some(applied) = applied.filter(|applied| theirs.index <= applied.index) else { break };
+            let own =
+                if theirs.index == applied.index { Some(applied) } else { self.entry_at(theirs.index)? };
+            if own.is_some_and(|own| own != *theirs) {
+                let why = format!("this replica applied another entry {} than the leader", theirs.index);
+                self.gate.stand_aside(&why);
+                return Ok(());
+            }
+        }
+        self.known_peers.led(leader, leaders_term, last_of(message).as_ref().into())
+    }
+
+    /// Comes after openraft has answered entries up to `last`.
+    pub fn note_entries<R: AsyncRuntime>(
+        &self,
+        leader: NodeId,
+        last: Option<LogId>,
+        answer: &AppendEntriesResponse<Types<R>>,
+    ) {
+        if matches!(answer, AppendEntriesResponse::Success) && last >= self.machine.last_applied() {
+            self.majority.follows(leader);
+        }
+    }
+
+    /// Like [`Self::examine_entries`], for a snapshot that ends at `last`.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub fn examine_snapshot(
+        &self,
+        leader: NodeId,
+        vote: &Vote,
+        last: Option<LogId>,
+        state: &NetworkState,
+    ) -> io::Result<()> {
+        let (index, version) = self.machine.version();
+        let lacks = |last: LogId| last.index < index || version.is_some_and(|own| state.lacks(&own));
+        if last > self.machine.last_applied() && last.is_some_and(lacks) {
+            self.gate.stand_aside("the leader's snapshot lacks entries that this replica applied");
+            return Ok(());
+        }
+        self.known_peers.led(leader, vote.leader_id().term, last.as_ref().into())
+    }
+
+    fn entry_at(&self, index: u64) -> io::Result<Option<LogId>> {
+        let is_purged = self.log.bounds().purged.is_some_and(|purged| index <= purged.index);
+        if is_purged { Ok(None) } else { self.log.id_at(index) }
+    }
 }

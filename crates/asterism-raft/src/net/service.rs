@@ -1,13 +1,13 @@
 //! Answers the peers: checks the sender, then passes the message to openraft.
 
-use std::{fmt::Display, sync::Arc};
+use std::{fmt::Display, sync::Arc, time::Duration};
 
-use asterism_model::{NodeId, chain};
+use asterism_model::{NetworkState, NodeId, chain};
 use bytes::{Bytes, BytesMut};
 use openraft::{
     ReadPolicy,
     errors::{Fatal, ForwardReason, LinearizableReadError, RaftError},
-    raft::{AppendEntriesRequest, VoteRequest},
+    raft::VoteRequest,
 };
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
@@ -17,17 +17,17 @@ use tokio::{
 use tonic::{Request, Response, Status, Streaming, transport::CertificateDer};
 
 use super::{
-    Clearance, Description, LocalNode, MAX_SNAPSHOT_BYTES, PeerConnector, ReadIndex, ReadRounds,
-    SNAPSHOT_IDLE, SnapshotHead, Succession,
+    Description, Links, LocalNode, MAX_SNAPSHOT_BYTES, Question, ReadIndex, ReadRounds, SNAPSHOT_IDLE,
+    SnapshotHead, Succession,
     local_node::{Misdirected, Sender},
     past,
     peer_problems::{PeerProblems, ProblemChange},
     succession::Claim,
 };
 use crate::{
+    Peer,
     history::Position,
-    log::LogStore,
-    machine::{StateMachine, decode_snapshot},
+    machine::read_snapshot,
     proto::{Envelope, SnapshotPart, raft_server, snapshot_part::Part},
     replica::{Raft, metrics},
     types::{Address, CommittedLeaderId, TokioTypes},
@@ -35,6 +35,11 @@ use crate::{
 
 type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Address, Bytes>;
 type Answer = Result<Response<Envelope>, Status>;
+
+/// How long the process at a node's address may take to show that it still runs.
+const PROBE: Duration = Duration::from_secs(2);
+/// How long a question waits for that. A starting replica needs its answer within an election timeout.
+const PROBE_BEFORE_ANSWER: Duration = Duration::from_millis(200);
 
 /// Answers the peers of one replica.
 #[derive(Clone)]
@@ -47,10 +52,7 @@ struct Inner {
     reads: ReadRounds,
     succession: Succession,
     local_node: Arc<LocalNode>,
-    connector: Arc<dyn PeerConnector>,
-    /// Provides the retired ids.
-    machine: StateMachine,
-    log: LogStore,
+    links: Arc<Links>,
     refusals: PeerProblems,
     /// Set when this node must replace its data directory by an empty one.
     renewal: watch::Sender<bool>,
@@ -59,29 +61,10 @@ struct Inner {
 }
 
 impl PeerService {
-    pub fn new(
-        raft: Raft,
-        reads: ReadRounds,
-        succession: Succession,
-        local_node: Arc<LocalNode>,
-        connector: Arc<dyn PeerConnector>,
-        machine: StateMachine,
-        log: LogStore,
-    ) -> Self {
+    pub fn new(raft: Raft, reads: ReadRounds, succession: Succession, links: Arc<Links>) -> Self {
         let (refusals, receiving) = (PeerProblems::default(), Mutex::default());
-        let renewal = watch::Sender::new(false);
-        let inner = Inner {
-            raft,
-            reads,
-            succession,
-            local_node,
-            connector,
-            machine,
-            log,
-            refusals,
-            renewal,
-            receiving,
-        };
+        let (local_node, renewal) = (links.local_node.clone(), watch::Sender::new(false));
+        let inner = Inner { raft, reads, succession, local_node, links, refusals, renewal, receiving };
         Self { inner: Arc::new(inner) }
     }
 
@@ -103,21 +86,40 @@ impl PeerService {
         envelope: &Envelope,
         takes_part: bool,
     ) -> Result<(NodeId, T), Status> {
-        let local_node = &self.inner.local_node;
         let sender = self.inner.identify(certificates, envelope)?;
-        local_node.require_clearance()?;
+        self.inner.local_node.require_clearance()?;
         let from = sender.node;
-        let met = local_node.known_peers.meet(from, sender.directory, sender.history.as_ref(), takes_part);
-        met.await.map_err(stopped)?;
+        if self.inner.local_node.known_peers.is_new_start(&sender) {
+            self.meet_newcomer(sender, envelope, true).await?;
+        } else {
+            self.inner.meet(&sender, &envelope.address, takes_part).await?;
+        }
         let body = LocalNode::body(envelope).inspect_err(|problem| self.give_up_if_too_old(problem));
         Ok((from, body?))
+    }
+
+    /// Checks that a new start is no second process, and records it if it `counts`. This continues when the
+    /// caller stops waiting.
+    async fn meet_newcomer(&self, sender: Sender, envelope: &Envelope, counts: bool) -> Result<(), Status> {
+        let (inner, address) = (self.inner.clone(), envelope.address.clone());
+        let meeting = tokio::spawn(async move {
+            let listed = metrics(&inner.raft).membership_config.get_node(&sender.node.0).cloned();
+            let listed = match listed.map(|at| Peer { node: sender.node, address: at.0 }) {
+                Some(peer) => inner.links.probe(&peer, PROBE).await.ok(),
+                None => None,
+            };
+            let checked = inner.local_node.require_alone(&sender, listed).map_err(Status::from);
+            checked.inspect_err(|refusal| inner.log_refusal(sender.node, Some(refusal)))?;
+            if counts { inner.meet(&sender, &address, false).await } else { Ok(()) }
+        });
+        meeting.await.map_err(stopped)?
     }
 
     /// The cluster uses a feature that this version lacks. This replica could vote but never catch up, so it
     /// stops with this message.
     fn give_up_if_too_old(&self, problem: &Misdirected) {
         if matches!(problem, Misdirected::TooOld { .. }) {
-            self.inner.machine.give_up(format!("{problem}"));
+            self.inner.local_node.machine.give_up(format!("{problem}"));
         }
     }
 
@@ -147,67 +149,55 @@ impl PeerService {
 }
 
 impl Inner {
-    /// The sender of an envelope, proved by its certificate.
+    /// The sender of an envelope, proved by its certificate, and with a directory that is accepted.
     fn identify(
         &self,
         certificates: Option<&Vec<CertificateDer<'static>>>,
         envelope: &Envelope,
     ) -> Result<Sender, Status> {
-        let from = NodeId(envelope.from);
-        let sender = self.prove(from, certificates, envelope);
-        let news = self.refusals.note(from, sender.as_ref().err().map(Status::message));
-        match (news, &sender) {
-            (ProblemChange::Problem, Err(refusal)) => {
-                tracing::warn!(node = %from, problem = refusal.message(), "peer refused");
+        let sender = self.prove(certificates, envelope)?;
+        if let Err(problem) = self.local_node.judge(&sender) {
+            if !envelope.address.is_empty() {
+                // At this address it is told to restart with an empty directory, if the process that is
+                // accepted has ended.
+                self.local_node.addresses.take_hints([(sender.node.0, envelope.address.clone())].into());
             }
-            (ProblemChange::Recovered, _) => tracing::info!(node = %from, "peer accepted again"),
-            (ProblemChange::Problem | ProblemChange::Nothing, _) => (),
+            let refusal = problem.into();
+            self.log_refusal(sender.node, Some(&refusal));
+            return Err(refusal);
         }
-        if sender.is_ok() {
-            self.local_node.addresses.record_message(from, &envelope.address);
-        }
-        sender
+        Ok(sender)
     }
 
     /// Checks the certificate first, since only the node itself may change what is recorded about it.
     fn prove(
         &self,
-        from: NodeId,
         certificates: Option<&Vec<CertificateDer<'static>>>,
         envelope: &Envelope,
     ) -> Result<Sender, Status> {
-        let verified = self.connector.verify(from, certificates.map(Vec::as_slice));
-        verified.map_err(|problem| Status::permission_denied(format!("not node {from}: {problem}")))?;
-        let checked = self.local_node.check(envelope);
-        if matches!(checked, Err(Misdirected::Lost { .. })) && !envelope.address.is_empty() {
-            // At this address it is told to restart with an empty directory, if the process that is accepted
-            // has ended.
-            self.local_node.addresses.take_hints([(from.0, envelope.address.clone())].into());
-        }
-        let sender = checked?;
-        if self.is_removed(from) {
-            return Err(Misdirected::Removed { from }.into());
-        }
-        Ok(sender)
-    }
-}
-
-impl Inner {
-    /// Stops this replica if its state does not match the leader's log.
-    fn require_same_past(&self, message: &AppendEntriesRequest<TokioTypes>) -> Result<(), Status> {
-        let term = metrics(&self.raft).current_term;
-        let checked = past::check(&self.machine, &self.log, term, message).map_err(stopped)?;
-        checked.map_err(|sentence| {
-            self.machine.give_up(sentence.clone());
-            Status::data_loss(sentence)
-        })
+        let from = NodeId(envelope.from);
+        let verified = self.links.connector.verify(from, certificates.map(Vec::as_slice));
+        verified
+            .map_err(|problem| Status::permission_denied(format!("not node {from}: {problem}")))
+            .and_then(|()| Ok(self.local_node.check_member(envelope)?))
+            .inspect_err(|refusal| self.log_refusal(from, Some(refusal)))
     }
 
-    /// A node that was removed, or belongs to an old timeline, may not know this, and could continue with
-    /// others that do not know it either.
-    fn is_removed(&self, node: NodeId) -> bool {
-        let is_retired = self.machine.read(|state| state.membership().retired().contains(&node));
-        is_retired && metrics(&self.raft).membership_config.get_node(&node.0).is_none()
+    /// Records an accepted sender, and the address that it announces.
+    async fn meet(&self, sender: &Sender, address: &str, takes_part: bool) -> Result<(), Status> {
+        self.log_refusal(sender.node, None);
+        self.local_node.addresses.record_message(sender.node, address);
+        self.local_node.meet(sender, takes_part).await.map_err(stopped)
+    }
+
+    /// Logs each refusal of a node once, and its end.
+    fn log_refusal(&self, node: NodeId, refusal: Option<&Status>) {
+        let problem = refusal.map(Status::message);
+        match self.refusals.note(node, problem) {
+            ProblemChange::Problem => tracing::warn!(%node, problem, "peer refused"),
+            ProblemChange::Recovered => tracing::info!(%node, "peer accepted again"),
+            ProblemChange::Nothing => (),
+        }
     }
 }
 
@@ -215,11 +205,12 @@ impl Inner {
 impl raft_server::Raft for PeerService {
     async fn append(&self, request: Request<Envelope>) -> Answer {
         let (from, message) = self.open(&request).await?;
-        self.inner.require_same_past(&message)?;
-        let last = message.entries.last().map(|entry| &entry.log_id).or(message.prev_log_id.as_ref());
-        let term = message.vote.leader_id().term;
-        self.inner.local_node.known_peers.led(from, term, last.into()).map_err(stopped)?;
+        let (local_node, term) = (&self.inner.local_node, metrics(&self.inner.raft).current_term);
+        local_node.examine_entries(from, term, &message).map_err(stopped)?;
+        local_node.require_clearance()?;
+        let last = past::last_of(&message);
         let answer = self.inner.raft.append_entries(message).await.map_err(stopped)?;
+        local_node.note_entries(from, last, &answer);
         self.answer(from, &answer)
     }
 
@@ -259,18 +250,23 @@ impl raft_server::Raft for PeerService {
     /// Before the cluster is created nobody takes part yet, so the sender is not recorded.
     async fn describe(&self, request: Request<Envelope>) -> Answer {
         let certificates = request.peer_certs();
-        let sender = self.inner.identify(certificates.as_deref(), request.get_ref())?;
-        let local_node = &self.inner.local_node;
-        let met = local_node.known_peers.meet(sender.node, sender.directory, sender.history.as_ref(), false);
-        met.await.map_err(stopped)?;
-        let refused = match local_node.gate.state() {
-            Clearance::Refused(why) => Some(why),
-            Clearance::Pending | Clearance::Granted => None,
-        };
+        let (local_node, envelope) = (&self.inner.local_node, request.get_ref());
+        let sender = self.inner.prove(certificates.as_deref(), envelope)?;
+        let question = LocalNode::body::<Option<Question>>(envelope)?.unwrap_or_default();
+        if !question.is_probe {
+            self.inner.identify(certificates.as_deref(), envelope)?;
+            if local_node.known_peers.is_new_start(&sender) {
+                // A refused copy must not displace the original while that restarts.
+                let meeting = self.meet_newcomer(sender.clone(), envelope, !question.is_refused);
+                timeout(PROBE_BEFORE_ANSWER, meeting).await.unwrap_or(Ok(()))?;
+            } else {
+                self.inner.meet(&sender, &envelope.address, false).await?;
+            }
+        }
         let config = metrics(&self.inner.raft).membership_config;
         let is_voter = config.voter_ids().any(|voter| voter == local_node.node().0);
-        let sent = local_node.known_peers.sent(sender.node, is_voter);
-        let mut description = Description { refused, sent, ..describe(&self.inner.raft) };
+        let members = describe(&self.inner.raft).members;
+        let mut description = local_node.describe(sender.node, &question, members, is_voter);
         for (node, address) in &mut description.members {
             // A node that searches for its peers needs their current addresses.
             *address = local_node.addresses.current(NodeId(*node), address).into_owned();
@@ -282,11 +278,14 @@ impl raft_server::Raft for PeerService {
     async fn renew(&self, request: Request<Envelope>) -> Answer {
         let certificates = request.peer_certs();
         let sender = self.inner.identify(certificates.as_deref(), request.get_ref())?;
+        if self.inner.local_node.known_peers.is_new_start(&sender) {
+            self.meet_newcomer(sender.clone(), request.get_ref(), true).await?;
+        }
         // Earlier versions do not send it.
         if let Some(loss) = LocalNode::body::<Option<String>>(request.get_ref())? {
             self.inner.local_node.gate.refuse(&loss);
         }
-        if !matches!(self.inner.local_node.gate.state(), Clearance::Refused(_)) {
+        if self.inner.local_node.gate.refusal().is_none() {
             return Err(Status::failed_precondition("no replica refuses this node's data directory"));
         }
         self.inner.renewal.send_replace(true);
@@ -309,16 +308,17 @@ impl raft_server::Raft for PeerService {
             return Err(Status::resource_exhausted("another snapshot is being received"));
         };
         let snapshot = self.receive(parts, head.length).await?;
-        if let Err(problem) = check_snapshot(&head, &snapshot) {
-            let problem = match problem {
-                Unfit::TooOld(problem) => Misdirected::TooOld { node: self.inner.local_node.node(), problem },
-                Unfit::Wrong(problem) => return Err(Status::invalid_argument(problem)),
-            };
-            self.give_up_if_too_old(&problem);
-            return Err(problem.into());
-        }
-        let (term, last) = (head.vote.leader_id().term, head.meta.last_log_id.as_ref().into());
-        self.inner.local_node.known_peers.led(from, term, last).map_err(stopped)?;
+        let local_node = &self.inner.local_node;
+        let state = check_snapshot(&head, &snapshot).map_err(|problem| match problem {
+            Unfit::TooOld(problem) => {
+                let problem = Misdirected::TooOld { node: local_node.node(), problem };
+                self.give_up_if_too_old(&problem);
+                problem.into()
+            }
+            Unfit::Wrong(problem) => Status::invalid_argument(problem),
+        })?;
+        local_node.examine_snapshot(from, &head.vote, head.meta.last_log_id, &state).map_err(stopped)?;
+        local_node.require_clearance()?;
         let snapshot = Snapshot { meta: head.meta, snapshot };
         let answer = self.inner.raft.install_full_snapshot(head.vote, snapshot).await.map_err(stopped)?;
         self.answer(from, &answer)
@@ -354,8 +354,8 @@ enum Unfit {
 
 /// A snapshot that was damaged on the way, or that its sender can't have, must not reach openraft, which
 /// would take it for a failure of this node's own disk.
-fn check_snapshot(head: &SnapshotHead, data: &[u8]) -> Result<(), Unfit> {
-    let meta = decode_snapshot(data).map_err(|error| {
+fn check_snapshot(head: &SnapshotHead, data: &[u8]) -> Result<NetworkState, Unfit> {
+    let (meta, state) = read_snapshot(data).map_err(|error| {
         let message = chain(&error);
         if error.is_newer() { Unfit::TooOld(message) } else { Unfit::Wrong(message) }
     })?;
@@ -365,7 +365,7 @@ fn check_snapshot(head: &SnapshotHead, data: &[u8]) -> Result<(), Unfit> {
     if past::is_beyond(&head.vote, meta.last_log_id.as_ref()) {
         return Err(Unfit::Wrong("the snapshot is from a later term than its sender".to_owned()));
     }
-    Ok(())
+    Ok(state)
 }
 
 async fn next(parts: &mut Streaming<SnapshotPart>) -> Result<Part, Status> {

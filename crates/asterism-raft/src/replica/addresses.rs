@@ -16,7 +16,7 @@ use tokio::{
 use super::{Peer, Raft, Replica, Role, members::Change, metrics, status::role};
 use crate::{
     MembershipError,
-    net::{Class, Description, Links, Method},
+    net::Links,
     types::{Address, TokioTypes},
 };
 
@@ -52,7 +52,7 @@ async fn ask_silent(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) 
     let asked = silent.map(|(node, address)| async move {
         let peer = Peer { node, address: address.0.clone() };
         // The link records the answer.
-        drop(links.call::<_, Description>(&peer, Class::Control, Method::Describe, &(), ANSWER).await);
+        drop(links.describe(&peer, ANSWER).await);
     });
     join_all(asked).await;
 }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout_at};
 use super::{Peer, Replica, metrics, rest};
 use crate::{
     InitError,
-    net::{self, Class, Description, Method},
+    net::{self, Description},
     types::Address,
 };
 
@@ -88,7 +88,7 @@ impl Replica {
         let others = members.iter().filter(|(node, _)| **node != self.inner.config.node);
         let questions = others.map(|(node, address)| async {
             let peer = Peer { node: *node, address: address.clone() };
-            let answer = self.inner.links.call(&peer, Class::Control, Method::Describe, &(), deadline).await;
+            let answer = self.inner.links.describe(&peer, deadline).await;
             match answer {
                 Ok(found) => require_same(*node, &found, wanted),
                 Err(error) => Err(InitError::Member { member: peer, problem: error.to_string() }),

@@ -22,7 +22,7 @@ use tokio::{
 use super::{Peer, Replica, metrics, propose::forwarded, rest};
 use crate::{
     MembershipError,
-    net::{Class, Description, Method},
+    net::Description,
     types::{Address, TokioTypes},
 };
 
@@ -146,13 +146,15 @@ impl Replica {
         let voters = self.status().members.into_iter().filter(|member| member.voter);
         let asked = voters.map(|member| async move {
             let peer = member.peer;
-            let answers = peer.node == own || {
-                let call = self.inner.links.call(&peer, Class::Control, Method::Describe, &(), deadline);
-                call.await.is_ok_and(|_: Description| true)
-            };
+            let answers = peer.node == own || self.takes_part(&peer, deadline).await;
             answers.then_some(peer.node)
         });
         join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    /// Whether the peer answers now, and is not refused.
+    pub async fn takes_part(&self, peer: &Peer, deadline: Duration) -> bool {
+        self.inner.links.describe(peer, deadline).await.is_ok_and(|it| it.refused.is_none())
     }
 
     /// Whether this node stands for election when the leader is lost. It votes in any case. Not stored over a
@@ -168,7 +170,7 @@ impl Replica {
     /// # Errors
     /// A message that describes the problem.
     async fn require_pristine(&self, peer: &Peer, deadline: Duration) -> Result<(), MembershipError> {
-        let asked = self.inner.links.call(peer, Class::Control, Method::Describe, &(), deadline).await;
+        let asked = self.inner.links.describe(peer, deadline).await;
         let Description { members, .. } = asked.map_err(|error| {
             refused(peer.node, format!("at {}: {error}", peer.address), "a node that answers")
         })?;

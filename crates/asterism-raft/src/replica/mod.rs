@@ -6,6 +6,7 @@
 mod addresses;
 mod batches;
 mod bootstrap;
+mod depositions;
 mod members;
 mod propose;
 mod read;
@@ -25,7 +26,7 @@ use std::{
 
 use asterism_model::chain;
 use batches::Batches;
-pub use renewal::Inspection;
+use depositions::Depositions;
 pub use report::{Applied, Leadership, MemberStatus, Peer, Proposed, Role, Status, View};
 pub use status::metrics;
 use tokio::{
@@ -89,6 +90,7 @@ struct Inner {
     service: PeerService,
     failure: Failure,
     leadership: channel::Receiver<Leadership>,
+    depositions: Arc<Depositions>,
     proposals: Semaphore,
     batches: Batches,
     /// Held during a membership change, since openraft leaves a change incomplete if two run at once.
@@ -127,7 +129,7 @@ impl Replica {
         let local_node = LocalNode::open(data.identity, addresses, &log, &machine, clock).await;
         let local_node = local_node.map_err(unreadable)?;
         let local_node = Arc::new(local_node);
-        let links = Arc::new(Links::new(local_node.clone(), peers.clone()));
+        let links = Arc::new(Links::new(local_node, peers));
         let network = Network { links: links.clone(), append_deadline: APPEND_DEADLINE };
         let raft = Raft::new(config.node.0, raft_config, network, log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| start_failed(&failure, &error))?;
@@ -135,19 +137,13 @@ impl Replica {
         raft.runtime_config().elect(false);
         let reads = ReadRounds::new(raft.clone());
         let succession = Succession::new(raft.clone(), links.clone(), log.clone(), config.timing.heartbeat);
-        let service = PeerService::new(
-            raft.clone(),
-            reads.clone(),
-            succession.clone(),
-            local_node,
-            peers,
-            machine.clone(),
-            log.clone(),
-        );
+        let service = PeerService::new(raft.clone(), reads.clone(), succession.clone(), links.clone());
         let batches = Batches::start(raft.clone(), MAX_PROPOSALS);
         let closing = Arc::new(AtomicBool::new(false));
         let peer_search = addresses::spawn(raft.clone(), links.clone());
-        let (leadership, watcher) = watch::spawn(&raft, failure.clone(), closing.clone());
+        let depositions = Arc::<Depositions>::default();
+        let (leadership, watcher) =
+            watch::spawn(&raft, failure.clone(), closing.clone(), depositions.clone());
         tracing::info!(node = %config.node, cluster = %config.cluster, dir = %config.data_dir.display(), "replica started");
         let inner = Inner {
             config,
@@ -160,6 +156,7 @@ impl Replica {
             service,
             failure,
             leadership,
+            depositions,
             proposals: Semaphore::new(MAX_PROPOSALS),
             batches,
             changing_members: Mutex::default(),
@@ -192,6 +189,11 @@ impl Replica {
     /// The current leader. After a failure or a shutdown there is none.
     pub fn watch_leadership(&self) -> channel::Receiver<Leadership> {
         self.inner.leadership.clone()
+    }
+
+    /// How often this replica lost leadership within that time, without giving it away.
+    pub fn times_deposed(&self, within: Duration) -> usize {
+        self.inner.depositions.within(within)
     }
 
     /// What it has counted since it started.

@@ -3,32 +3,17 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use asterism_model::{DirectoryId, NodeId};
+use asterism_model::NodeId;
 use futures::future::join_all;
 use tokio::time::timeout;
 
 use super::{Inner, Peer, Replica, metrics};
-use crate::net::{Class, Clearance, Description, Gate, Method, Refused};
-
-/// A node's report about its data directory, which it gives even if it is refused.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Inspection {
-    pub directory: DirectoryId,
-    /// It belongs to no cluster.
-    pub is_empty: bool,
-    /// Why it takes no part, if it knows that it lost data.
-    pub refused: Option<String>,
-    /// Why this node does not accept the directory, as the node describes it now.
-    pub loss: Option<String>,
-}
+use crate::net::{Clearance, Description, Gate, Inspection, Refused};
 
 impl Replica {
-    /// Why this node takes no part, if its data directory has lost what it acknowledged.
+    /// Why this node takes no part, if its data directory is refused.
     pub fn refusal(&self) -> Option<String> {
-        match self.inner.gate().state() {
-            Clearance::Refused(why) => Some(why),
-            Clearance::Pending | Clearance::Granted => None,
-        }
+        self.inner.gate().refusal()
     }
 
     /// The members whose messages this node refused within that time, since their data directories lack
@@ -40,12 +25,7 @@ impl Replica {
     /// # Errors
     /// It does not answer, or as another node.
     pub async fn inspect(&self, peer: &Peer, deadline: Duration) -> Result<Inspection, String> {
-        let asked = self.inner.links.inspect(peer, deadline).await;
-        let (sender, Description { members, refused, .. }) = asked.map_err(|error| error.to_string())?;
-        let (directory, reported) = (sender.directory, sender.history.as_ref());
-        let checked = self.inner.links.known_peers().check(peer.node, directory, reported);
-        let loss = checked.err().map(|loss| loss.to_string());
-        Ok(Inspection { directory, is_empty: members.is_empty(), refused, loss })
+        self.inner.links.inspect(peer, deadline).await.map_err(|error| error.to_string())
     }
 
     /// Makes a member that lost data restart with an empty directory.
@@ -82,13 +62,7 @@ impl Replica {
         let others = members.nodes().filter(|(node, _)| **node != own);
         let asked = others.map(|(node, address)| async {
             let peer = Peer { node: NodeId(*node), address: address.0.clone() };
-            let answer = self.inner.links.call::<_, Description>(
-                &peer,
-                Class::Control,
-                Method::Describe,
-                &(),
-                deadline,
-            );
+            let answer = self.inner.links.describe(&peer, deadline);
             // A refusal is noted where it arrives, and a disk that fails ends the replica.
             if let Ok(Description { sent: Some(sent), .. }) = answer.await {
                 let _ = self.inner.gate().wait_for(sent).await;

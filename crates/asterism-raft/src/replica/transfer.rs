@@ -11,10 +11,7 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::{Instant, timeout_at};
 
 use super::{MemberStatus, Peer, Replica, Role, Status};
-use crate::{
-    TransferError,
-    net::{Class, Description, Method},
-};
+use crate::TransferError;
 
 impl Replica {
     /// Transfers leadership to `to`, or to the voter with the least lag, and returns the new leader.
@@ -31,6 +28,7 @@ impl Replica {
         let start = Instant::now();
         let target = self.target(to, start + deadline).await?;
         tracing::info!(to = %target, "transferring leadership");
+        self.inner.depositions.hand_over(self.status().term);
         let trigger = self.inner.raft.trigger();
         trigger.transfer_leader(target.0).await.map_err(|fatal| self.stopped(&fatal))?;
         let own = self.inner.config.node;
@@ -59,7 +57,7 @@ impl Replica {
             }
             let candidates = self.candidates(&status, to)?;
             for ready in candidates.iter().filter(|member| member.lag == Some(0)) {
-                if self.answers(&ready.peer).await {
+                if self.follows(&ready.peer).await {
                     return Ok(ready.peer.node);
                 }
             }
@@ -73,11 +71,26 @@ impl Replica {
         }
     }
 
-    /// Asks the peer again, since its last answer may predate its failure.
-    async fn answers(&self, peer: &Peer) -> bool {
+    /// Whether the peer takes part and answers a new heartbeat. Its last answer may predate its failure or
+    /// its restart.
+    async fn follows(&self, peer: &Peer) -> bool {
         let deadline = self.inner.config.timing.election_min;
-        let asked = self.inner.links.call(peer, Class::Control, Method::Describe, &(), deadline);
-        asked.await.is_ok_and(|_: Description| true)
+        if !self.takes_part(peer, deadline).await {
+            return false;
+        }
+        let (asked, mut changes) = (Instant::now(), self.inner.raft.metrics());
+        // A replica that has stopped is noticed by the caller.
+        let _ = self.inner.raft.trigger().heartbeat().await;
+        loop {
+            let waited = asked.elapsed();
+            let member = self.status().members.into_iter().find(|member| member.peer.node == peer.node);
+            if member.and_then(|member| member.last_heard).is_some_and(|age| age < waited) {
+                return true;
+            }
+            if !matches!(timeout_at(asked + deadline, changes.changed()).await, Ok(Ok(()))) {
+                return false;
+            }
+        }
     }
 
     /// The other voters, or the named one of them, that answered lately.

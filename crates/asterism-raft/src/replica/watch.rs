@@ -10,7 +10,7 @@ use asterism_model::chain;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::{sync::watch, task::JoinHandle};
 
-use super::{Leadership, Peer, Raft, Role, metrics, status::role};
+use super::{Depositions, Leadership, Peer, Raft, Role, metrics, status::role};
 use crate::{failure::Failure, types::TokioTypes};
 
 type Metrics = openraft::RaftMetrics<TokioTypes>;
@@ -20,16 +20,23 @@ pub fn spawn(
     raft: &Raft,
     failure: Failure,
     closing: Arc<AtomicBool>,
+    depositions: Arc<Depositions>,
 ) -> (watch::Receiver<Leadership>, JoinHandle<()>) {
     let (sender, receiver) = watch::channel(leadership(&metrics(raft)));
-    (receiver, tokio::spawn(run(raft.clone(), failure, closing, sender)))
+    (receiver, tokio::spawn(run(raft.clone(), failure, closing, depositions, sender)))
 }
 
-async fn run(raft: Raft, failure: Failure, closing: Arc<AtomicBool>, sender: watch::Sender<Leadership>) {
+async fn run(
+    raft: Raft,
+    failure: Failure,
+    closing: Arc<AtomicBool>,
+    depositions: Arc<Depositions>,
+    sender: watch::Sender<Leadership>,
+) {
     let mut changes = raft.metrics();
     loop {
         let now = metrics(&raft);
-        publish(&sender, &now);
+        publish(&sender, &now, &depositions);
         // A disk failure is already recorded, and takes precedence.
         if let Err(fatal) = &now.running_state {
             if !closing.load(Ordering::SeqCst) {
@@ -66,13 +73,16 @@ fn leave(sender: &watch::Sender<Leadership>) {
     });
 }
 
-fn publish(sender: &watch::Sender<Leadership>, metrics: &Metrics) {
+fn publish(sender: &watch::Sender<Leadership>, metrics: &Metrics, depositions: &Depositions) {
     let new = leadership(metrics);
     sender.send_if_modified(|known| {
         let changed = *known != new;
         if changed && known.leader != new.leader {
             let leader = new.leader.as_ref().map(ToString::to_string);
             tracing::info!(leader, term = new.term, is_leader = new.is_leader, "leader changed");
+        }
+        if known.is_leader && (!new.is_leader || new.term != known.term) {
+            depositions.end(known.term);
         }
         *known = new.clone();
         changed

@@ -41,7 +41,7 @@ impl Facts {
     /// # Errors
     /// No replica answers.
     pub async fn gather(client: &mut Client) -> Result<Self, Failure> {
-        let cluster = client.call(v1::GetClusterStatusRequest { local: false }).await?;
+        let cluster = client.cluster_status().await?;
         let mut facts = Self {
             pools: Vec::new(),
             hosts: Vec::new(),

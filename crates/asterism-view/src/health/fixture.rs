@@ -52,6 +52,7 @@ pub fn healthy() -> Facts {
             links: 1,
             links_up: 1,
             pairs_disconnected: 0,
+            hosts_untried: 0,
         }),
         ..Default::default()
     };

@@ -1,36 +1,68 @@
-//! The check for acknowledged changes that hosts have and the controllers have lost.
+//! The check for acknowledged changes that the cluster has lost, and that hosts or refused replicas have.
 
-use asterism_api::v1::{self, replica::Status};
+use asterism_api::v1;
 
-use super::{Check, Severity, Symptom};
+use super::{Check, Severity, Symptom, replicas::reachable};
 use crate::view::time;
 
-pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
-    let lost = of(cluster)?;
-    let remedy = "to keep them, recover from a controller whose disk still has them, or restore a newer snapshot; to \
-        continue without them, run `asterctl cluster accept-data-loss`; OPERATIONS: Acknowledged changes were lost";
-    Some(Symptom::new(Check::LostChanges, Severity::Critical, "cluster", describe(lost)).remedy(remedy))
+pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
+    let symptom = |severity, what| Symptom::new(Check::LostChanges, severity, "cluster", what);
+    let found = all(cluster).map(|lost| {
+        let source = match lost.replicas.first() {
+            Some(node) => format!(
+                "stop all replicas and run `asterismd recover` on replica {node}, which loses the others' later changes"
+            ),
+            None => "recover from a controller whose disk still has them, or restore a newer snapshot".to_owned(),
+        };
+        symptom(Severity::Critical, describe(lost)).remedy(format!(
+            "to keep them, {source}; to continue without them, run `asterctl cluster accept-data-loss`; \
+            OPERATIONS: Acknowledged changes were lost"
+        ))
+    });
+    let found: Vec<Symptom> = found.collect();
+    match unknown(cluster).filter(|_| found.is_empty() && cluster.cluster_id.is_some()) {
+        Some(why) => vec![symptom(Severity::Unknown, why)],
+        None => found,
+    }
 }
 
-/// The lost changes that the leader reports, if any.
-pub fn of(cluster: &v1::ClusterStatus) -> Option<&v1::LostChanges> {
-    cluster.replicas.iter().find_map(|replica| match &replica.status {
-        Some(Status::Reachable(status)) => status.lost_changes.as_ref(),
-        Some(Status::Unreachable(_)) | None => None,
-    })
+/// The lost changes that the leader reports.
+pub fn all(cluster: &v1::ClusterStatus) -> impl Iterator<Item = &v1::LostChanges> {
+    let statuses = cluster.replicas.iter().filter_map(reachable);
+    statuses.flat_map(|status| status.lost_changes.iter().chain(&status.other_history))
+}
+
+/// Why changes may be lost although none are reported.
+pub fn unknown(cluster: &v1::ClusterStatus) -> Option<String> {
+    let leader = cluster.replicas.iter().find(|replica| Some(replica.node) == cluster.leader);
+    let leader = leader.and_then(reachable).filter(|status| status.role() == v1::Role::Leader);
+    let why = match leader.filter(|_| super::replicas::has_quorum(cluster)) {
+        Some(leader) => Some(leader.loss_unknown.as_str()).filter(|why| !why.is_empty())?,
+        None => "no replica leads a majority",
+    };
+    Some(format!("it is unknown whether changes were lost: {why}"))
 }
 
 pub fn describe(lost: &v1::LostChanges) -> String {
-    let hosts = match lost.hosts.as_slice() {
-        [host] => format!("host {host} was"),
-        hosts => format!("{} hosts were", hosts.len()),
+    let newest = format!("changes up to {} (revision {})", time(lost.newest_at_ms), lost.newest_revision);
+    let kept = format!("{} (revision {})", time(lost.kept_at_ms), lost.kept_revision);
+    let hosts = match (lost.hosts.as_slice(), lost.replicas.as_slice()) {
+        ([], replicas) => {
+            let names = replicas.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+            let have = if replicas.len() == 1 {
+                format!("replica {names} has")
+            } else {
+                format!("replicas {names} have")
+            };
+            return format!(
+                "two histories: {have} acknowledged {newest} that the other replicas lack; their own changes end at {kept}"
+            );
+        }
+        ([host], _) => format!("host {host} was"),
+        (hosts, _) => format!("{} hosts were", hosts.len()),
     };
     format!(
-        "acknowledged changes are lost: {hosts} written from changes up to {} (revision {}), but the \
-         cluster's state ends at {} (revision {}); hosts are left as they are, and nothing can be changed",
-        time(lost.newest_at_ms),
-        lost.newest_revision,
-        time(lost.kept_at_ms),
-        lost.kept_revision
+        "acknowledged changes are lost: {hosts} written from {newest}, but the cluster's state ends at {kept}; hosts \
+        are left as they are, and nothing can be changed"
     )
 }

@@ -4,6 +4,7 @@
 //! `check` and `doctor` agree. Each threshold is defined beside its check. Checks change nothing.
 
 mod client_certificates;
+mod elections;
 mod facts;
 #[cfg(any(test, feature = "testing"))]
 pub mod fixture;
@@ -27,9 +28,11 @@ pub(crate) use networks::remedy;
 pub enum Check {
     /// A majority of the voters answers, even after one more failure
     QuorumCritical,
+    /// The leader does not change often
+    Elections,
     /// The states of all replicas are equal
     Digest,
-    /// The controllers have every acknowledged change that the hosts have
+    /// The controllers have every acknowledged change that hosts or refused replicas have
     LostChanges,
     /// No certificate expires soon
     Certs,
@@ -48,8 +51,9 @@ pub enum Check {
 }
 
 impl Check {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::QuorumCritical,
+        Self::Elections,
         Self::Digest,
         Self::LostChanges,
         Self::Certs,
@@ -64,6 +68,7 @@ impl Check {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::QuorumCritical => "quorum-critical",
+            Self::Elections => "elections",
             Self::Digest => "digest",
             Self::LostChanges => "lost-changes",
             Self::Certs => "certs",
@@ -127,6 +132,7 @@ impl Symptom {
 /// Runs all checks, and returns the symptoms, worst first.
 pub fn examine(facts: &Facts) -> Vec<Symptom> {
     let mut found = replicas::examine(&facts.cluster);
+    found.extend(elections::examine(&facts.cluster));
     found.extend(lost_changes::examine(&facts.cluster));
     found.extend(machines::examine(&facts.cluster));
     found.extend(client_certificates::examine(facts));

@@ -7,6 +7,9 @@ use asterism_api::v1::{self, problem::Kind};
 use super::{Check, Facts, Severity, Symptom};
 use crate::view::pool::PoolStatusView;
 
+const CONNECTING: &str = "the leader is still connecting to it";
+const SOON: &str = "check again in a moment";
+
 pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     let seen = match &facts.seen {
         Ok(seen) => seen,
@@ -14,6 +17,10 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     };
     let problems = &seen.verification.problems;
     let mut found: Vec<Symptom> = problems.iter().map(problem).collect();
+    if problems.iter().any(is_untried) {
+        let what = "unknown until the leader has tried to reach each host";
+        found.push(Symptom::new(Check::Networks, Severity::Unknown, "networks", what).remedy(SOON));
+    }
     // Skip hosts that `verify` has already reported in more detail.
     let reported: BTreeSet<&str> = problems.iter().filter_map(|it| it.host.as_deref()).collect();
     let silent = facts.hosts.iter().filter(|host| !reported.contains(host.name.as_str()));
@@ -33,9 +40,14 @@ fn unknown(why: &str) -> Vec<Symptom> {
         .into()
 }
 
+fn is_untried(problem: &v1::Problem) -> bool {
+    problem.kind() == Kind::Unreachable && problem.severity() == v1::problem::Severity::ComingUp
+}
+
 fn problem(problem: &v1::Problem) -> Symptom {
     use v1::problem::Severity as ProblemSeverity;
     let severity = match problem.severity() {
+        _ if is_untried(problem) => Severity::Unknown,
         ProblemSeverity::Broken => Severity::Critical,
         ProblemSeverity::Degraded => Severity::Warning,
         ProblemSeverity::ComingUp | ProblemSeverity::Note | ProblemSeverity::Unspecified => Severity::Note,
@@ -84,6 +96,7 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
     let network = problem.network.as_deref().unwrap_or("NETWORK");
     match problem.kind() {
         _ if !problem.remedy.is_empty() => problem.remedy.clone(),
+        _ if is_untried(problem) => SOON.to_owned(),
         Kind::Unreachable if problem.text.contains("`ovs-vsctl init`") => {
             format!("run `ovs-vsctl init` on {host}, and make sure that Open vSwitch starts at boot")
         }
@@ -104,7 +117,7 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
         Kind::OneUplink => "upgrade its Open vSwitch to a version with active-backup bonds".to_owned(),
         Kind::OldSwitch => format!("upgrade Open vSwitch on {host}"),
         Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
-        Kind::ComingUp | Kind::Changing | Kind::Moving => "check again in a moment".to_owned(),
+        Kind::ComingUp | Kind::Changing | Kind::Moving => SOON.to_owned(),
         Kind::Detour => "the leader steers it back within about a minute".to_owned(),
         Kind::FramesLost | Kind::SmallMtu | Kind::LeftOut | Kind::DuplicateMac | Kind::Unspecified => {
             String::new()
@@ -120,11 +133,18 @@ fn host(host: &v1::Host) -> Option<Symptom> {
         let what = format!("Asterism can't change it: {}", status.waiting_for);
         return Some(symptom(Severity::Critical, what).remedy("OPERATIONS: A host is `blocked`"));
     }
-    if status.session() == v1::Session::Lost {
-        let what = format!("its OVSDB does not answer: {}", status.last_error);
-        return Some(symptom(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"));
+    match status.session() {
+        v1::Session::Connected | v1::Session::Unspecified => None,
+        v1::Session::Connecting if status.last_error.is_empty() => {
+            Some(symptom(Severity::Unknown, CONNECTING.to_owned()).remedy(SOON))
+        }
+        // It listens only once its pool has a network, and `verify` reports it then.
+        v1::Session::Connecting if host.xapi.is_some() => None,
+        v1::Session::Connecting | v1::Session::Lost => {
+            let what = format!("its OVSDB does not answer: {}", status.last_error);
+            Some(symptom(Severity::Warning, what).remedy("OPERATIONS: A host does not answer"))
+        }
     }
-    None
 }
 
 fn pool(pool: &v1::Pool) -> Option<Symptom> {
@@ -135,6 +155,9 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
         let remedy =
             format!("`asterctl pool update {} --password`; with `--user` for another user", pool.name);
         return Some(Symptom::new(Check::Pools, Severity::Warning, about, what).remedy(remedy));
+    }
+    if status.session() == v1::Session::Connecting {
+        return Some(Symptom::new(Check::Pools, Severity::Unknown, about, CONNECTING).remedy(SOON));
     }
     if status.session() == v1::Session::Lost {
         let what = format!("its XAPI does not answer; networks keep working: {}", status.last_error);

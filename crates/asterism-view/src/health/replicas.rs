@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::v1::{self, replica::Status};
 
+use asterism_model::apply::timeline::EPOCHS_PER_TIMELINE;
+
 use super::{Check, Severity, Symptom, voters_text};
 use crate::view::upgrade::level;
 
@@ -16,11 +18,37 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     found
 }
 
-fn reachable(replica: &v1::Replica) -> Option<&v1::ReplicaStatus> {
+pub(super) fn reachable(replica: &v1::Replica) -> Option<&v1::ReplicaStatus> {
     match &replica.status {
         Some(Status::Reachable(status)) => Some(status),
         Some(Status::Unreachable(_)) | None => None,
     }
+}
+
+/// The number of voters that fulfil a condition.
+fn count_voters(cluster: &v1::ClusterStatus, fulfils: fn(&v1::Replica) -> bool) -> usize {
+    cluster.replicas.iter().filter(|replica| replica.is_voter && fulfils(replica)).count()
+}
+
+fn takes_part(replica: &v1::Replica) -> bool {
+    reachable(replica).is_some() && replica.refused.is_empty()
+}
+
+pub(super) fn has_quorum(cluster: &v1::ClusterStatus) -> bool {
+    count_voters(cluster, takes_part) > count_voters(cluster, |_| true) / 2
+}
+
+/// The last resort, with the replica that loses the least.
+fn recovery(cluster: &v1::ClusterStatus) -> String {
+    let ranked = cluster.replicas.iter().filter_map(|replica| {
+        let status = reachable(replica)?;
+        Some(((status.epoch / EPOCHS_PER_TIMELINE, status.revision, status.last_log_index), replica.node))
+    });
+    let best = ranked.max().map_or(cluster.node, |(_, node)| node);
+    format!(
+        "stop all replicas and run `asterismd recover` on replica {best}, which has the most changes among those that \
+        answer; OPERATIONS: A majority is lost for good"
+    )
 }
 
 fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
@@ -31,9 +59,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         let what = "it is not initialised".to_owned();
         return vec![symptom(Critical, "cluster", what).remedy("`asterctl cluster init`, once")];
     }
-    let voters: Vec<&v1::Replica> = cluster.replicas.iter().filter(|replica| replica.is_voter).collect();
-    let takes_part = |voter: &&&v1::Replica| reachable(voter).is_some() && voter.refused.is_empty();
-    let (all, left) = (voters.len(), voters.iter().filter(takes_part).count());
+    let (all, left) = (count_voters(cluster, |_| true), count_voters(cluster, takes_part));
     let majority = all / 2 + 1;
     let mut found = Vec::new();
     if left < majority {
@@ -41,12 +67,19 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             "no quorum: {}, and {majority} are needed; nothing can be changed, networks keep working",
             voters_text(left, all)
         );
-        let remedy = "start the replicas that don't answer; OPERATIONS: `no quorum`, or no leader";
+        let remedy = if count_voters(cluster, |replica| replica.refused.is_empty()) >= majority {
+            format!("start the replicas that don't answer; if they are lost, {}", recovery(cluster))
+        } else {
+            recovery(cluster)
+        };
         found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if cluster.leader.is_none() {
         let what = format!("no replica leads, although {}", voters_text(left, all));
-        let remedy = "check again in a second; if there is still no leader, check the replicas' logs and the network \
-            between them";
+        let remedy = format!(
+            "check again in a second; then check the replicas' logs and the network between them, and start those that \
+            don't answer; as a last resort, {}",
+            recovery(cluster)
+        );
         found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if left < all && left == majority {
         let what = format!("{}: one more failure loses the quorum", voters_text(left, all));
@@ -78,6 +111,16 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             }
             None => {}
         }
+    }
+    let statuses = cluster.replicas.iter().filter_map(reachable);
+    for node in statuses.flat_map(|status| &status.duplicates).collect::<BTreeSet<_>>() {
+        let what = format!("two processes run as node {node}, each with its own copy of the data directory");
+        found.push(symptom(Warning, &format!("replica {node}"), what).remedy("stop the copy"));
+    }
+    for invited in cluster.invited.iter().filter(|invited| invited.is_silent) {
+        let what = format!("is to join at {}, and waits for {}", invited.address, invited.waiting_for);
+        let remedy = format!("start it, or run `asterctl member remove {}`", invited.node);
+        found.push(symptom(Warning, &format!("replica {}", invited.node), what).remedy(remedy));
     }
     found.extend(versions(cluster));
     let is_read_only = |it: &v1::Settings| it.mode() == v1::Mode::ReadOnly;
@@ -130,11 +173,13 @@ fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         return vec![Symptom::new(Check::Digest, Severity::Critical, "cluster", what).remedy(remedy)];
     }
     let is_compared = at.values().flat_map(BTreeMap::values).any(|nodes| nodes.len() > 1);
-    if answering.len() > 1 && !is_compared {
-        let what = "the replicas have no common entry yet at which their states can be compared";
-        return vec![
-            Symptom::new(Check::Digest, Severity::Note, "cluster", what).remedy("check again in a second"),
-        ];
+    if cluster.replicas.len() > 1 && !is_compared {
+        let what = match answering.len() {
+            ..2 => "no second replica answers, so there is nothing to compare",
+            _ => "the replicas have no common entry yet at which their states can be compared",
+        };
+        let checks = [Check::Digest].into_iter().chain((answering.len() < 2).then_some(Check::Clock));
+        return checks.map(|check| Symptom::new(check, Severity::Unknown, check.as_str(), what)).collect();
     }
     Vec::new()
 }

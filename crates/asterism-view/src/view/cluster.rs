@@ -122,7 +122,7 @@ impl ClusterView {
 
 impl From<v1::InvitedMember> for InvitedView {
     fn from(invited: v1::InvitedMember) -> Self {
-        let v1::InvitedMember { node, address, as_learner, replaces, waiting_for } = invited;
+        let v1::InvitedMember { node, address, as_learner, replaces, waiting_for, .. } = invited;
         Self { node, address, as_learner, replaces, waiting_for }
     }
 }

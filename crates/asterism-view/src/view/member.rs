@@ -200,9 +200,9 @@ ca = \"certificates/ca.pem\"
 cert = \"certificates/node{node}.pem\"
 key = \"certificates/node{node}.key\"
 
-# The same file as on the other nodes; without it this node can't manage XCP-ng pools.
-# [secrets]
-# key = \"certificates/cluster.key\"
+# The same file as on the other nodes, for XCP-ng pools and encrypted networks.
+[secrets]
+key = \"certificates/cluster.key\"
 
 # [ovsdb.tls], [raft] and [snapshots]: as on the other nodes.
 "

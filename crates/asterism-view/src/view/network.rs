@@ -87,6 +87,8 @@ pub struct LeftOutView {
 pub struct NetworkStatusView {
     pub hosts: u32,
     pub hosts_programmed: u32,
+    /// Hosts that the leader has not tried to reach yet. Their links count as not up.
+    pub hosts_untried: u32,
     pub links: u32,
     pub links_up: u32,
     /// In a mesh: pairs of hosts that both answer, and whose link is not up.
@@ -141,6 +143,7 @@ impl From<v1::Network> for NetworkView {
                 hosts_programmed: status.hosts_programmed,
                 links: status.links,
                 links_up: status.links_up,
+                hosts_untried: status.hosts_untried,
                 pairs_disconnected: status.pairs_disconnected,
                 failover_ms: status.failover_ms,
                 failover_without_leader_ms: status.failover_without_leader_ms,

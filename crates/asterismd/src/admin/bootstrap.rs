@@ -75,11 +75,11 @@ impl Bootstrap {
         let here = self.replica.status();
         if leadership.is_leader || leadership.leader.is_none() {
             let operation = Operation::InitCluster { cluster: id, name: name.clone() };
-            return match self.proposer.propose(caller.clone(), operation, None).await?.reply {
-                asterism_model::Reply::Applied { .. } => {
-                    self.upgrades.open_new_cluster().await;
-                    Ok(())
-                }
+            let reply = self.proposer.propose(caller.clone(), operation, None).await?.reply;
+            // Also for a refusal: an interrupted attempt may have used another id.
+            self.upgrades.open_new_cluster().await?;
+            return match reply {
+                asterism_model::Reply::Applied { .. } => Ok(()),
                 asterism_model::Reply::Refused(refusal) => Err(refusal.into()),
             };
         }

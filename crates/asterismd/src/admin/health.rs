@@ -1,16 +1,19 @@
 //! Reports the status of the cluster's replicas, and tests whether the log accepts entries.
 
+use std::sync::Arc;
+
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{Invitation, MemberRole, NodeId, Operation, Reply, SettingsChange};
+use asterism_model::{Event, EventKind, Invitation, MemberRole, NodeId, Operation, Reply, SettingsChange};
 use asterism_raft::{MemberStatus, Peer};
 use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::{
     consensus::Consensus,
+    live,
     members::{CAUGHT_UP, waits_for},
     renewal,
-    status::Statuses,
+    status::{RECENT_LEADERS, Statuses},
 };
 
 /// Answers questions about the replicas.
@@ -53,7 +56,11 @@ impl Health {
         }
         let asked = members.iter().filter(|member| !local || member.peer.node == self.consensus.node);
         let replicas = join_all(asked.map(|member| self.replica_status(member))).await;
-        let state = self.consensus.state();
+        let (state, now) = (self.consensus.state(), self.consensus.clock.wall());
+        let is_recent_claim = |event: &&Arc<Event>| {
+            matches!(event.kind, EventKind::EpochClaimed { .. })
+                && u128::from(now.0.abs_diff(event.at.0)) < RECENT_LEADERS.as_millis()
+        };
         v1::ClusterStatus {
             cluster_id: state.cluster().map(|cluster| cluster.id.to_string()),
             name: state.cluster().map(|cluster| cluster.name.to_string()),
@@ -70,23 +77,22 @@ impl Health {
             feature_level: state.level().number(),
             secrets: Some(convert::secrets(&state)),
             clock_ms: state.clock().0,
+            recent_leaders: live::count(state.events().iter().filter(is_recent_claim).count()),
         }
     }
 
     async fn replica_status(&self, member: &MemberStatus) -> v1::Replica {
         let asked = Instant::now();
         let is_own = member.peer.node == self.consensus.node;
-        let refused = self.refusal_of(member.peer.node);
-        let status = if is_own {
-            v1::replica::Status::Reachable(self.statuses.own_status().await)
-        } else {
-            match self.statuses.ask(&member.peer).await {
-                Ok(mut status) => {
-                    status.lag = member.lag.filter(|_| refused.is_empty());
-                    v1::replica::Status::Reachable(status)
-                }
-                Err(why) => v1::replica::Status::Unreachable(why),
+        let answer =
+            if is_own { Ok(self.statuses.own_status().await) } else { self.statuses.ask(&member.peer).await };
+        let refused = self.refusal_of(member, answer.as_ref().ok());
+        let status = match answer {
+            Ok(mut status) => {
+                status.lag = member.lag.filter(|_| !is_own && refused.is_empty());
+                v1::replica::Status::Reachable(status)
             }
+            Err(why) => v1::replica::Status::Unreachable(why),
         };
         let (clock_ahead_ms, round_trip_ms) = match &status {
             v1::replica::Status::Reachable(_) if is_own => (Some(0), Some(0)),
@@ -105,13 +111,21 @@ impl Health {
         }
     }
 
-    /// Why a member's data directory is refused, as far as this replica knows.
-    fn refusal_of(&self, node: NodeId) -> String {
-        if node == self.consensus.node {
-            return self.consensus.replica.refusal().unwrap_or_default();
+    /// Why a member's data directory is refused, by its own report or by this replica's knowledge. The
+    /// refusal of a second process is not the member's.
+    fn refusal_of(&self, member: &MemberStatus, status: Option<&v1::ReplicaStatus>) -> String {
+        let replica = &self.consensus.replica;
+        match status {
+            Some(status) if !status.refusal.is_empty() => status.refusal.clone(),
+            // A refused replica judges no directory.
+            Some(status) if status.last_log_index == 0 && member.voter && replica.refusal().is_some() => {
+                "its data directory is empty".to_owned()
+            }
+            Some(_) | None => {
+                let refused = replica.refused_members(renewal::RECENT).remove(&member.peer.node);
+                refused.filter(|it| !it.has_rival).map(|it| it.loss.to_string()).unwrap_or_default()
+            }
         }
-        let refused = self.consensus.replica.refused_members(renewal::RECENT);
-        refused.get(&node).map(|refused| renewal::describe(node, refused)).unwrap_or_default()
     }
 
     /// The nodes that are joining, and what they wait for.
@@ -120,33 +134,33 @@ impl Health {
         let membership = view.state.membership();
         let invited = membership.invited().iter().chain(membership.renewing());
         let invited = invited.map(|(node, invitation)| async {
+            let awaited = self.invitation_waits_for(*node, invitation, members).await;
             v1::InvitedMember {
+                is_silent: awaited.is_err(),
                 node: node.0,
                 address: invitation.address.clone(),
                 as_learner: invitation.role == MemberRole::Learner,
                 replaces: invitation.replaces.map(|old| old.0),
-                waiting_for: self.invitation_waits_for(*node, invitation, members).await,
+                waiting_for: awaited.unwrap_or_else(|why| format!("its process to start: {why}")),
             }
         });
         join_all(invited).await
     }
 
+    /// An error says why the node does not answer.
     async fn invitation_waits_for(
         &self,
         node: NodeId,
         invitation: &Invitation,
         members: &[MemberStatus],
-    ) -> String {
+    ) -> Result<String, String> {
         if let Some(member) = members.iter().find(|member| member.peer.node == node) {
-            return match member.lag {
+            return Ok(match member.lag {
                 Some(lag) if lag > CAUGHT_UP => format!("it is catching up and lacks {lag} entries"),
                 Some(_) | None => "the leader makes it a voter".to_owned(),
-            };
+            });
         }
         let peer = Peer { node, address: invitation.address.clone() };
-        match self.statuses.ask(&peer).await {
-            Ok(_) => "it answers, and the leader adds it".to_owned(),
-            Err(why) => format!("its process to start: {why}"),
-        }
+        self.statuses.ask(&peer).await.map(|_| "it answers, and the leader adds it".to_owned())
     }
 }

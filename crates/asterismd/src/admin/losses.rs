@@ -1,5 +1,5 @@
-//! Accepts the loss of acknowledged changes that hosts still have. Until then, [`super::write`] refuses
-//! changes.
+//! Accepts the loss of acknowledged changes that hosts or refused replicas still have. While hosts have them,
+//! [`super::write`] refuses changes.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use asterism_api::{ApiError, Reason, convert, v1};
 use asterism_model::{Caller, Operation, StateVersion};
 
 use super::propose::Proposer;
-use crate::{consensus::Consensus, leader::LeaderWatch};
+use crate::{consensus::Consensus, leader::LeaderWatch, live::losses};
 
 /// How many timelines a host may be ahead. This is more than anybody starts, so a manual edit on a host can't
 /// use up the ids of all networks.
@@ -29,8 +29,13 @@ impl Losses {
     pub async fn accept_loss(&self, caller: Caller) -> Result<v1::Receipt, ApiError> {
         let refused = |reason, problem| Err(ApiError::Members { reason, problem });
         let shown = self.view.borrow().clone();
-        let lost = shown.leading.iter().flat_map(|leading| leading.lost_changes.values());
+        let Some(leading) = &shown.leading else { return Err(ApiError::NotLeader { leader: None }) };
+        let on_replicas = losses::versions_of_replicas(&self.consensus.replica, &self.consensus.state());
+        let lost = leading.lost_changes.values().chain(on_replicas.values());
         let Some(last) = lost.map(StateVersion::timeline).max() else {
+            if let Some(why) = losses::unknown(&self.consensus.state(), Some(leading)) {
+                return Err(ApiError::Busy(format!("it is unknown whether changes were lost: {why}")));
+            }
             let problem = "no host has changes that this cluster lacks: nothing was lost".to_owned();
             return refused(Reason::NothingLost, problem);
         };

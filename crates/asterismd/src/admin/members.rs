@@ -79,6 +79,11 @@ impl Members {
         let view = self.consensus.replica.read_stale();
         let membership = view.state.membership();
         if let Some(known) = find(&status, node) {
+            if replaces.is_none() && self.was_rebuilt(known, &add.address).await {
+                self.check_departure(node, false).await?;
+                let invitation = Invitation { address: add.address.clone(), role, replaces };
+                return self.propose_change(caller, MemberChange::Renew { node, invitation }).await;
+            }
             return self.is_there_already(known, add, replaces, &status);
         }
         let invited = membership.invited().iter().map(|(node, invited)| (*node, &invited.address));
@@ -114,6 +119,15 @@ impl Members {
         Ok(warnings)
     }
 
+    /// Whether a member is silent, and its node answers at another address with an empty data directory.
+    async fn was_rebuilt(&self, known: &MemberStatus, address: &str) -> bool {
+        let Consensus { replica, failover, .. } = &self.consensus;
+        let new = Peer { node: known.peer.node, address: address.to_owned() };
+        !HostPort::are_same(&known.peer.address, address)
+            && replica.inspect(&known.peer, *failover).await.is_err()
+            && replica.inspect(&new, *failover).await.is_ok_and(|found| found.is_empty)
+    }
+
     /// Whether the request is already fulfilled, as for a retry.
     fn is_there_already(
         &self,
@@ -126,7 +140,8 @@ impl Members {
         if !HostPort::are_same(&known.peer.address, &add.address) {
             let problem = format!(
                 "node {node} is a member at {}. If it moved, set `advertise` in its configuration to {} and start it \
-                there: the cluster learns the new address from it. A new node needs an id that was never used",
+                there: the cluster learns the new address from it. If its data directory is empty, start it there and \
+                repeat this command. A new node needs an id that was never used",
                 known.peer.address, add.address
             );
             return Err(refused(Reason::MemberKnown, problem));

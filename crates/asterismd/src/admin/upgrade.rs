@@ -43,18 +43,27 @@ impl Upgrades {
 
     /// A new cluster has no older version to return to, so it starts with all features. Nobody requested
     /// this, so it is not in the audit trail.
-    pub async fn open_new_cluster(&self) {
-        if self.consensus.state().revision() > 0 {
-            return;
+    ///
+    /// # Errors
+    /// The level is not raised yet. The client repeats `cluster init`.
+    pub async fn open_new_cluster(&self) -> Result<(), ApiError> {
+        let (state, level) = (self.consensus.state(), FeatureLevel::HIGHEST);
+        if state.revision() > 0 || state.level() == level {
+            return Ok(());
         }
-        let opened = async {
-            self.require_newest().await?;
-            let operation = Operation::RaiseLevel { level: FeatureLevel::HIGHEST };
-            self.consensus.propose(operation).await
-        };
-        if let Err(problem) = opened.await {
-            warn!(%problem, "the new cluster starts at the lowest feature level; see `asterctl upgrade status`");
+        let members = self.statuses.ask_members().await;
+        let behind = behind(&members, highest(&members)).join("; ");
+        if members.iter().any(|(_, answer)| answer.is_err()) {
+            return Err(ApiError::Busy(format!("the new cluster's feature level is not set yet: {behind}")));
         }
+        if !behind.is_empty() {
+            warn!(
+                behind,
+                "the new cluster starts at the lowest feature level; see `asterctl upgrade status`"
+            );
+            return Ok(());
+        }
+        self.consensus.propose(Operation::RaiseLevel { level }).await.map(drop)
     }
 
     /// # Errors

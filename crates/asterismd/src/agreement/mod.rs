@@ -21,7 +21,7 @@ use tokio::{
 use tracing::{debug, error, warn};
 
 pub use judge::{Agreement, ReplicaDigests, judge};
-pub use note::{check, leave};
+pub use note::{check, clear, leave};
 
 use crate::{
     consensus::Consensus,

@@ -2,7 +2,8 @@
 
 use std::{fs, path::Path};
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
+use asterism_file::{Existing, Readers};
 use tracing::error;
 
 const NAME: &str = "DIVERGED";
@@ -14,7 +15,12 @@ pub fn leave(data_dir: &Path, index: u64) -> String {
         analysis, and replace it with a new node",
         data_dir.display()
     );
-    if let Err(failed) = fs::write(data_dir.join(NAME), format!("{sentence}\n")) {
+    if let Err(failed) = asterism_file::write(
+        &data_dir.join(NAME),
+        format!("{sentence}\n").as_bytes(),
+        Readers::All,
+        Existing::Replace,
+    ) {
         error!(%failed, "divergence marker not written: nothing prevents a restart of this replica");
     }
     sentence
@@ -27,6 +33,19 @@ pub fn check(data_dir: &Path) -> anyhow::Result<()> {
     match fs::read_to_string(&path) {
         Ok(sentence) => bail!("data_dir: {} says: {}", path.display(), sentence.trim_end()),
         Err(_) => Ok(()),
+    }
+}
+
+/// Removes the marker file, if it exists.
+///
+/// # Errors
+/// It can't be removed.
+pub fn clear(data_dir: &Path) -> anyhow::Result<()> {
+    let path = data_dir.join(NAME);
+    if path.exists() {
+        fs::remove_file(&path).with_context(|| format!("removing {}", path.display()))
+    } else {
+        Ok(())
     }
 }
 

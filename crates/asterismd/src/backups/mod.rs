@@ -1,9 +1,10 @@
 //! Periodic snapshots of this replica's state, in the format of `asterctl snapshot save`.
 //!
 //! Every replica keeps its own, so that any disk that survives has them. A state that is in the newest file
-//! already is not written again. The newest file is never removed, however old. [`BackupState`] says
-//! whether they are kept as they should be.
+//! already is not written again. [`retention`] decides which files are deleted. [`BackupState`] says whether
+//! they are kept as they should be.
 
+mod retention;
 mod state;
 
 use std::{
@@ -13,6 +14,7 @@ use std::{
 };
 
 use anyhow::{Context as _, bail};
+use asterism_file::{Existing, Readers};
 use asterism_model::{
     NodeId, Timestamp,
     backup::{Backup, TakenAt},
@@ -39,7 +41,7 @@ pub struct SnapshotPlan {
     pub every: Option<Duration>,
     /// How many files are kept at most.
     pub keep: usize,
-    /// Older ones go before that.
+    /// Older ones go before that, down to a minimum.
     pub max_age: Duration,
 }
 
@@ -56,6 +58,8 @@ pub struct RawSnapshots {
 const EVERY: Duration = Duration::from_secs(3600);
 /// Two days of hourly backups.
 const KEEP: usize = 48;
+/// How long the first backup waits for the clocks to be compared.
+const CLOCKS_DEADLINE: Duration = Duration::from_secs(5);
 const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 
 impl RawSnapshots {
@@ -117,18 +121,28 @@ pub async fn run(
     let mut ticks = interval(every);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut last: Option<Kept> = None;
+    let mut is_start = true;
     loop {
+        let due = async {
+            ticks.tick().await;
+            source.clock.compared(CLOCKS_DEADLINE.min(every)).await;
+        };
         tokio::select! {
-            _ = ticks.tick() => {}
+            () = due => {}
             _ = stopped.wait_for(|stopped| *stopped) => return,
         }
+        let is_start = std::mem::take(&mut is_start);
         let Some(backup) = source.backup(&source.replica.read_stale()) else { continue };
         let now = source.clock.wall();
         standing.send_modify(|standing| standing.begin(now));
-        let (plan, earlier) = (plan.clone(), last.clone());
-        let kept = tokio::task::spawn_blocking(move || match earlier {
-            Some(kept) if kept.digest == backup.head.digest && kept.file.exists() => Ok(kept),
-            _ => keep(&plan, &backup, now).map(|file| Kept { digest: backup.head.digest, file }),
+        let (plan, earlier, compared) =
+            (plan.clone(), last.clone(), source.clock.is_compared().then_some(now));
+        let kept = tokio::task::spawn_blocking(move || {
+            let earlier = earlier.filter(|kept| kept.digest == backup.head.digest && kept.file.exists());
+            match earlier.or_else(|| is_start.then(|| of_last_run(&plan, &backup))?) {
+                Some(kept) => Ok(kept),
+                None => keep(&plan, &backup, compared).map(|file| Kept { digest: backup.head.digest, file }),
+            }
         });
         let kept = tokio::select! {
             kept = kept => kept.context("writing was interrupted").flatten(),
@@ -159,47 +173,35 @@ struct Kept {
     file: PathBuf,
 }
 
-/// Writes a file atomically, and removes surplus and expired files.
-fn keep(plan: &SnapshotPlan, backup: &Backup, now: Timestamp) -> anyhow::Result<PathBuf> {
-    let shown = plan.dir.display();
+/// The newest file, if only leaders and sessions have changed since. Repeated starts would otherwise displace
+/// all earlier backups.
+fn of_last_run(plan: &SnapshotPlan, backup: &Backup) -> Option<Kept> {
+    let file = plan.dir.join(name(list(plan).ok()?.into_iter().max()?));
+    let newest = Backup::decode(&fs::read(&file).ok()?).ok()?;
+    let changes = |it: &Backup| it.state.version().map(|it| (it.cluster, it.revision, it.change));
+    (changes(&newest) == changes(backup)).then_some(Kept { digest: newest.head.digest, file })
+}
+
+/// Writes a file, and removes surplus ones. `now` is `None` while the clock is not compared.
+fn keep(plan: &SnapshotPlan, backup: &Backup, now: Option<Timestamp>) -> anyhow::Result<PathBuf> {
+    let (shown, taken) = (plan.dir.display(), backup.head.taken_at);
     fs::create_dir_all(&plan.dir).with_context(|| format!("snapshots.dir: creating {shown}"))?;
-    let file = plan.dir.join(name(backup.head.taken_at));
-    write(&file, &backup.encode()).with_context(|| format!("writing {}", file.display()))?;
-    prune(plan, now).with_context(|| format!("removing old snapshots of {shown}"))?;
+    let file = plan.dir.join(name(taken));
+    asterism_file::write(&file, &backup.encode(), Readers::Owner, Existing::Replace)
+        .with_context(|| format!("writing {}", file.display()))?;
+    let prune = || {
+        let surplus = retention::surplus(plan, list(plan)?, taken, now);
+        surplus.into_iter().try_for_each(|taken| fs::remove_file(plan.dir.join(name(taken))))
+    };
+    prune().with_context(|| format!("removing old snapshots of {shown}"))?;
     Ok(file)
 }
 
-fn write(file: &Path, content: &[u8]) -> io::Result<()> {
-    let unfinished = file.with_extension("part");
-    {
-        use std::{io::Write as _, os::unix::fs::OpenOptionsExt as _};
-        let mut out =
-            fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
-        out.write_all(content)?;
-        out.sync_all()?;
-    }
-    fs::rename(&unfinished, file)?;
-    fs::File::open(file.parent().unwrap_or(Path::new(".")))?.sync_all()
-}
-
-fn prune(plan: &SnapshotPlan, now: Timestamp) -> io::Result<()> {
-    let mut files: Vec<(Timestamp, PathBuf)> = Vec::new();
-    for entry in fs::read_dir(&plan.dir)? {
-        let path = entry?.path();
-        if let Some(taken) = path.file_name().and_then(|name| taken_at(&name.to_string_lossy())) {
-            files.push((taken, path));
-        }
-    }
-    files.sort();
-    files.reverse();
-    let max_age = u64::try_from(plan.max_age.as_millis()).unwrap_or(u64::MAX);
-    for (place, (taken, path)) in files.into_iter().enumerate() {
-        let is_old = now.0.saturating_sub(taken.0) > max_age;
-        if place > 0 && (place >= plan.keep || is_old) {
-            fs::remove_file(path)?;
-        }
-    }
-    Ok(())
+/// The times of the files that this module wrote.
+fn list(plan: &SnapshotPlan) -> io::Result<Vec<Timestamp>> {
+    let names = fs::read_dir(&plan.dir)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+    let names: Vec<String> = names.collect::<io::Result<_>>()?;
+    Ok(names.iter().filter_map(|it| taken_at(it).filter(|taken| name(*taken) == *it)).collect())
 }
 
 /// `20261123T005949.123Z.snapshot`
@@ -254,41 +256,38 @@ mod tests {
         SnapshotPlan { dir: dir.join("backups"), every: None, keep, max_age }
     }
 
-    /// The hourly files that the plan keeps.
-    fn left(plan: &SnapshotPlan, hours: u64) -> Vec<u64> {
-        for hour in 0..hours {
-            let backup = backup(hour);
-            keep(plan, &backup, backup.head.taken_at).unwrap();
-        }
-        let files = fs::read_dir(&plan.dir).unwrap().map(|file| file.unwrap().file_name());
-        let mut left: Vec<u64> =
-            files.map(|file| (taken_at(&file.to_string_lossy()).unwrap().0 - START) / HOUR).collect();
-        left.sort_unstable();
-        left
-    }
-
     #[test]
-    fn the_newest_are_kept_by_count_and_by_age() {
-        let dir = tempfile::tempdir().unwrap();
-        assert_eq!(left(&plan(dir.path(), 3, 100), 6), [3, 4, 5]);
-        let dir = tempfile::tempdir().unwrap();
-        assert_eq!(left(&plan(dir.path(), 10, 1), 6), [4, 5]);
-    }
-
-    #[test]
-    fn the_last_one_stays_however_old_and_files_of_others_are_left_alone() {
+    fn surplus_files_are_deleted_and_files_of_others_are_left_alone() {
         let dir = tempfile::tempdir().unwrap();
         let plan = plan(dir.path(), 3, 1);
         fs::create_dir_all(&plan.dir).unwrap();
         fs::write(plan.dir.join("notes.txt"), "mine").unwrap();
-        keep(&plan, &backup(0), Timestamp(START + 500 * HOUR)).unwrap();
-        assert_eq!(fs::read_dir(&plan.dir).unwrap().count(), 2);
+        (0..6).for_each(|hour| drop(keep(&plan, &backup(hour), None).unwrap()));
+        let mut hours = Vec::from_iter(list(&plan).unwrap().iter().map(|taken| (taken.0 - START) / HOUR));
+        hours.sort_unstable();
+        assert_eq!(hours, [3, 4, 5]);
+        assert!(plan.dir.join("notes.txt").exists());
+    }
+
+    #[test]
+    fn a_start_writes_no_file_if_only_the_leader_has_changed() {
+        let dir = tempfile::tempdir().unwrap();
+        let plan = plan(dir.path(), 3, 1);
+        keep(&plan, &backup(0), None).unwrap();
+        for (operation, is_kept) in [
+            (Operation::ClaimEpoch { node: NodeId(2) }, true),
+            (Operation::AddPool { name: "p".parse().unwrap() }, false),
+        ] {
+            let mut later = backup(1);
+            later.state.apply(&Command { caller: None, request: None, at: Timestamp(2), operation });
+            assert_eq!(of_last_run(&plan, &later).is_some(), is_kept);
+        }
     }
 
     #[test]
     fn a_file_is_what_inspect_and_restore_read() {
         let dir = tempfile::tempdir().unwrap();
-        let file = keep(&plan(dir.path(), 3, 1), &backup(0), Timestamp(START)).unwrap();
+        let file = keep(&plan(dir.path(), 3, 1), &backup(0), None).unwrap();
         assert_eq!(Backup::decode(&fs::read(file).unwrap()).unwrap(), backup(0));
     }
 

@@ -8,7 +8,7 @@ use std::{
 use anyhow::Context as _;
 use asterism_model::Timestamp;
 
-use super::{SnapshotPlan, taken_at};
+use super::{SnapshotPlan, list};
 
 /// A write that takes longer than this hangs: the largest state takes a fraction of a second.
 const HANGS_AFTER_MS: u64 = 60_000;
@@ -27,8 +27,7 @@ pub struct BackupState {
 impl BackupState {
     /// The status at startup: the newest file in the directory is the last backup.
     pub fn found(plan: &SnapshotPlan) -> Self {
-        let files = fs::read_dir(&plan.dir).into_iter().flatten().flatten();
-        let last = files.filter_map(|file| taken_at(&file.file_name().to_string_lossy())).max();
+        let last = list(plan).into_iter().flatten().max();
         Self { last, due: None, problem: None }
     }
 

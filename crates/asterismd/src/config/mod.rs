@@ -13,8 +13,8 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
-use asterism_model::{HostPort, Name, NodeId, address::listen_address, text};
+use anyhow::{Context as _, anyhow, bail};
+use asterism_model::{HostPort, Name, NodeId, address::listen_address, pasted::Pasted, text};
 use asterism_ovsdb::SessionConfig;
 use asterism_planner::Settings;
 use asterism_raft::{ReplicaConfig, Timing};
@@ -208,9 +208,11 @@ impl Config {
         let shown = path.display();
         let content = fs::read(path).with_context(|| format!("reading the configuration {shown}"))?;
         let text = text::decode(&content).with_context(|| shown.to_string())?;
-        let raw: RawConfig = parse(&text).with_context(|| format!("{shown} is malformed"))?;
-        Self::check(raw, path.parent().unwrap_or(Path::new(".")))
-            .with_context(|| format!("{shown} is not valid"))
+        let raw = parse(&text).with_context(|| format!("{shown} is malformed"));
+        let base = path.parent().unwrap_or(Path::new("."));
+        let checked =
+            raw.and_then(|raw| Self::check(raw, base).with_context(|| format!("{shown} is not valid")));
+        checked.map_err(|error| anyhow!(Pasted::explain(format_args!("{error:#}"), &text)))
     }
 
     fn check(raw: RawConfig, base: &Path) -> anyhow::Result<Self> {
@@ -221,6 +223,10 @@ impl Config {
         let advertise = HostPort::reachable(&raw.advertise).context("advertise")?;
         let data_dir = directory("data_dir", &raw.data_dir, base)?;
         let files = credential_files(&raw.tls, raw.ovsdb.tls.as_ref(), raw.secrets.as_ref(), base);
+        let metrics = crate::metrics::address(raw.metrics.listen.as_deref())?;
+        if let Some(metrics) = metrics.filter(|metrics| crate::ports::overlap(*metrics, listen)) {
+            bail!("metrics.listen: {metrics} is taken by `listen`; expected another port");
+        }
         let texts = files.read()?;
         Ok(Self {
             node: NodeId(raw.node_id),
@@ -245,7 +251,7 @@ impl Config {
             },
             files,
             texts,
-            metrics: crate::metrics::address(raw.metrics.listen.as_deref())?,
+            metrics,
             alarms: AlarmConfig {
                 disk_free_min: raw
                     .alarms
@@ -412,6 +418,10 @@ mod tests {
             ("[tls]", "[log]\nlevel = \"a=b=c\"\n[tls]", "log.level", "debug"),
             ("[tls]", "[ovsdb]\nprobe = \"1s\"\n[tls]", "probe", "probe_interval"),
             ("[tls]", "[metrics]\nlisten = \"9464\"\n[tls]", "metrics.listen", "127.0.0.1:"),
+            ("[tls]", "[metrics]\nlisten = \"127.0.0.1:7400\"\n[tls]", "metrics.listen", "another port"),
+            ("cluster =", "cluster\u{a0}=", "line 3", "a no-break space (U+00A0)"),
+            ("\"prod\"", "\u{201c}prod\u{201d}", "line 3", "a typographic quote"),
+            ("\"data\"", "\"data\u{200b}\"", "data_dir", "a zero-width character"),
             ("[tls]", "[alarms]\ndisk = 1\n[tls]", "disk", "disk_free_min_mib"),
             ("cluster", "clutser", "clutser", "cluster"),
             ("[tls]", "[limits]\nconnections = 3\n[tls]", "limits.connections", "16 or more"),

@@ -8,6 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail};
+use asterism_model::pasted::Pasted;
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, Visitor},
@@ -90,7 +91,11 @@ pub(crate) fn directory(key: &str, path: &Path, base: &Path) -> anyhow::Result<P
         bail!("{key}: is empty; expected a directory of this node's own, for example /var/lib/asterism");
     }
     let begins = path.components().next().map(|first| first.as_os_str().to_string_lossy().into_owned());
+    let is_pasted = Pasted::find(&path.to_string_lossy()).is_some_and(|pasted| pasted.is_invisible());
     let path = base.join(path);
+    if is_pasted && !path.exists() {
+        bail!("{key}: {path:?} does not exist, and has an invisible character");
+    }
     // An existing path with that name is already in use.
     if let Some(begins) = begins.filter(|begins| begins.starts_with(['~', '$']) && !path.exists()) {
         bail!(

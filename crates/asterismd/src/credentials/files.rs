@@ -55,7 +55,7 @@ pub(super) struct HostTexts {
     ca: Option<Vec<u8>>,
     pub(super) certificate: Vec<u8>,
     pub(super) key: Vec<u8>,
-    authority: Vec<u8>,
+    pub(super) authority: Vec<u8>,
 }
 
 impl std::fmt::Debug for CredentialTexts {

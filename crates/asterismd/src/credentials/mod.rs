@@ -86,10 +86,7 @@ impl Credentials {
                 certificates to tls.cert"
             );
         }
-        // A renewed CA is in the file together with its predecessor, and both have the same key.
-        if !signers.iter().any(Result::is_ok) {
-            signers.into_iter().collect::<anyhow::Result<()>>()?;
-        }
+        require_any(signers)?;
         let server = server_config(&texts.tls)?;
         let mut certificates = vec![("tls.cert", own)];
         certificates.extend(authorities.into_iter().map(|authority| ("tls.ca", authority)));
@@ -98,6 +95,13 @@ impl Credentials {
             if !shown.is_of_key(&PrivateKey::read("ovsdb.tls.key", &hosts.key)?) {
                 bail!("ovsdb.tls.key: it is not the key of the certificate in ovsdb.tls.cert");
             }
+            let authorities = Certificate::all_from_pem("ovsdb.tls.authority", &hosts.authority)?;
+            let signers = authorities.iter().filter(|signer| shown.is_signed_by(signer));
+            require_any(
+                signers
+                    .map(|signer| signer.require_may_sign(&shown).context("ovsdb.tls.authority"))
+                    .collect(),
+            )?;
             certificates.push(("ovsdb.tls.cert", shown));
         }
         Ok(Self {
@@ -246,7 +250,7 @@ impl Reloader {
             return Ok(());
         }
         if let Some(problem) = validity::unusable(&credentials.certificates, self.now()) {
-            bail!("{problem}; if that time is wrong, correct this machine's clock");
+            bail!("{problem}; if that should not be, correct this machine's clock");
         }
         let TlsTexts { ca, certificate, key } = &credentials.texts.tls;
         self.peers.update_credentials(ca, certificate, key)?;
@@ -273,6 +277,12 @@ impl Reloader {
     fn now(&self) -> i64 {
         i64::try_from(self.clock.wall().0 / 1000).unwrap_or(i64::MAX)
     }
+}
+
+/// One signer is enough: a renewed CA is in the file together with its predecessor, and both have the same
+/// key.
+fn require_any(signers: Vec<anyhow::Result<()>>) -> anyhow::Result<()> {
+    if signers.iter().any(Result::is_ok) { Ok(()) } else { signers.into_iter().collect() }
 }
 
 /// The port asks every client for a certificate of the cluster's authority.

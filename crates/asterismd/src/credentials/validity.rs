@@ -8,7 +8,8 @@ use std::{
 use asterism_pki::Certificate;
 
 /// Describes certificates outside their validity period; `now` is Unix time in seconds. One valid certificate
-/// per key is enough, since a file may contain an expired CA and its successor.
+/// per key is enough, since a file may contain an expired CA and its successor. The text omits the time, so
+/// that it stays the same while the problem lasts.
 pub(super) fn unusable(certificates: &[(&'static str, Certificate)], now: i64) -> Option<String> {
     let keys: BTreeSet<&str> = certificates.iter().map(|(key, _)| *key).collect();
     keys.into_iter().find_map(|key| {
@@ -17,11 +18,10 @@ pub(super) fn unusable(certificates: &[(&'static str, Certificate)], now: i64) -
             return None;
         }
         let first = of_key.next()?;
-        let here = format!("and this machine's time is {}", time(now));
         Some(if now < first.starts() {
-            format!("{key}: it is not valid before {}, {here}", time(first.starts()))
+            format!("{key}: it is not valid before {}", time(first.starts()))
         } else {
-            format!("{key}: it expired at {}, {here}", time(first.ends()))
+            format!("{key}: it expired at {}", time(first.ends()))
         })
     })
 }
@@ -47,17 +47,14 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_outside_its_validity_is_reported_with_both_times() {
+    fn a_certificate_outside_its_validity_is_reported() {
         let authority = Authority::create("test", Keys::Ecdsa, START, 100).unwrap();
         let [old, new] =
             [(0, 10), (8, 20)].map(|(from, days)| certificate(&authority, START + from * DAY, days));
         let alone = [("tls.cert", old.clone())];
         assert_eq!(unusable(&alone, START + DAY), None);
         let ended = unusable(&alone, START + 11 * DAY).unwrap();
-        assert_eq!(
-            ended,
-            "tls.cert: it expired at 2026-10-01T14:13:20Z, and this machine's time is 2026-10-02T14:13:20Z"
-        );
+        assert_eq!(ended, "tls.cert: it expired at 2026-10-01T14:13:20Z");
         let early = unusable(&[("tls.cert", new.clone())], START).unwrap();
         assert!(early.starts_with("tls.cert: it is not valid before "), "{early}");
         let both = [("tls.ca", old), ("tls.ca", new)];

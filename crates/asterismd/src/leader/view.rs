@@ -42,6 +42,8 @@ pub struct LeadingView {
     pub findings: Vec<Finding>,
     /// Hosts that were written from changes which the state lacks, with the version of each.
     pub lost_changes: BTreeMap<HostId, StateVersion>,
+    /// Whether a host may have such changes, and the log has yet to tell.
+    pub suspects_loss: bool,
     /// XAPI pools.
     pub pools: BTreeMap<PoolId, PoolHealth>,
     /// Whether there is nothing to plan, and nothing to do on any host that answers.
@@ -101,6 +103,7 @@ impl LeaderView {
                 evidence: reconciler.evidence(),
                 findings: reconciler.findings().to_vec(),
                 lost_changes: reconciler.lost_changes(),
+                suspects_loss: reconciler.suspects_loss(),
                 pools: health.collect(),
                 is_at_rest: reconciler.is_at_rest(),
                 vms: VmHistory::default(),

@@ -1,6 +1,7 @@
 //! Converts the leader's view of the hosts for the API and the metrics.
 
 mod links;
+pub mod losses;
 mod traffic;
 
 use std::collections::BTreeSet;
@@ -8,17 +9,14 @@ use std::collections::BTreeSet;
 use asterism_api::{convert, v1};
 use asterism_model::{
     BfdState, Host, HostId, Mode, NetworkId, NetworkState, ObservedHost, ObservedInterface, ObservedPort,
-    PrivateNetwork, StateVersion, StoredFence, target::is_carrier_network,
+    PrivateNetwork, StoredFence, target::is_carrier_network,
 };
 use asterism_planner::{
     Finding, HealthTimeouts, LaneStatus, Phase, SessionEvidence, Targets, Verdict, budget, finding::Motion,
     whatif::election_time,
 };
 
-use crate::{
-    clock::Clock,
-    leader::{LeaderView, LeadingView},
-};
+use crate::{clock::Clock, leader::LeadingView};
 pub use links::{Link, LinkKind, ends, links};
 pub use traffic::Meters;
 
@@ -60,7 +58,7 @@ pub fn host_status(targets: &Targets<'_>, lane: &LaneStatus, clock: &Clock) -> v
     let (session, since, session_error) = match &lane.evidence.session {
         SessionEvidence::Up { since } => (v1::Session::Connected, *since, String::new()),
         SessionEvidence::Down { since, why } => (v1::Session::Lost, *since, why.clone()),
-        SessionEvidence::Awaited { since, why } => (v1::Session::Connecting, *since, why.clone()),
+        SessionEvidence::Awaited { since, .. } => (v1::Session::Connecting, *since, String::new()),
     };
     let picture = lane.picture.as_deref().filter(|_| session == v1::Session::Connected);
     let pending = picture.and(lane.drift(targets)).map(|drift| drift.rows);
@@ -288,6 +286,9 @@ pub fn network_status(
         failover_without_leader_ms,
         hosts: count(hosts.len()),
         hosts_programmed: count(programmed),
+        hosts_untried: count(
+            hosts.iter().filter(|host| leading.lane(**host).is_none_or(LaneStatus::is_untried)).count(),
+        ),
         links: count(links.len()),
         pairs_disconnected: count(direct.filter(|link| !is_up(link.state())).count()),
         links_up: count(links.iter().filter(|link| is_up(link.state())).count()),
@@ -313,20 +314,4 @@ fn failover_ms(
     } else {
         (ms(detection + election_time(&HealthTimeouts::default())), None)
     }
-}
-
-/// Changes that hosts have and the state lacks; `None` if there are none, or this replica does not lead.
-pub fn lost_changes(state: &NetworkState, view: &LeaderView) -> Option<v1::LostChanges> {
-    let lost =
-        view.leading.as_ref()?.lost_changes.iter().map(|(host, version)| (state.host_label(*host), version));
-    let (hosts, versions): (Vec<String>, Vec<&StateVersion>) = lost.unzip();
-    let newest = versions.into_iter().max_by_key(|version| (version.change.at, version.revision))?;
-    let ours = state.version();
-    Some(v1::LostChanges {
-        hosts,
-        newest_at_ms: newest.change.at.0,
-        newest_revision: newest.revision,
-        kept_at_ms: ours.map_or(0, |version| version.change.at.0),
-        kept_revision: state.revision(),
-    })
 }

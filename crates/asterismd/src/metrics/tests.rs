@@ -65,6 +65,7 @@ impl Stage {
             lost_changes: [].into(),
             pools: [].into(),
             is_at_rest: true,
+            suspects_loss: false,
             vms: Default::default(),
             traffic: [].into(),
         };

@@ -5,13 +5,14 @@ use asterism_model::FeatureLevel;
 use asterism_raft::{Replica, Role};
 use tokio::sync::watch;
 
-use super::Digests;
+use super::{Digests, RECENT_LEADERS};
 use crate::{
     access::SeenCallers,
     clock::Clock,
     credentials::CredentialState,
     leader::LeaderWatch,
-    live,
+    live::{self, losses},
+    renewal,
     secrets::Keyring,
     vitals::{Process, Vitals},
 };
@@ -34,6 +35,8 @@ impl LocalStatus {
         let now = i64::try_from(self.clock.wall().0 / 1000).unwrap_or(i64::MAX);
         let standing = self.credentials.borrow().clone();
         let certificate_ends = u64::try_from(standing.credentials.ends()).unwrap_or(0);
+        let (shown, leads) = (self.view.borrow().clone(), status.role == Role::Leader);
+        let refused = self.replica.refused_members(renewal::RECENT).into_iter();
         v1::ReplicaStatus {
             role: match status.role {
                 Role::Leader => v1::Role::Leader,
@@ -66,7 +69,18 @@ impl LocalStatus {
             certificate_days_left: (standing.credentials.ends() - now).div_euclid(asterism_pki::DAY),
             certificate_alarms: standing.alarms(now),
             vitals: Some(self.own_vitals()),
-            lost_changes: live::lost_changes(&view.state, &self.view.borrow()),
+            lost_changes: losses::on_hosts(&view.state, &shown),
+            other_history: shown
+                .leading
+                .as_ref()
+                .and_then(|_| losses::on_replicas(&self.replica, &view.state)),
+            loss_unknown: losses::unknown(&view.state, shown.leading.as_ref())
+                .filter(|_| leads)
+                .unwrap_or_default()
+                .to_owned(),
+            refusal: self.replica.refusal().unwrap_or_default(),
+            duplicates: refused.filter(|(_, refused)| refused.has_rival).map(|(node, _)| node.0).collect(),
+            times_deposed: live::count(self.replica.times_deposed(RECENT_LEADERS)),
             digests: self
                 .digests
                 .known()

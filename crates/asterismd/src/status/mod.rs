@@ -22,6 +22,9 @@ use crate::peers::PeerClients;
 /// replica delays nobody.
 const ASK_DEADLINE: Duration = Duration::from_secs(1);
 
+/// The time within which changes of the leader are counted.
+pub const RECENT_LEADERS: Duration = Duration::from_secs(600);
+
 /// A member with its status, or why it has none.
 pub type MemberReport = (Peer, Result<v1::ReplicaStatus, String>);
 

@@ -173,6 +173,20 @@ async fn a_connection_does_not_outlive_its_certificate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_certificate_that_is_not_valid_yet_is_held_back_and_reported() {
+    // The reloads are further apart than the unit of the time that a message might contain.
+    let mut cluster = Cluster::prepare(&[1], "");
+    let config = fs::read_to_string(cluster.config(1)).unwrap();
+    fs::write(cluster.config(1), config.replace("100ms", "1100ms")).unwrap();
+    cluster.spawn(1);
+    cluster.initialise(&[1]).await;
+    let subject = Subject::Node { node: NodeId(1), addresses: vec!["127.0.0.1".into()] };
+    let early = cluster.authority().issue(&subject, now() + DAY, 9).unwrap();
+    asterism_pki::files::replace_pair(cluster.dir(), "node1", &early).unwrap();
+    cluster.status_where("it is reported", |it| format!("{it:?}").contains("is not valid before")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn another_authority_takes_over_without_a_restart() {
     let cluster = Cluster::start(3, "").await;
     let old_admin = cluster.pair("admin");

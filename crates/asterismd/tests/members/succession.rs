@@ -18,3 +18,23 @@ async fn a_leader_whose_address_refuses_connections_is_replaced_at_once() {
     nodes.status_where("another one leads", |status| is_followed(status.leader)).await;
     nodes.call(add_pool("p")).await.unwrap();
 }
+
+#[tokio::test]
+async fn a_replica_takes_over_right_after_its_restart() {
+    transfer_after_restarts(5).await;
+}
+
+#[tokio::test]
+async fn external_a_hundred_transfers_after_a_restart_succeed() {
+    transfer_after_restarts(100).await;
+}
+
+async fn transfer_after_restarts(times: usize) {
+    let mut nodes = Cluster::start(3, "").await;
+    for _ in 0..times {
+        let target = nodes.leader().await % 3 + 1;
+        nodes.restart(target);
+        let taken = nodes.call(asterism_api::v1::TransferLeadershipRequest { to: Some(target) }).await;
+        assert_eq!(taken.unwrap().leader, target);
+    }
+}

@@ -1,5 +1,6 @@
 //! Tests of the health checks on healthy and faulty clusters.
 
+mod leaders;
 mod pools;
 
 use asterism_api::v1::{self, problem, replica};
@@ -174,6 +175,7 @@ fn lost_changes_are_reported_with_time_and_remedies() {
         newest_revision: 812,
         kept_at_ms: NOW_MS - DAY_MS,
         kept_revision: 790,
+        replicas: Vec::new(),
     });
     check(
         &facts,
@@ -195,7 +197,8 @@ fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
         &facts,
         expect![[r#"
             critical  cluster: no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
-                do: start the replicas that don't answer; OPERATIONS: `no quorum`, or no leader
+                do: start the replicas that don't answer; if they are lost, stop all replicas and run `asterismd recover` on replica 1, which has the most changes among those that answer; OPERATIONS: A majority is lost for good
+            unknown  cluster: it is unknown whether changes were lost: no replica leads a majority
             unknown  hosts: unknown without a leader: no majority of the voters answers
                 do: restore the quorum first
             unknown  pools: unknown without a leader: no majority of the voters answers
@@ -206,7 +209,7 @@ fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
                 do: OPERATIONS: A controller is down
             warning  replica 3: does not answer at 10.0.0.3:7400: connection refused
                 do: OPERATIONS: A controller is down
-            1 critical, 3 unknown, 2 warnings
+            1 critical, 4 unknown, 2 warnings
         "#]],
     );
 }
@@ -407,9 +410,10 @@ fn a_cluster_fits_on_a_screen() {
 
         Stale data, without the observations of a leader: no majority of the voters answers.
 
-        6 alarms:
+        7 alarms:
         SEVERITY  ABOUT      WHAT
         critical  cluster    no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
+        unknown   cluster    it is unknown whether changes were lost: no replica leads a majority
         unknown   hosts      unknown without a leader: no majority of the voters answers
         unknown   pools      unknown without a leader: no majority of the voters answers
         unknown   networks   unknown without a leader: no majority of the voters answers

@@ -51,6 +51,7 @@ fn network() -> NetworkView {
             links: 5,
             links_up: 4,
             pairs_disconnected: 0,
+            hosts_untried: 0,
         }),
     })
 }
@@ -145,6 +146,7 @@ fn networks() {
               "status": {
                 "hosts": 6,
                 "hosts_programmed": 5,
+                "hosts_untried": 0,
                 "links": 5,
                 "links_up": 4,
                 "pairs_disconnected": 0,

@@ -119,7 +119,7 @@ impl Writer {
     /// Refuses changes while there is a loss. They might be given up together with this state, and might get
     /// ids that lost networks have on hosts.
     fn require_no_lost_changes(&self) -> Result<(), ApiError> {
-        let Some(lost) = live::lost_changes(&self.consensus.state(), &self.view.borrow()) else {
+        let Some(lost) = live::losses::on_hosts(&self.consensus.state(), &self.view.borrow()) else {
             return Ok(());
         };
         let problem = format!(

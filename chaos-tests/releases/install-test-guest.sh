@@ -85,7 +85,7 @@ roll() {
     [ "$(property MainPID)" = "$pid" ]
     load_units
     for unit in "${units[@]}"; do
-        # The test restarts more often than the unit's start limit allows.
+        # The test restarts more often than the start limit of earlier units allows.
         systemctl reset-failed "$unit"
         systemctl restart "$unit"
         write_and_check

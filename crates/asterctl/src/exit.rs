@@ -1,8 +1,12 @@
 //! Exit codes, and the output of failures.
 
-use std::{fmt, io, process::ExitCode};
+use std::{
+    env, fmt, io,
+    process::{self, ExitCode},
+};
 
 use asterism_api::{Class, Failure, Reason};
+use asterism_model::pasted;
 use serde::Serialize;
 
 use crate::output::{self, document::Document};
@@ -89,7 +93,7 @@ pub fn report(error: &anyhow::Error, as_json: bool) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let (code, class) = classify(error);
-    let message = format!("{error:#}");
+    let message = [format!("{error:#}")].into_iter().chain(pasted_input()).collect::<Vec<_>>().join("; ");
     let text = if as_json {
         let failure = failure_in(error);
         let view = ErrorView {
@@ -105,6 +109,20 @@ pub fn report(error: &anyhow::Error, as_json: bool) -> ExitCode {
     };
     output::notice(text.trim_end());
     ExitCode::from(code)
+}
+
+/// Ends the process with the parser's message, or with the help that was asked for.
+pub fn refuse_arguments(error: &clap::Error) -> ! {
+    // The reader may have gone.
+    let _ = error.print();
+    if error.use_stderr() {
+        pasted_input().iter().for_each(|note| output::notice(&format!("note: {note}")));
+    }
+    process::exit(error.exit_code())
+}
+
+fn pasted_input() -> Vec<String> {
+    pasted::notes(env::args_os(), env::vars_os())
 }
 
 /// Where to look next.

@@ -50,6 +50,7 @@ test!(an_operator_describes_pools_hosts_and_a_network, |setup| {
           status:
             hosts: 1
             hosts_programmed: 1
+            hosts_untried: 0
             links: 0
             links_up: 0
             pairs_disconnected: 0

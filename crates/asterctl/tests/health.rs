@@ -30,7 +30,7 @@ test!(checks_end_with_the_code_of_the_worst, |setup| {
         1 note
         $ check weather
         ! error: invalid value 'weather' for '<CHECK>...'
-        !   [possible values: quorum-critical, digest, lost-changes, certs, clock, disk, backups, hosts, pools, networks, all]
+        !   [possible values: quorum-critical, elections, digest, lost-changes, certs, clock, disk, backups, hosts, pools, networks, all]
         !
         ! For more information, try '--help'.
         exit 2
@@ -125,4 +125,36 @@ test!(the_exit_code_of_verify_follows_the_severity, |setup| {
             .exits(8, "verify")
             .contains("some tunnels are still coming up: 0 broken, 0 degraded, 1 coming up")
     );
+});
+
+test!(files_go_to_stdout_and_through_links_and_replace_no_key, |setup| {
+    let saved = setup.run("snapshot save -");
+    assert!(asterism_model::backup::Backup::decode(&saved.stdout).is_ok(), "{saved:?}");
+    let bundle = setup.run("support-bundle /dev/stdout").stdout;
+    assert!(tar::Archive::new(bundle.as_slice()).entries().unwrap().all(|entry| entry.is_ok()));
+
+    std::os::unix::fs::symlink("target", setup.path("link")).unwrap();
+    setup.ok("snapshot save $DIR/link");
+    setup.ok("snapshot verify $DIR/target");
+    assert!(!setup.ok("snapshot save $DIR/link").contains("note:"));
+    assert!(setup.ok("snapshot save $DIR/password").contains("was not a snapshot, and is replaced"));
+    fs::copy(setup.path("cluster.key"), setup.path("copy")).unwrap();
+    assert!(setup.exits(1, "snapshot save $DIR/copy").contains("it contains a key"));
+});
+
+test!(a_pasted_character_is_named_wherever_it_is, |setup| {
+    assert!(setup.exits(2, "pool list \u{2013}stale").contains("argument 3: it contains a typographic dash"));
+    let output = setup.command("pool list").env("ASTERISM_CA", "ca.pem\u{a0}").output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("ASTERISM_CA: it contains a no-break space"));
+    fs::write(setup.path("pasted.yaml"), "pools:\n- name: \u{201c}p1\u{201d}\n").unwrap();
+    assert!(setup.exits(2, "apply -f $DIR/pasted.yaml").contains("line 2 contains a typographic quote"));
+    let pem = setup.cluster.ca().replace("-----", "\u{2014}\u{2013}");
+    fs::write(setup.path("pasted.pem"), pem).unwrap();
+    assert!(setup.exits(7, "pool list --ca $DIR/pasted.pem").contains("line 1 contains a typographic dash"));
+});
+
+test!(hosts_of_a_pool_without_networks_need_not_answer, |setup| {
+    let pool = setup.start_xapi(82);
+    setup.cluster.add_xapi_pool("x1", &pool).await;
+    until_true("all checks pass", || setup.run("check all").status.success()).await;
 });

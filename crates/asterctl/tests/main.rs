@@ -21,5 +21,6 @@ mod networks;
 mod package;
 mod pki;
 mod pools;
+mod recovery;
 mod setup;
 mod vms;

@@ -6,9 +6,12 @@ import { badge, hostLink, listed, networkLink, poolLink, table, vmLink } from ".
 const SEVERITIES = ["critical", "warning", "unknown", "note", "ok"];
 const UNKNOWN = ["unknown", "unknown"];
 
+// The leader's first attempt to connect has not ended yet.
+const isUntried = ({ session, last_error }) => session === "connecting" && !last_error;
+
 export function networkState(network) {
   const { status, root, conversion } = network;
-  if (!status) return UNKNOWN;
+  if (!status || status.hosts_untried > 0) return UNKNOWN;
   if (status.hosts === 0) return ["note", "no hosts"];
   if (!root && !isMesh(network)) return ["critical", "no root"];
   if (status.pairs_disconnected > 0) return ["critical", `${counted(status.pairs_disconnected, "pair")} disconnected`];
@@ -20,7 +23,7 @@ export function networkState(network) {
 }
 
 export function hostState({ status, standing, offices }) {
-  if (!status) return UNKNOWN;
+  if (!status || isUntried(status)) return UNKNOWN;
   if (status.session !== "connected") return ["critical", "not answering"];
   if (standing === "disabled" && offices.length > 0) return ["warning", "draining"];
   if (standing !== "enabled") return ["note", term(standing)];
@@ -28,10 +31,11 @@ export function hostState({ status, standing, offices }) {
 }
 
 export function poolState(pool, hosts) {
+  if (pool.xapi?.status && isUntried(pool.xapi.status)) return UNKNOWN;
   if (pool.xapi?.status && pool.xapi.status.session !== "connected") return ["critical", "XAPI not answering"];
   const members = hosts.filter((host) => host.name.startsWith(`${pool.name}/`));
   if (members.length === 0) return ["note", "no hosts"];
-  if (members.some((host) => !host.status)) return UNKNOWN;
+  if (members.some((host) => !host.status || isUntried(host.status))) return UNKNOWN;
   const silent = members.filter((host) => host.status.session !== "connected").length;
   if (silent === 0) return ["ok", "up"];
   return [silent < members.length ? "warning" : "critical", `${counted(silent, "host")} not answering`];

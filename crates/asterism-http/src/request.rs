@@ -3,6 +3,7 @@
 use std::{fmt::Display, time::Duration};
 
 use asterism_api::Client;
+use asterism_model::pasted::Pasted;
 use axum::{
     body::{Body, Bytes},
     extract::{FromRequestParts as _, Path},
@@ -93,7 +94,8 @@ impl Request {
         name: &str,
         parse: fn(&str) -> Result<T, E>,
     ) -> Result<Vec<T>> {
-        let parse = |text: &str| parse(text).map_err(|error| Problem::invalid(name, error));
+        let parse =
+            |text: &str| parse(text).map_err(|error| Problem::invalid(name, Pasted::explain(error, text)));
         let pairs = match location {
             Location::Path => &self.path,
             Location::Query => &self.query,
@@ -149,7 +151,10 @@ impl Request {
             let detail = format!("Content-Type is {}; expected {media_type}", given.unwrap_or("missing"));
             return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported_media_type", detail));
         }
-        serde_json::from_slice(&self.body).map(Value::Object).map_err(|error| Problem::invalid("body", error))
+        let explain = |error| Pasted::explain(error, &String::from_utf8_lossy(&self.body));
+        serde_json::from_slice(&self.body)
+            .map(Value::Object)
+            .map_err(|error| Problem::invalid("body", explain(error)))
     }
 }
 
@@ -180,9 +185,12 @@ impl<T: DeserializeOwned + JsonSchema> Input for Json<T> {
 
 /// Converts a body. The error names the field.
 pub fn decode<T: DeserializeOwned>(body: Value) -> Result<T> {
-    serde_path_to_error::deserialize(body).map_err(|error| {
+    serde_path_to_error::deserialize(&body).map_err(|error| {
         let path = error.path().to_string();
-        Problem::invalid(if path == "." { "body" } else { &path }, error.inner())
+        Problem::invalid(
+            if path == "." { "body" } else { &path },
+            Pasted::explain(error.inner(), &body.to_string()),
+        )
     })
 }
 

@@ -3,7 +3,7 @@
 //! [`crate::http`] pools these connections. Every wait has a deadline. Closing discards unsent data, so that
 //! an abandoned request does not arrive minutes later.
 
-use std::{io, pin::Pin, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 
 use asterism_model::{CertificateFingerprint, XapiAddress};
 use bytes::Bytes;
@@ -16,9 +16,9 @@ use hyper_util::rt::TokioIo;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
-    task::AbortHandle,
-    time::timeout,
+    net::{TcpStream, lookup_host},
+    task::{AbortHandle, JoinSet},
+    time::{sleep, timeout},
 };
 use tokio_openssl::SslStream;
 
@@ -27,6 +27,9 @@ use crate::tls::{TlsConnector, TlsError, Trust, TrustError};
 /// The TCP keep-alive interval. An idle connection is closed after two intervals without a reply, so that no
 /// call waits on a machine that was reset.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
+
+/// The time between the attempts at the addresses of one name (RFC 8305 §5).
+const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 
 const HTTPS_PORT: u16 = 443;
 const HTTP_PORT: u16 = 80;
@@ -105,7 +108,7 @@ impl Dialer {
     pub(crate) async fn dial(&self) -> Result<Connection, ConnectError> {
         let default_port = if self.address.is_https() { HTTPS_PORT } else { HTTP_PORT };
         let (host, port) = split_authority(self.address.authority(), default_port);
-        let stream = timeout(self.deadline, TcpStream::connect((host, port)))
+        let stream = timeout(self.deadline, async { connect_any(lookup_host((host, port)).await?).await })
             .await
             .map_err(|_| ConnectError::DialTimedOut { address: self.address.clone(), after: self.deadline })?
             .and_then(prepare)
@@ -200,6 +203,27 @@ impl Drop for Connection {
     }
 }
 
+/// Connects to the first address that answers. A silent address does not use up the time of the others.
+async fn connect_any(addresses: impl Iterator<Item = SocketAddr>) -> io::Result<TcpStream> {
+    let mut attempts = JoinSet::new();
+    for (address, place) in addresses.zip(0..) {
+        attempts.spawn(async move {
+            if place > 0 {
+                sleep(NEXT_ADDRESS * place).await;
+            }
+            TcpStream::connect(address).await
+        });
+    }
+    let mut failure = io::Error::other("the name has no address");
+    while let Some(attempt) = attempts.join_next().await {
+        match attempt? {
+            Ok(stream) => return Ok(stream),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
+}
+
 fn prepare(stream: TcpStream) -> io::Result<TcpStream> {
     stream.set_nodelay(true)?;
     stream.set_zero_linger()?;
@@ -223,6 +247,18 @@ pub(crate) fn split_authority(authority: &str, default_port: u16) -> (&str, u16)
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn the_second_address_is_tried_while_the_first_is_silent() {
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        // A listener with a full queue drops further attempts.
+        let silent = socket.listen(0).unwrap();
+        let _queued = TcpStream::connect(silent.local_addr().unwrap()).await.unwrap();
+        let second = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses = [&silent, &second].map(|listener| listener.local_addr().unwrap());
+        assert_eq!(connect_any(addresses.into_iter()).await.unwrap().peer_addr().unwrap(), addresses[1]);
+    }
 
     #[test]
     fn an_authority_is_split_into_what_is_dialled() {

@@ -8,6 +8,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use asterism_file::{Existing, Readers};
 use asterism_lab::{
     LabError,
     probe::ATTEMPTS,
@@ -109,7 +110,8 @@ impl ScenarioCommand {
         let files = [("scenarios.json", json), ("scenarios.txt", scenario::table(results))];
         for (name, text) in files {
             let file = dir.join(name);
-            fs::write(&file, text).with_context(|| format!("writing {}", file.display()))?;
+            asterism_file::write(&file, text.as_bytes(), Readers::All, Existing::Replace)
+                .with_context(|| format!("writing {}", file.display()))?;
         }
         Ok(())
     }

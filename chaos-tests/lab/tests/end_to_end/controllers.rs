@@ -1,6 +1,6 @@
 //! Controller failures cause no packet loss and no writes to hosts.
 
-use asterism_lab::{Controller, Result};
+use asterism_lab::{Controller, Result, wait};
 
 use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
 
@@ -41,6 +41,11 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
         for node in &nodes {
             lab.controller_mut(*node)?.start()?;
         }
+        wait::until("hosts and networks are healthy", PATIENCE, || {
+            let found = lab.asterctl(&["check", "hosts", "networks"]).map_err(|error| error.chain())?;
+            assert_ne!(found.code(), 9, "what the new leader has not seen is not critical: {found:?}");
+            (found.code() == 0).then_some(()).ok_or(found.stdout)
+        })?;
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
         assert_eq!(lab.wait_for_all_replicas(PATIENCE)?, revision, "the revision is unchanged");
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;

@@ -1,10 +1,11 @@
 //! All controllers' disks are reverted. The hosts' fences reveal the data loss, and an operator accepts it.
 
-use std::process::Command;
+use asterism_lab::{Result, wait};
 
-use asterism_lab::{Lab, LabError, Result, wait};
-
-use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
+use super::{
+    recovery::copy_disks,
+    stage::{self, Before, CALM, PATIENCE, end_to_end},
+};
 
 #[test]
 fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
@@ -16,11 +17,11 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
         let probe = stage::probe(&lab)?;
         let began = probe.mark();
 
-        on_all_disks(&mut lab, "data", "saved")?;
+        copy_disks(&mut lab, &[1, 2, 3], "data", "saved")?;
         stage::create(&lab, "lost", &[1], &["--wait", "verified"])?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         let (before, reverted) = (Before::look(&lab)?, probe.mark());
-        on_all_disks(&mut lab, "saved", "data")?;
+        copy_disks(&mut lab, &[1, 2, 3], "saved", "data")?;
 
         wait::until("the loss is reported", PATIENCE, || {
             let status = lab.asterctl(&["status"]).map_err(|error| error.to_string())?;
@@ -47,22 +48,4 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
         stage::assert_no_outage(&probe, began, |_| true)?;
         Ok(())
     });
-}
-
-/// Stops all controllers, copies one directory of each to another, and starts them.
-fn on_all_disks(lab: &mut Lab, from: &str, to: &str) -> Result<()> {
-    for node in 1..=3 {
-        lab.controller_mut(node)?.stop()?;
-    }
-    for node in 1..=3 {
-        let controller = lab.controller_mut(node)?;
-        let path =
-            |name: &str| if name == "data" { controller.data_dir() } else { controller.dir().join(name) };
-        let script = r#"rm -rf "$2" && cp -a "$1" "$2""#;
-        let copied = Command::new("sh").args(["-c", script, "copy"]).args([path(from), path(to)]).status();
-        let copied = copied.map_err(|source| LabError::io(format!("copying c{node}'s disk"), source))?;
-        assert!(copied.success());
-        controller.start()?;
-    }
-    lab.wait_for_leader(PATIENCE).map(drop)
 }

@@ -25,6 +25,7 @@ mod neighbours;
 mod operation;
 mod orchestra;
 mod readdressing;
+mod recovery;
 mod refusals;
 mod router;
 mod silent;

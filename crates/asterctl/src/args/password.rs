@@ -11,7 +11,7 @@ use std::{
 };
 
 use anyhow::Result;
-use asterism_model::text;
+use asterism_model::{pasted::Pasted, text};
 use asterism_pki::files::require_private;
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
 
@@ -73,6 +73,9 @@ pub fn from_variable(name: &str) -> Result<Option<String>> {
 fn first_line(place: &str, content: &[u8]) -> Result<String> {
     let content = text::decode(content).map_err(|error| usage(format!("{place}: {error}")))?;
     let password = text::first_line(&content);
+    if let Some(pasted) = password.and_then(Pasted::find) {
+        output::notice(&format!("note: {place}: unless it is part of the password, {pasted}"));
+    }
     password.map(str::to_owned).ok_or_else(|| usage(format!("{place} has no password in the first line")))
 }
 

@@ -187,7 +187,7 @@ fn explain(error: anyhow::Error, files: &Files) -> anyhow::Error {
         return error;
     };
     if let Some(position) = files.locate(&resource, field) {
-        failure.message = format!("{position}: {}", failure.message);
+        failure.message = files.explain(&resource, format!("{position}: {}", failure.message));
     }
     if let Resource::Pool(pool) = &resource
         && failure.is(Reason::PasswordMissing)

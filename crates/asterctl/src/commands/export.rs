@@ -7,6 +7,7 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use asterism_api::v1;
+use asterism_file::{Existing, Readers};
 use asterism_model::{config::Configuration, pool::Standing};
 use clap::{Args, ValueEnum};
 
@@ -73,8 +74,8 @@ impl Export {
         all.hosts.retain(|host| host.ovsdb.is_some() || host.standing == Some(Standing::Disabled));
         let sections = if self.only.is_empty() { Section::value_variants() } else { &self.only };
         match &self.dir {
-            Some(dir) => self.write_files(dir, &all, sections),
-            None => output::data(&self.render(&all, sections)?),
+            Some(dir) if dir != asterism_file::STDOUT => self.write_files(dir, &all, sections),
+            Some(_) | None => output::data(&self.render(&all, sections)?),
         }
     }
 
@@ -84,13 +85,13 @@ impl Export {
             return Err(usage(format!("{} exists; use --overwrite to replace it", existing.display())));
         }
         fs::create_dir_all(dir).with_context(|| format!("creating {}", dir.display()))?;
-        // A truncated list would still be valid YAML, so each file gets its name only when it is complete.
-        let partial = dir.join(format!(".export-{}", std::process::id()));
+        for path in sections.iter().map(path) {
+            asterism_file::check(&path, Existing::Replace)
+                .with_context(|| format!("writing {}", path.display()))?;
+        }
         for section in sections {
             let path = path(section);
-            fs::write(&partial, self.render(all, &[*section])?)
-                .and_then(|()| fs::rename(&partial, &path))
-                .with_context(|| format!("writing {}", path.display()))?;
+            output::file(&path, self.render(all, &[*section])?.as_bytes(), Readers::All, Existing::Replace)?;
             output::notice(&format!("wrote {}", path.display()));
         }
         Ok(())

@@ -1,9 +1,8 @@
 //! `asterctl support-bundle`
 
 use std::{
-    fs::{File, OpenOptions},
-    io::{Read as _, Seek as _, SeekFrom, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    fs::File,
+    io::{Read as _, Seek as _, SeekFrom},
     path::{Path, PathBuf},
 };
 
@@ -12,6 +11,7 @@ use asterism_api::{
     Client,
     v1::{self, replica::Status},
 };
+use asterism_file::{Existing, Readers};
 use clap::Args;
 
 use crate::{
@@ -41,7 +41,7 @@ Examples:
   asterctl support-bundle asterism.tar --log /var/log/asterismd.log
   journalctl -u asterismd > node1.log; asterctl support-bundle asterism.tar --log node1.log")]
 pub struct SupportBundle {
-    /// Archive to create; must not exist
+    /// Archive to create; must not exist; `-` for stdout
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
@@ -54,15 +54,12 @@ impl SupportBundle {
     pub async fn run(self, connection: &ConnectionArgs) -> Result<()> {
         let shown = self.file.display();
         let mut context = Context::connect(connection)?;
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&self.file);
-        let file = file.with_context(|| format!("creating {shown}, which must not exist yet"))?;
-        let writing = self.write(Bundle::new(file), &mut context.client);
-        let written = interruptible(writing, || format!("{shown} was not written")).await;
-        let Written { files, unanswered } = written.inspect_err(|_| {
-            // An incomplete archive is useless, and would block the next attempt.
-            let _ = std::fs::remove_file(&self.file);
-        })?;
-        output::data(&format!("{shown}: {}\n", counted(files, "file")))?;
+        asterism_file::check(&self.file, Existing::Refuse)
+            .with_context(|| format!("creating {shown}, which must not exist yet"))?;
+        let writing = self.write(Bundle::new(), &mut context.client);
+        let Written { files, unanswered } =
+            interruptible(writing, || format!("{shown} was not written")).await?;
+        output::about_file(&self.file, &format!("{shown}: {}\n", counted(files, "file")))?;
         match unanswered {
             None => Ok(()),
             Some(error) => {
@@ -87,7 +84,8 @@ impl SupportBundle {
         for (number, log) in self.logs.iter().enumerate() {
             bundle.add_tail(&format!("logs/{}-{}", number + 1, file_name(log)), log)?;
         }
-        let files = bundle.finish().with_context(|| format!("writing {}", self.file.display()))?;
+        let (files, archive) = bundle.finish()?;
+        output::file(&self.file, &archive, Readers::Owner, Existing::Refuse)?;
         Ok(Written { files, unanswered: unanswered.map(Into::into) })
     }
 }
@@ -105,14 +103,14 @@ fn file_name(path: &Path) -> String {
 
 /// The archive being written.
 struct Bundle {
-    archive: tar::Builder<File>,
+    archive: tar::Builder<Vec<u8>>,
     files: usize,
     errors: String,
 }
 
 impl Bundle {
-    fn new(file: File) -> Self {
-        Self { archive: tar::Builder::new(file), files: 0, errors: String::new() }
+    fn new() -> Self {
+        Self { archive: tar::Builder::new(Vec::new()), files: 0, errors: String::new() }
     }
 
     fn add(&mut self, name: &str, text: &str) -> Result<()> {
@@ -263,15 +261,12 @@ impl Bundle {
         }
     }
 
-    /// Completes the archive, and returns the number of files.
-    fn finish(mut self) -> Result<usize> {
+    /// Completes the archive, and returns the number of files with it.
+    fn finish(mut self) -> Result<(usize, Vec<u8>)> {
         if !self.errors.is_empty() {
             let errors = std::mem::take(&mut self.errors);
             self.add("errors.txt", &errors)?;
         }
-        let mut file = self.archive.into_inner()?;
-        file.flush()?;
-        file.sync_all()?;
-        Ok(self.files)
+        Ok((self.files, self.archive.into_inner()?))
     }
 }

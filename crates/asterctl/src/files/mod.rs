@@ -13,6 +13,7 @@ use anyhow::Result;
 use asterism_model::config::{
     Configuration, HostConfig, Identity, NetworkConfig, PoolConfig, Resource, SettingsConfig,
 };
+use asterism_model::pasted::Pasted;
 use serde::Deserialize;
 
 pub use self::passwords::default_variable;
@@ -84,6 +85,12 @@ impl Files {
     /// `FILE:LINE:COLUMN` of a resource's field, or of the nearest enclosing value that is in the file.
     pub fn locate(&self, resource: &Resource, field: &str) -> Option<String> {
         self.origins.get(resource).map(|origin| self.position(origin, field))
+    }
+
+    /// The message with its likely cause, if pasting has changed the file that defines the resource.
+    pub fn explain(&self, resource: &Resource, message: String) -> String {
+        let source = self.origins.get(resource).map(|origin| self.sources[origin.source].text.as_str());
+        Pasted::explain(message, source.unwrap_or_default())
     }
 
     fn position(&self, origin: &Origin, field: &str) -> String {

@@ -1,6 +1,7 @@
 //! Parses YAML, and JSON as a subset of it.
 
 use anyhow::Result;
+use asterism_model::pasted::Pasted;
 use serde::de::DeserializeOwned;
 use serde_saphyr::{DuplicateKeyPolicy, Error, Location, MessageFormatter as _, UserMessageFormatter};
 
@@ -20,8 +21,10 @@ pub fn parse<T: DeserializeOwned>(source: &Source) -> Result<Vec<T>> {
             enforce_alias_anchor_ratio: false,
         },
     };
-    serde_saphyr::from_str_multiple_with_options(&source.text, options)
-        .map_err(|error| usage(format!("{}: {}", position(source, error.location()), describe(&error))))
+    serde_saphyr::from_str_multiple_with_options(&source.text, options).map_err(|error| {
+        let problem = format!("{}: {}", position(source, error.location()), describe(&error));
+        usage(Pasted::explain(problem, &source.text))
+    })
 }
 
 /// `FILE:LINE:COLUMN`, as editors read it.

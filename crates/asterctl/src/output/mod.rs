@@ -2,9 +2,13 @@
 
 pub mod attach;
 
-use std::io::{self, Write};
+use std::{
+    io::{self, Write},
+    path::Path,
+};
 
 use anyhow::{Context, Result};
+use asterism_file::{Existing, Readers};
 pub use asterism_view::output::*;
 use clap::{ArgMatches, Args, ValueEnum};
 
@@ -61,6 +65,21 @@ pub fn is_json(matches: &ArgMatches) -> bool {
 pub fn data(text: &str) -> Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush()).context("writing to stdout")
+}
+
+/// Writes a file that an argument names.
+pub fn file(path: &Path, content: &[u8], readers: Readers, existing: Existing) -> Result<()> {
+    asterism_file::write(path, content, readers, existing)
+        .with_context(|| format!("writing {}", path.display()))
+}
+
+/// Prints the report about a file: to stderr if the file itself went to stdout.
+pub fn about_file(path: &Path, text: &str) -> Result<()> {
+    if asterism_file::is_stdout(path) {
+        notice(text.trim_end());
+        return Ok(());
+    }
+    data(text)
 }
 
 /// Prints a message to stderr. Write errors are ignored, since they can't be reported.

@@ -1,13 +1,10 @@
 //! The secret that clients of the proxy present.
 
-use std::{
-    fs,
-    io::{ErrorKind, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
-    path::Path,
-};
+use std::{fs, io::ErrorKind, path::Path};
 
 use anyhow::Result;
+use asterism_file::{Existing, Readers};
+use asterism_model::{pasted::Pasted, text};
 use asterism_pki::files;
 use subtle::ConstantTimeEq as _;
 
@@ -25,19 +22,26 @@ impl Token {
 
     /// Reads a file that only its owner can read, or creates it with a new token.
     pub fn read_or_create(path: &Path) -> Result<Self> {
-        let failed = |error| usage(format!("--token-file: {}: {error}", path.display()));
-        match fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path) {
-            Ok(mut file) => writeln!(file, "{}", Self::generate().0).map_err(failed)?,
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(failed(error)),
+        let failed =
+            |error: &dyn std::fmt::Display| usage(format!("--token-file: {}: {error}", path.display()));
+        if !path.exists() {
+            let line = format!("{}\n", Self::generate().0);
+            match asterism_file::write(
+                &Path::new(".").join(path),
+                line.as_bytes(),
+                Readers::Owner,
+                Existing::Refuse,
+            ) {
+                Err(error) if error.kind() != ErrorKind::AlreadyExists => return Err(failed(&error)),
+                Ok(()) | Err(_) => {}
+            }
         }
         files::require_private(path).map_err(|error| usage(format!("--token-file: {error}")))?;
-        let text = fs::read_to_string(path).map_err(failed)?.trim().to_owned();
+        let content = fs::read(path).map_err(|error| failed(&error))?;
+        let text = text::decode(&content).map_err(|error| failed(&error))?.trim().to_owned();
         if text.len() < MIN_LENGTH || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err(usage(format!(
-                "--token-file: {}: expected at least {MIN_LENGTH} ASCII characters without spaces",
-                path.display()
-            )));
+            let expected = format!("expected at least {MIN_LENGTH} ASCII characters without spaces");
+            return Err(failed(&Pasted::explain(expected, &text)));
         }
         Ok(Self(text))
     }

@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::{
     context::Context,
-    exit::usage,
+    exit::{Problem, usage},
     health::lost_changes,
     output::{self, OutputArgs},
     view::receipt::ReceiptView,
@@ -14,11 +14,12 @@ use crate::{
 
 /// Continue without acknowledged changes that the controllers have lost.
 ///
-/// If the disks of most controllers were reverted, hosts may have changes that no controller knows. The
-/// cluster then changes nothing until you decide. This command discards the lost changes: hosts are
-/// configured from the cluster's state, and bridges of lost networks are removed, except those with VMs. Ids
-/// and VNIs of lost networks are never reused. Pending members must be invited again, under new ids, and
-/// drained members may lead again. Without --yes the command only lists what is lost.
+/// If the disks of most controllers were reverted, hosts or a refused replica may have changes that the
+/// cluster lacks. While hosts have them, the cluster changes nothing. This command discards the lost changes:
+/// the replica sets its data aside, hosts are configured from the cluster's state, and bridges of lost
+/// networks are removed, except those with VMs. Ids and VNIs of lost networks are never reused. Pending
+/// members must be invited again, under new ids, and drained members may lead again. Without --yes the
+/// command only lists what is lost.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -36,18 +37,24 @@ pub struct AcceptDataLoss {
 impl AcceptDataLoss {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if !self.yes {
-            let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
-            return Err(usage(match lost_changes::of(&status) {
-                Some(lost) => format!(
-                    "{}; nothing was changed: use --yes to continue without the lost changes",
-                    lost_changes::describe(lost)
-                ),
-                None => "no host has changes that this cluster lacks: nothing was lost".to_owned(),
-            }));
+            return Err(preview(&context.client.cluster_status().await?));
         }
         let receipt = context.client.call(v1::AcceptDataLossRequest {}).await?;
         let done = "the loss is accepted; a new timeline begins".to_owned();
         let view = ReceiptView::new(&receipt, "committed", done);
         output::data(&output::item(self.output.output, Some(receipt.index), &view)?)
+    }
+}
+
+/// What the command would do. It fails, since nothing is accepted.
+fn preview(status: &v1::ClusterStatus) -> anyhow::Error {
+    let lost: Vec<String> = lost_changes::all(status).map(lost_changes::describe).collect();
+    match (lost.is_empty(), lost_changes::unknown(status)) {
+        (false, _) => usage(format!(
+            "{}; nothing was changed: use --yes to continue without the lost changes",
+            lost.join("; ")
+        )),
+        (true, Some(why)) => Problem::Unavailable(format!("{why}; try again in a moment")).into(),
+        (true, None) => usage("no host has changes that this cluster lacks: nothing was lost"),
     }
 }

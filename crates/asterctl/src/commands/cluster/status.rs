@@ -29,7 +29,10 @@ pub struct Status {
 
 impl Status {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        let answer = context.client.call(v1::GetClusterStatusRequest { local: self.local }).await?;
+        let answer = match self.local {
+            true => context.client.call(v1::GetClusterStatusRequest { local: true }).await?,
+            false => context.client.cluster_status().await?,
+        };
         let view = ClusterView::from(answer);
         for warning in view.diverged() {
             output::notice(&format!("warning: {warning}"));

@@ -1,15 +1,18 @@
 //! `asterctl snapshot save`
 
 use std::{
-    fs,
-    io::Write as _,
-    os::unix::fs::OpenOptionsExt as _,
+    fs::File,
+    io::Read as _,
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use asterism_api::{Class, Failure, v1};
-use asterism_model::{backup::Backup, chain};
+use asterism_file::{Existing, Readers};
+use asterism_model::{
+    backup::{Backup, BackupError},
+    chain,
+};
 use clap::Args;
 
 use crate::{
@@ -29,7 +32,7 @@ Examples:
   asterctl snapshot save asterism.snapshot
   asterctl snapshot save /backup/$(date +%F).snapshot --stale")]
 pub struct Save {
-    /// File to create
+    /// File to write; `-` for stdout
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
@@ -47,19 +50,21 @@ impl Save {
         let backup = Backup::decode(&answer.content).map_err(|error| {
             Failure::local(Class::Internal, format!("the received snapshot is invalid: {}", chain(&error)))
         })?;
-        write(&self.file, &answer.content).with_context(|| format!("writing {}", self.file.display()))?;
+        let replaces_other = is_other_file(&self.file);
+        output::file(&self.file, &answer.content, Readers::Owner, Existing::Replace)?;
+        if replaces_other {
+            output::notice(&format!("note: {} was not a snapshot, and is replaced", self.file.display()));
+        }
         let view = SnapshotView::new(&self.file, answer.content.len(), &backup);
-        output::data(&output::item(self.output.output, Some(backup.head.index), &view)?)
+        output::about_file(&self.file, &output::item(self.output.output, Some(backup.head.index), &view)?)
     }
 }
 
-fn write(file: &Path, content: &[u8]) -> std::io::Result<()> {
-    let mut name = file.file_name().unwrap_or_default().to_owned();
-    name.push(".part");
-    let unfinished = file.with_file_name(name);
-    let mut options = fs::OpenOptions::new();
-    let mut out = options.write(true).create(true).truncate(true).mode(0o600).open(&unfinished)?;
-    out.write_all(content)?;
-    out.sync_all()?;
-    fs::rename(unfinished, file)
+/// Whether it is a regular file with other content than a snapshot.
+fn is_other_file(path: &Path) -> bool {
+    let mut start = Vec::new();
+    path.is_file()
+        && !asterism_file::is_stdout(path)
+        && File::open(path).and_then(|file| file.take(64).read_to_end(&mut start)).is_ok_and(|len| len > 0)
+        && matches!(Backup::decode(&start), Err(BackupError::Magic))
 }

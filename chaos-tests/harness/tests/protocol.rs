@@ -10,10 +10,10 @@ fn these_seeds_of_the_protocol_keep_every_promise() {
 /// The large seeds are regression cases: a replaced leader sends its successor's snapshot; a leader that lost
 /// data gives leadership away; a leader loses an entry that only a learner has; a node loses its disk while
 /// it joins again; a node does not know that its disk was reverted, since the peer that it asks does not; a
-/// power cut loses the record that a node is refused.
+/// power cut loses the record that a node is refused; a copy reaches a peer before its original does.
 #[test]
 fn external_more_seeds_of_the_protocol_keep_every_promise() {
-    assert_kept((5..=16).chain([200_834, 200_511, 300_656, 301_069, 400_244, 502_229]));
+    assert_kept((5..=16).chain([200_834, 200_511, 300_656, 301_069, 400_244, 502_229, 2_527]));
 }
 
 fn assert_kept(seeds: impl Iterator<Item = u64>) {

@@ -38,14 +38,12 @@ impl Disaster<'_> {
     }
 
     async fn play(&mut self) -> Verdict {
-        for round in 0..self.rng.between(1, 3) {
+        if self.rng.chance(40) {
+            self.revert_most().await?;
+        }
+        for _ in 0..self.rng.between(0, 3) {
             self.exchange_disks().await?;
-            let until = SimInstant::now() + self.rng.millis(300, 5_000);
-            for number in (0..).take_while(|_| SimInstant::now() < until) {
-                let name = format!("d{round}-{number}").parse().expect("letters and digits are a name");
-                write(&self.links, self.ids(), Operation::AddPool { name }).await;
-                self.step().await?;
-            }
+            self.add_pools().await?;
         }
         self.recorder.note(format_args!("the operator starts all machines"));
         for node in self.nodes.iter_mut().filter(|node| node.alive.is_none()) {
@@ -56,13 +54,48 @@ impl Disaster<'_> {
         }
         // Either history may be kept.
         if self.rng.chance(70) && self.accept_loss().await {
-            return self.require_healing(self.ids()).await;
+            // It retires the nodes that were rejoining.
+            self.step().await?;
+            let states = Vec::from_iter(self.nodes.iter().filter_map(Node::state));
+            let stays =
+                |id: &u64| states.iter().all(|state| !state.membership().retired().contains(&NodeId(*id)));
+            return self.require_healing(self.ids().into_iter().filter(stays).collect()).await;
         }
         self.recover().await
     }
 
     fn ids(&self) -> Vec<u64> {
         self.nodes.iter().map(|node| node.id).collect()
+    }
+
+    /// Tries to make changes for a while.
+    async fn add_pools(&mut self) -> Verdict {
+        let until = SimInstant::now() + self.rng.millis(300, 5_000);
+        while SimInstant::now() < until {
+            let name = format!("d{}", self.recorder.now()).parse().expect("letters and digits are a name");
+            write(&self.links, self.ids(), Operation::AddPool { name }).await;
+            self.step().await?;
+        }
+        Ok(())
+    }
+
+    /// All machines but one are reverted to the same moment, and continue without that one.
+    async fn revert_most(&mut self) -> Verdict {
+        self.recorder.note(format_args!("all but one are reverted"));
+        for node in &mut self.nodes {
+            node.back_up();
+            node.boot(&self.links).await?;
+        }
+        self.add_pools().await?;
+        for node in &mut self.nodes {
+            node.die(&self.links, false).await;
+        }
+        let spared = self.rng.index(self.nodes.len());
+        for (_, node) in self.nodes.iter_mut().enumerate().filter(|(place, _)| *place != spared) {
+            node.revert();
+            node.boot(&self.links).await?;
+        }
+        self.add_pools().await
     }
 
     /// One machine keeps its data, so that there is something to recover.
@@ -156,11 +189,6 @@ impl Disaster<'_> {
             return false;
         }
         self.recorder.note(format_args!("the operator accepts the loss"));
-        let renewing = |node: &Node| node.state().is_some_and(|it| !it.membership().renewing().is_empty());
-        // It would retire these, and the operator would have to add new nodes.
-        if self.nodes.iter().any(renewing) {
-            return false;
-        }
         let accept = Operation::RecoverCluster { survivor: leader.node(), lost: BTreeSet::new() };
         write(&self.links, self.ids(), accept).await.is_some()
     }

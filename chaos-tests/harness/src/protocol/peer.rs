@@ -45,7 +45,7 @@ impl Peer {
         let sender = self.local_node.check(envelope)?;
         self.local_node.require_clearance()?;
         if self.local_node.known_peers.is_new_start(&sender) {
-            return self.meet_newcomer(sender, true).await;
+            self.meet_newcomer(sender.clone(), true).await?;
         }
         self.local_node.meet(&sender, takes_part).await.map_err(|_| Refusal::stopped())
     }

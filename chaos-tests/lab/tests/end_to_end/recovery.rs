@@ -1,5 +1,6 @@
-//! The recovery procedures of docs/OPERATIONS.md, one after the other, while VMs exchange probes. `members.rs`
-//! replaces a controller, `losses.rs` accepts a loss that hosts show, and `files.rs` restores from files.
+//! The recovery procedures of docs/OPERATIONS.md, one after the other, while VMs exchange probes.
+//! `members.rs` replaces a controller, `losses.rs` accepts a loss that hosts show, and `files.rs` restores
+//! from files.
 
 use asterism_lab::{Lab, Result, Tool, wait};
 

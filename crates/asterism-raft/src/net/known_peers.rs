@@ -99,10 +99,10 @@ impl KnownPeers {
         checked.inspect_err(|loss| known.refuse(node, loss.clone(), count(readmitted), (self.clock)()))
     }
 
-    /// Whether this is the first message of a start, from a node of which an earlier start is known.
+    /// Whether the sender's start was not met yet.
     pub fn is_new_start(&self, sender: &Sender) -> bool {
         let known = self.lock().promises.get(&sender.node).map(Promise::start);
-        known.zip(sender.start()).is_some_and(|(known, start)| known != start)
+        sender.start().is_some_and(|start| known != Some(start))
     }
 
     /// Whether the node's messages were refused for longer than late ones arrive, and none was accepted.

@@ -90,10 +90,9 @@ impl PeerService {
         self.inner.local_node.require_clearance()?;
         let from = sender.node;
         if self.inner.local_node.known_peers.is_new_start(&sender) {
-            self.meet_newcomer(sender, envelope, true).await?;
-        } else {
-            self.inner.meet(&sender, &envelope.address, takes_part).await?;
+            self.meet_newcomer(sender.clone(), envelope, true).await?;
         }
+        self.inner.meet(&sender, &envelope.address, takes_part).await?;
         let body = LocalNode::body(envelope).inspect_err(|problem| self.give_up_if_too_old(problem));
         Ok((from, body?))
     }

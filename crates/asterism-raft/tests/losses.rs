@@ -161,3 +161,23 @@ async fn a_member_that_denies_an_acknowledged_entry_is_refused_even_without_a_hi
     assert!(denied.is_err(), "openraft must not get the answer");
     assert!(matches!(leader.local_node.check(&of_first_release), Err(Misdirected::Lost { .. })));
 }
+
+#[tokio::test]
+async fn an_emptied_member_does_not_lead_while_it_replays_earlier_memberships() {
+    let (disk, now) = (Arc::new(SimLog::default()), Arc::default());
+    let joining = start(1, &disk, &now).await;
+    let request = AppendEntriesRequest::<TokioTypes> {
+        vote: Vote::new_committed(2, 2),
+        prev_log_id: None,
+        entries: Vec::new(),
+        leader_commit: None,
+    };
+    joining.local_node.examine_entries(NodeId(2), 0, &request).unwrap();
+    joining.append_up_to(3);
+    let restarted = start(1, &disk, &now).await;
+    assert!(!restarted.local_node.gate.is_complete());
+    restarted.local_node.require_entries(Some(&id(3))).expect("it votes as usual");
+    let entry = Entry { log_id: LogId::new(CommittedLeaderId::new(2), 4), payload: Payload::Blank };
+    restarted.log.append(vec![entry], Box::new(|result| result.unwrap())).unwrap();
+    assert!(restarted.local_node.gate.is_complete());
+}

@@ -5,7 +5,7 @@ use std::{
     io::{self, Write as _},
     path::{Path, PathBuf},
     pin::pin,
-    process::ExitCode,
+    process::{self, ExitCode},
 };
 
 use anyhow::Context as _;
@@ -81,10 +81,12 @@ const REFUSED: u8 = 1;
 
 fn main() -> ExitCode {
     let arguments = Arguments::try_parse().unwrap_or_else(|error| {
+        // The reader may have gone.
+        let _ = error.print();
         if error.use_stderr() {
             explain_pasted();
         }
-        error.exit()
+        process::exit(error.exit_code())
     });
     match start(&arguments) {
         Ok(code) => code,

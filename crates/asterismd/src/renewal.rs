@@ -32,7 +32,8 @@ impl MembershipTask {
                 continue;
             }
             let member = status.members.iter().find(|member| member.peer.node == node);
-            let invitation = member.map(invitation_of).or_else(|| membership.invited().get(&node).cloned());
+            // A joining node is a learner for now, whatever its invitation says.
+            let invitation = membership.invited().get(&node).cloned().or_else(|| member.map(invitation_of));
             let Some(invitation) = invitation else { continue };
             let problem = self.begin_renewal(node, invitation, &refused).await.err();
             log_once(logged, node, problem);

@@ -338,6 +338,7 @@ impl RaftNetworkV2<Types> for Client {
             async move {
                 let (term, last) = (peer.raft.metrics().borrow_watched().current_term, past::last_of(&rpc));
                 peer.local_node.examine_entries(NodeId(from), term, &rpc).ok()?;
+                peer.stand_if_complete();
                 peer.local_node.require_clearance().ok()?;
                 let answer = peer.raft.append_entries(rpc).await.ok()?;
                 peer.local_node.note_entries(NodeId(from), last, &answer);
@@ -402,6 +403,7 @@ impl RaftNetworkV2<Types> for Client {
                 }
                 let (_, state) = read_snapshot(&snapshot.snapshot).ok()?;
                 peer.local_node.examine_snapshot(NodeId(from), &vote, last, &state).ok()?;
+                peer.stand_if_complete();
                 peer.local_node.require_clearance().ok()?;
                 peer.raft.install_full_snapshot(vote, snapshot).await.ok()
             }

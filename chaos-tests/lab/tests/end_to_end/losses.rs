@@ -1,6 +1,6 @@
 //! All controllers' disks are reverted. The hosts' fences reveal the data loss, and an operator accepts it.
 
-use asterism_lab::{Result, wait};
+use asterism_lab::wait;
 
 use super::{
     recovery::copy_disks,

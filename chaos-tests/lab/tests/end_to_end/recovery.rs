@@ -74,7 +74,10 @@ fn two_histories(lab: &mut Lab) -> Result<()> {
     start(lab, &[1])?;
     wait_for_output(lab, "doctor", 9, "two histories: replica 1 has")?;
     lab.ctl("cluster accept-data-loss --yes")?;
-    wait_for_output(lab, "events", 0, "c1 is a voter").map(drop)
+    // It catches up through the snapshot in which it was the only voter, and must not lead meanwhile.
+    let events = wait_for_output(lab, "events", 0, "c1 is a voter")?;
+    assert_eq!(events.matches("c1 lost data").count(), 1, "{events}");
+    Ok(())
 }
 
 fn all_nodes_lost(lab: &mut Lab) -> Result<()> {

@@ -60,8 +60,19 @@ impl Gate {
         self.log.save(Slot::Awaited, &last).await
     }
 
-    /// A replica without this entry gets no vote from this node, and this node does not stand for election
-    /// without it.
+    /// A leader of that term sends entries. A node that was empty does not stand for election until it has
+    /// one of them: in an earlier part of the log, its id may be the only voter.
+    pub(super) fn catch_up_with(&self, term: u64) -> io::Result<()> {
+        let first = Position { term, index: 0 };
+        if self.log.bounds().last.is_some() || first <= self.awaited() {
+            return Ok(());
+        }
+        *self.awaited.lock().unwrap_or_else(PoisonError::into_inner) = first;
+        self.log.note(Slot::Awaited, &first)
+    }
+
+    /// This node does not stand for election without this entry. Unless its index is 0, a replica without it
+    /// gets no vote either.
     pub fn awaited(&self) -> Position {
         *self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -295,7 +295,7 @@ impl LocalNode {
     /// This node must not vote for a candidate whose log ends at `last`.
     pub fn require_entries(&self, last: Option<&LogId>) -> Result<(), Misdirected> {
         let awaited = self.gate.awaited();
-        if Position::from(last) >= awaited {
+        if Position::from(last) >= awaited || awaited.index == 0 {
             return Ok(());
         }
         Err(Misdirected::Behind { node: self.node(), awaited: awaited.index })

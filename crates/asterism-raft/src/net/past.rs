@@ -50,6 +50,7 @@ impl LocalNode {
                 return Ok(());
             }
         }
+        self.gate.catch_up_with(leaders_term)?;
         self.known_peers.led(leader, leaders_term, last_of(message).as_ref().into())
     }
 
@@ -82,6 +83,7 @@ impl LocalNode {
             self.gate.stand_aside("the leader's snapshot lacks entries that this replica applied");
             return Ok(());
         }
+        self.gate.catch_up_with(vote.leader_id().term)?;
         self.known_peers.led(leader, vote.leader_id().term, last.as_ref().into())
     }
 

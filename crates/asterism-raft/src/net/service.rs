@@ -206,10 +206,12 @@ impl raft_server::Raft for PeerService {
         let (from, message) = self.open(&request).await?;
         let (local_node, term) = (&self.inner.local_node, metrics(&self.inner.raft).current_term);
         local_node.examine_entries(from, term, &message).map_err(stopped)?;
+        self.inner.succession.follow_gate();
         local_node.require_clearance()?;
         let last = past::last_of(&message);
         let answer = self.inner.raft.append_entries(message).await.map_err(stopped)?;
         local_node.note_entries(from, last, &answer);
+        self.inner.succession.follow_gate();
         self.answer(from, &answer)
     }
 
@@ -317,6 +319,7 @@ impl raft_server::Raft for PeerService {
             Unfit::Wrong(problem) => Status::invalid_argument(problem),
         })?;
         local_node.examine_snapshot(from, &head.vote, head.meta.last_log_id, &state).map_err(stopped)?;
+        self.inner.succession.follow_gate();
         local_node.require_clearance()?;
         let snapshot = Snapshot { meta: head.meta, snapshot };
         let answer = self.inner.raft.install_full_snapshot(head.vote, snapshot).await.map_err(stopped)?;

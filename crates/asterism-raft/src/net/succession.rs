@@ -23,7 +23,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::Links;
+use super::{Clearance, Links};
 use crate::{
     Peer,
     log::LogStore,
@@ -52,17 +52,28 @@ pub struct Succession {
     links: Arc<Links>,
     log: LogStore,
     heartbeat: Duration,
-    may_lead: Arc<AtomicBool>,
+    is_allowed: Arc<AtomicBool>,
 }
 
 impl Succession {
     pub fn new(raft: Raft, links: Arc<Links>, log: LogStore, heartbeat: Duration) -> Self {
-        Self { raft, links, log, heartbeat, may_lead: Arc::default() }
+        Self { raft, links, log, heartbeat, is_allowed: Arc::default() }
     }
 
-    /// Whether this node stands for election at all.
-    pub fn allow(&self, may_lead: bool) {
-        self.may_lead.store(may_lead, Ordering::SeqCst);
+    /// Whether this node stands for election, as far as its data directory permits.
+    pub fn allow(&self, is_allowed: bool) {
+        self.is_allowed.store(is_allowed, Ordering::SeqCst);
+        self.follow_gate();
+    }
+
+    /// Tells openraft whether to stand, after the gate or the log may have changed.
+    pub fn follow_gate(&self) {
+        self.raft.runtime_config().elect(self.may_lead());
+    }
+
+    fn may_lead(&self) -> bool {
+        let gate = self.links.gate();
+        self.is_allowed.load(Ordering::SeqCst) && gate.state() == Clearance::Granted && gate.is_complete()
     }
 
     /// Monitors the leader as long as openraft runs.
@@ -92,7 +103,7 @@ impl Succession {
     /// Stands for election if a majority finds that the leader's process has ended.
     async fn follow(&self, metrics: &Metrics) -> Result<(), Fatal<TokioTypes>> {
         let Some(leader) = self.followed(metrics) else { return Ok(()) };
-        if !self.may_lead.load(Ordering::SeqCst) || !self.has_ended(&leader).await {
+        if !self.may_lead() || !self.has_ended(&leader).await {
             return Ok(());
         }
         let own = self.links.own_node();
@@ -129,8 +140,7 @@ impl Succession {
             return false;
         };
         let (own, last) = (self.links.own_node(), self.log.bounds().last);
-        let would_win =
-            self.may_lead.load(Ordering::SeqCst) && (last, Reverse(own)) > (claim.last, Reverse(from));
+        let would_win = self.may_lead() && (last, Reverse(own)) > (claim.last, Reverse(from));
         let is_silent = self.silence_of(&leader).is_some_and(|silence| silence > self.heartbeat);
         last <= claim.last && !would_win && is_silent && self.has_ended(&leader).await
     }

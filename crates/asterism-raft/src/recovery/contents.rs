@@ -65,7 +65,7 @@ impl Contents {
         }
         let last = Position::from(last.as_ref());
         let awaited = log.value::<Position>(Slot::Awaited)?.filter(|awaited| *awaited > last);
-        let awaited = awaited.map(|it| format!("it lacks entry {}, which it sent as leader", it.index));
+        let awaited = awaited.map(|_| "it lacks entries that it needs to lead".to_owned());
         let peer = |(node, at): (&u64, &Address)| Peer { node: NodeId(*node), address: at.0.clone() };
         let contents = Self {
             members: membership.nodes().map(peer).collect(),

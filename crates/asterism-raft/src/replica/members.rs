@@ -160,9 +160,7 @@ impl Replica {
     /// Whether this node stands for election when the leader is lost. It votes in any case. Not stored over a
     /// restart.
     pub fn allow_election(&self, is_allowed: bool) {
-        let may_lead = is_allowed && self.is_cleared();
-        self.inner.raft.runtime_config().elect(may_lead);
-        self.inner.succession.allow(may_lead);
+        self.inner.succession.allow(is_allowed);
     }
 
     /// Whether a node answers under its name, and knows of no members yet.

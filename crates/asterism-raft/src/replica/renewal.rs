@@ -8,7 +8,7 @@ use futures::future::join_all;
 use tokio::time::timeout;
 
 use super::{Inner, Peer, Replica, metrics};
-use crate::net::{Clearance, Description, Gate, Inspection, Refused};
+use crate::net::{Description, Gate, Inspection, Refused};
 
 impl Replica {
     /// Why this node takes no part, if its data directory is refused.
@@ -47,11 +47,6 @@ impl Replica {
         let mut renewal = self.inner.service.renewal();
         // The service lives as long as `self`.
         let _ = renewal.wait_for(|is_wanted| *is_wanted).await;
-    }
-
-    /// Whether this node may lead as far as its data directory is concerned.
-    pub(super) fn is_cleared(&self) -> bool {
-        self.inner.gate().state() == Clearance::Granted && self.inner.gate().is_complete()
     }
 
     /// Asks every other member whether it accepts this node's data directory, before this node takes part.

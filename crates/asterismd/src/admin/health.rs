@@ -65,7 +65,10 @@ impl Health {
             cluster_id: state.cluster().map(|cluster| cluster.id.to_string()),
             name: state.cluster().map(|cluster| cluster.name.to_string()),
             node: self.consensus.node.0,
-            leader: status.leader.map(|leader| leader.node.0),
+            leader: match self.consensus.replica.refusal() {
+                None => status.leader.map(|leader| leader.node.0),
+                Some(_) => leader_among(&replicas),
+            },
             replicas,
             settings: state.cluster().map(|_| convert::settings(state.settings())),
             invited: if local { Vec::new() } else { self.invited(&status.members).await },
@@ -163,4 +166,15 @@ impl Health {
         let peer = Peer { node, address: invitation.address.clone() };
         self.statuses.ask(&peer).await.map(|_| "it answers, and the leader adds it".to_owned())
     }
+}
+
+/// The leader by the replicas' own reports, for a replica that is refused and follows none.
+fn leader_among(replicas: &[v1::Replica]) -> Option<u64> {
+    let leaders = replicas.iter().filter_map(|replica| match &replica.status {
+        Some(v1::replica::Status::Reachable(status)) if status.role() == v1::Role::Leader => {
+            Some((status.term, replica.node))
+        }
+        Some(_) | None => None,
+    });
+    leaders.max().map(|(_, node)| node)
 }

@@ -198,7 +198,9 @@ fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
         expect![[r#"
             critical  cluster: no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
                 do: start the replicas that don't answer; if they are lost, stop all replicas and run `asterismd recover` on replica 1, which has the most changes among those that answer; OPERATIONS: A majority is lost for good
+            unknown  digest: no second replica answers, so there is nothing to compare
             unknown  cluster: it is unknown whether changes were lost: no replica leads a majority
+            unknown  clock: no second replica answers, so there is nothing to compare
             unknown  hosts: unknown without a leader: no majority of the voters answers
                 do: restore the quorum first
             unknown  pools: unknown without a leader: no majority of the voters answers
@@ -209,7 +211,7 @@ fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
                 do: OPERATIONS: A controller is down
             warning  replica 3: does not answer at 10.0.0.3:7400: connection refused
                 do: OPERATIONS: A controller is down
-            1 critical, 4 unknown, 2 warnings
+            1 critical, 6 unknown, 2 warnings
         "#]],
     );
 }
@@ -410,10 +412,12 @@ fn a_cluster_fits_on_a_screen() {
 
         Stale data, without the observations of a leader: no majority of the voters answers.
 
-        7 alarms:
+        9 alarms:
         SEVERITY  ABOUT      WHAT
         critical  cluster    no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
+        unknown   digest     no second replica answers, so there is nothing to compare
         unknown   cluster    it is unknown whether changes were lost: no replica leads a majority
+        unknown   clock      no second replica answers, so there is nothing to compare
         unknown   hosts      unknown without a leader: no majority of the voters answers
         unknown   pools      unknown without a leader: no majority of the voters answers
         unknown   networks   unknown without a leader: no majority of the voters answers

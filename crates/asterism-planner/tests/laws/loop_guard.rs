@@ -425,6 +425,7 @@ fn heal(world: &mut World) {
             world.set_alive(*host, false);
         }
     }
+    world.follow_bonds();
     world.settle();
     world.check_links_of_those_who_answer();
     // Then they return.
@@ -432,6 +433,7 @@ fn heal(world: &mut World) {
         world.set_alive(*host, true);
         world.set_reachable(*host, true);
     }
+    world.follow_bonds();
     world.settle();
     world.check_healed();
 }

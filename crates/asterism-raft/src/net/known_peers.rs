@@ -234,7 +234,7 @@ impl KnownPeers {
                 *loss == Loss::Rival || accepted.is_some_and(|at| at > *first && now - at < lately);
             let is_late_message = has_rival && *last - *first < LATE_MESSAGES;
             // The refused process may have exited if another one was accepted since.
-            let is_current = accepted < Some(*last) || now - *last < lately;
+            let is_current = accepted < Some(*last) && *loss != Loss::Rival || now - *last < lately;
             let refused = Refused {
                 loss: loss.clone(),
                 lasting: now - *first,

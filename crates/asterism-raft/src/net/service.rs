@@ -109,7 +109,11 @@ impl PeerService {
             };
             let checked = inner.local_node.require_alone(&sender, listed).map_err(Status::from);
             checked.inspect_err(|refusal| inner.log_refusal(sender.node, Some(refusal)))?;
-            if counts { inner.meet(&sender, &address, false).await } else { Ok(()) }
+            if !counts {
+                inner.take_hint(sender.node, address);
+                return Ok(());
+            }
+            inner.meet(&sender, &address, false).await
         });
         meeting.await.map_err(stopped)?
     }
@@ -156,11 +160,7 @@ impl Inner {
     ) -> Result<Sender, Status> {
         let sender = self.prove(certificates, envelope)?;
         if let Err(problem) = self.local_node.judge(&sender) {
-            if !envelope.address.is_empty() {
-                // At this address it is told to restart with an empty directory, if the process that is
-                // accepted has ended.
-                self.local_node.addresses.take_hints([(sender.node.0, envelope.address.clone())].into());
-            }
+            self.take_hint(sender.node, envelope.address.clone());
             let refusal = problem.into();
             self.log_refusal(sender.node, Some(&refusal));
             return Err(refusal);
@@ -187,6 +187,13 @@ impl Inner {
         self.log_refusal(sender.node, None);
         self.local_node.addresses.record_message(sender.node, address);
         self.local_node.meet(sender, takes_part).await.map_err(stopped)
+    }
+
+    /// A refused process is told at its address to restart with an empty directory, if no other answers.
+    fn take_hint(&self, node: NodeId, address: String) {
+        if !address.is_empty() {
+            self.local_node.addresses.take_hints([(node.0, address)].into());
+        }
     }
 
     /// Logs each refusal of a node once, and its end.

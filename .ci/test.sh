@@ -64,8 +64,11 @@ components() {
     local name
     tests daemon --test-threads 3 --skip external_ &
     for name in "${!program[@]}"; do
-        [[ $name =~ $computing|^(lab|chaos|daemon)$ ]] || tests "$name" --test-threads 4 --skip external_
+        [[ $name =~ $computing|^(lab|chaos|daemon|cli)$ ]] || tests "$name" --test-threads 4 --skip external_
     done
+    tests cli --test-threads 4 --skip recovery:: --skip external_
+    # Each of these starts three replicas several times.
+    tests cli --test-threads 2 recovery:: --skip external_
 }
 
 external() {

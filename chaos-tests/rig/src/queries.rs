@@ -4,11 +4,17 @@ use std::fmt::Debug;
 
 use asterism_api::{Failure, client::Unary, v1};
 
-use crate::{Cluster, until, until_true};
+use crate::{Cluster, add_pool, until, until_true};
 
 impl Cluster {
     pub async fn call<R: Unary>(&mut self, request: R) -> Result<R::Answer, Failure> {
         self.client.call(request).await
+    }
+
+    /// Writes with a request id, so that a change of leaders does not leave the outcome unknown.
+    pub async fn add_pool(&mut self, name: &str) {
+        let request_id = self.client.next_request_id().await.unwrap();
+        self.client.write_message(request_id, add_pool(name).operation.unwrap()).await.unwrap();
     }
 
     /// Repeats a call until its answer fits.

@@ -129,7 +129,7 @@ const TWO_HISTORIES: &str = "two histories: replica 1 has acknowledged changes";
 async fn of_two_histories_the_one_that_was_lost_can_be_kept() {
     let mut three = Three::with_two_histories().await;
     three.shows("check lost-changes", 9, TWO_HISTORIES).await;
-    three.shows("status", 0, "leader    replica").await;
+    three.shows("status", 0, "leader:    replica").await;
     three.add_pool("meanwhile").await;
     let report = three.recover_as_advised(TWO_HISTORIES, &[1, 2, 3]).await;
     assert!(report.contains("This copy could not take part: two histories"), "{report}");

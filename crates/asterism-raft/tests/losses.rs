@@ -54,6 +54,11 @@ impl Started {
     }
 }
 
+fn heartbeat(term: u64, leader: u64) -> AppendEntriesRequest<TokioTypes> {
+    let vote = Vote::new_committed(term, leader);
+    AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None }
+}
+
 fn id(index: u64) -> LogId {
     LogId::new(CommittedLeaderId::new(1), index)
 }
@@ -166,13 +171,7 @@ async fn a_member_that_denies_an_acknowledged_entry_is_refused_even_without_a_hi
 async fn an_emptied_member_does_not_lead_while_it_replays_earlier_memberships() {
     let (disk, now) = (Arc::new(SimLog::default()), Arc::default());
     let joining = start(1, &disk, &now).await;
-    let request = AppendEntriesRequest::<TokioTypes> {
-        vote: Vote::new_committed(2, 2),
-        prev_log_id: None,
-        entries: Vec::new(),
-        leader_commit: None,
-    };
-    joining.local_node.examine_entries(NodeId(2), 0, &request).unwrap();
+    joining.local_node.examine_entries(NodeId(2), 0, &heartbeat(2, 2)).unwrap();
     joining.append_up_to(3);
     let restarted = start(1, &disk, &now).await;
     assert!(!restarted.local_node.gate.is_complete());
@@ -180,4 +179,25 @@ async fn an_emptied_member_does_not_lead_while_it_replays_earlier_memberships() 
     let entry = Entry { log_id: LogId::new(CommittedLeaderId::new(2), 4), payload: Payload::Blank };
     restarted.log.append(vec![entry], Box::new(|result| result.unwrap())).unwrap();
     assert!(restarted.local_node.gate.is_complete());
+}
+
+#[tokio::test]
+async fn a_second_leader_of_one_term_stops_only_a_replica_without_a_majority() {
+    for (own, is_led, takes_part) in [
+        (Vote::new_committed(3, 1), false, false),
+        (Vote::new_committed(3, 3), false, false),
+        (Vote::new_committed(3, 3), true, true),
+        (Vote::new_committed(3, 2), false, true),
+        (Vote::new_committed(2, 3), false, true),
+        (Vote::new(3, 1), false, true),
+    ] {
+        let Started { local_node, log } = start(1, &Arc::default(), &Arc::default()).await;
+        local_node.gate.grant();
+        log.save_vote(&own).await.unwrap();
+        if is_led {
+            local_node.note_entries(NodeId(3), None, &AppendEntriesResponse::<TokioTypes>::Success);
+        }
+        local_node.examine_entries(NodeId(2), 3, &heartbeat(3, 2)).unwrap();
+        assert_eq!(local_node.require_clearance().is_ok(), takes_part, "{own}, led: {is_led}");
+    }
 }

@@ -37,6 +37,9 @@ impl LocalNode {
         term: u64,
         message: &AppendEntriesRequest<Types<R>>,
     ) -> io::Result<()> {
+        if self.meets_second_leader(&message.vote)? {
+            return Ok(());
+        }
         let leaders_term = message.vote.leader_id().term;
         // A leader of an earlier term knows nothing of what came after it.
         let applied = self.machine.last_applied().filter(|_| leaders_term >= term);
@@ -77,6 +80,9 @@ impl LocalNode {
         last: Option<LogId>,
         state: &NetworkState,
     ) -> io::Result<()> {
+        if self.meets_second_leader(vote)? {
+            return Ok(());
+        }
         let (index, version) = self.machine.version();
         let lacks = |last: LogId| last.index < index || version.is_some_and(|own| state.lacks(&own));
         if last > self.machine.last_applied() && last.is_some_and(lacks) {
@@ -85,6 +91,20 @@ impl LocalNode {
         }
         self.gate.catch_up_with(vote.leader_id().term)?;
         self.known_peers.led(leader, vote.leader_id().term, last.as_ref().into())
+    }
+
+    /// Whether this replica knows another leader of the same term: a reverted voter has voted twice. Entries
+    /// of the two can have the same id, so their logs can't be compared. A replica of a working majority
+    /// leaves the message to openraft, which rejects it.
+    fn meets_second_leader(&self, theirs: &Vote) -> io::Result<bool> {
+        let (leader, term) = (theirs.leader_id(), theirs.leader_id().term);
+        let is_other =
+            |own: Vote| own.is_committed() && own.leader_id().term == term && own.leader_id() != leader;
+        let is_second = self.log.vote()?.is_some_and(is_other);
+        if is_second && self.leader().is_none() {
+            self.gate.stand_aside(&format!("two nodes were elected in term {term}"));
+        }
+        Ok(is_second)
     }
 
     fn entry_at(&self, index: u64) -> io::Result<Option<LogId>> {

@@ -1,7 +1,7 @@
 //! Replicas that come back at other addresses keep their ids.
 
 use asterism_api::v1;
-use asterism_rig::{Cluster, add_pool, ports};
+use asterism_rig::{Cluster, ports};
 
 #[tokio::test]
 async fn one_member_after_another_moves_and_the_list_of_members_follows() {
@@ -13,17 +13,17 @@ async fn one_member_after_another_moves_and_the_list_of_members_follows() {
         nodes.log_has(node, "the cluster knows this node at ").await;
         addresses_follow(&mut nodes).await;
     }
-    nodes.call(add_pool("p")).await.unwrap();
+    nodes.add_pool("p").await;
 }
 
 #[tokio::test]
 async fn all_members_move_at_once_and_one_knows_where_the_others_are() {
     let mut nodes = Cluster::start(3, "").await;
-    nodes.call(add_pool("kept")).await.unwrap();
+    nodes.add_pool("kept").await;
     relocate(&mut nodes, &[1, 2, 3], &[1]);
     addresses_follow(&mut nodes).await;
     assert_eq!(nodes.pools().await, ["kept"]);
-    nodes.call(add_pool("more")).await.unwrap();
+    nodes.add_pool("more").await;
 }
 
 /// Restarts replicas at other addresses. The configurations of `with_peers` say where all others are.

@@ -13,7 +13,7 @@ use asterism_api::{
     v1::{self, change_members_request::Change},
 };
 use asterism_model::{apply::timeline::EPOCHS_PER_TIMELINE, backup::Backup};
-use asterism_rig::{Cluster, add_pool, until_true};
+use asterism_rig::{Cluster, until_true};
 
 fn add(nodes: &Cluster, node: u64) -> v1::AddMember {
     v1::AddMember { node, address: nodes.addresses[&node].to_string(), as_learner: false }
@@ -81,7 +81,7 @@ async fn one_node_grows_to_three_and_a_majority_is_never_given_away() {
     let leader = nodes.leader().await;
     change(&mut nodes, Change::Demote(leader)).await.unwrap();
     assert_ne!(nodes.leader().await, leader);
-    nodes.call(add_pool("p")).await.unwrap();
+    nodes.add_pool("p").await;
 }
 
 #[tokio::test]
@@ -111,7 +111,7 @@ async fn a_drained_leader_gives_leadership_away_and_does_not_get_it_back() {
 async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
     let mut nodes = Cluster::waiting(&[1, 4], "snapshots.every = \"200ms\"");
     nodes.initialise(&[1]).await;
-    nodes.call(add_pool("kept")).await.unwrap();
+    nodes.add_pool("kept").await;
     let file = nodes.call(v1::SaveSnapshotRequest::default()).await.unwrap().content;
     let backup = Backup::decode(&file).unwrap();
     assert_eq!((backup.head.pools, backup.head.members.len()), (1, 1));
@@ -121,7 +121,7 @@ async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
     })
     .await;
 
-    nodes.call(add_pool("later")).await.unwrap();
+    nodes.add_pool("later").await;
     nodes.call(RestoreSnapshot(Arc::from(file.clone()))).await.unwrap();
     assert_eq!(nodes.pools().await, ["kept"]);
     let status =

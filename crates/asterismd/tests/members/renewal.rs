@@ -4,7 +4,7 @@
 use std::fs;
 
 use asterism_api::v1;
-use asterism_rig::{Cluster, add_pool, ports};
+use asterism_rig::{Cluster, ports};
 
 use super::copy;
 
@@ -48,7 +48,7 @@ async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
     nodes.kill(3);
     save_data(&nodes);
     nodes.spawn(3);
-    nodes.call(add_pool("a")).await.unwrap();
+    nodes.add_pool("a").await;
     // Only now have its peers certainly heard of this start.
     all_take_part(&mut nodes).await;
     nodes.kill(3);
@@ -60,11 +60,11 @@ async fn a_member_that_was_reverted_or_wiped_comes_back_by_itself() {
     nodes.kill(3);
     wipe_data(&nodes);
     nodes.spawn(3);
-    nodes.call(add_pool("b")).await.unwrap();
+    nodes.add_pool("b").await;
     all_take_part(&mut nodes).await;
     // It counts again: with another one gone, changes are accepted.
     nodes.kill(2);
-    nodes.call(add_pool("c")).await.unwrap();
+    nodes.add_pool("c").await;
     assert_eq!(nodes.pools().await, ["a", "b", "c"]);
 }
 
@@ -76,12 +76,12 @@ async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_i
     // The others hear of the copy first.
     nodes.configure(COPY, 3, ports::free(1)[0], "");
     nodes.spawn(COPY);
-    nodes.call(add_pool("a")).await.unwrap();
+    nodes.add_pool("a").await;
     nodes.log_has(COPY, "replica started").await;
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     nodes.spawn(3);
     nodes.log_has(3, "this replica's data directory has lost data").await;
-    nodes.call(add_pool("b")).await.unwrap();
+    nodes.add_pool("b").await;
     nodes.kill(COPY);
     all_take_part(&mut nodes).await;
     assert_eq!(nodes.pools().await, ["a", "b"]);
@@ -97,7 +97,7 @@ async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other
     all_take_part(&mut nodes).await;
     nodes.call(v1::TransferLeadershipRequest { to: Some(1) }).await.unwrap();
     nodes.kill(2);
-    nodes.call(add_pool("kept")).await.unwrap();
+    nodes.add_pool("kept").await;
     nodes.kill(3);
     revert_data(&nodes);
     nodes.kill(1);

@@ -1,6 +1,6 @@
 //! A leader whose process ends is followed at once.
 
-use asterism_rig::{Cluster, add_pool};
+use asterism_rig::Cluster;
 
 /// An election by time would come after minutes.
 const LONG_TIMEOUTS: &str = "
@@ -16,7 +16,7 @@ async fn a_leader_whose_address_refuses_connections_is_replaced_at_once() {
     nodes.kill(ended);
     let is_followed = |leader: Option<u64>| leader.is_some_and(|leader| leader != ended);
     nodes.status_where("another one leads", |status| is_followed(status.leader)).await;
-    nodes.call(add_pool("p")).await.unwrap();
+    nodes.add_pool("p").await;
 }
 
 #[tokio::test]

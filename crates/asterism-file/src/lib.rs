@@ -1,6 +1,6 @@
 //! The one way to write a file (docs/adr/0040).
 //!
-//! A regular file appears complete or not at all, and is durable when [`write`] returns. Symbolic links are
+//! A regular file appears complete or not at all, and is durable when [`write()`] returns. Symbolic links are
 //! followed, and a replaced file keeps its mode and owner. Pipes, devices and `-` are written to.
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -70,7 +70,7 @@ pub fn write(path: &Path, content: &[u8], readers: Readers, existing: Existing) 
     }
 }
 
-/// Checks, before long work or before the first of several files, that [`write`] would not refuse the path.
+/// Checks, before long work or before the first of several files, that [`write()`] would not refuse the path.
 ///
 /// # Errors
 /// It would.

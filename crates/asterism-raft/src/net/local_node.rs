@@ -212,7 +212,7 @@ impl LocalNode {
         })
     }
 
-    /// Remembers a checked sender; see [`KnownPeers::meet`].
+    /// Remembers a checked sender; see `KnownPeers::meet`.
     ///
     /// # Errors
     /// The disk failed.

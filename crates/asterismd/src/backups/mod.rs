@@ -1,7 +1,7 @@
 //! Periodic snapshots of this replica's state, in the format of `asterctl snapshot save`.
 //!
 //! Every replica keeps its own, so that any disk that survives has them. A state that is in the newest file
-//! already is not written again. [`retention`] decides which files are deleted. [`BackupState`] says whether
+//! already is not written again. `retention` decides which files are deleted. [`BackupState`] says whether
 //! they are kept as they should be.
 
 mod retention;

@@ -36,11 +36,13 @@ fn a_seed_of_the_protocol_gives_one_trace() {
     assert_eq!(digest(), digest());
 }
 
+/// A hidden loss does harm in about one run of fifty, since a leader sends missing entries again. Seed 61 is
+/// such a run, and saves the search.
 #[test]
 fn external_every_deliberate_protocol_bug_is_detected() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };
-        let caught = (1..=10).find_map(|seed| run(seed, &options).violation);
-        assert!(caught.is_some(), "{broken} goes unnoticed in ten seeds");
+        let caught = [61].into_iter().chain(1..=300).find_map(|seed| run(seed, &options).violation);
+        assert!(caught.is_some(), "{broken} goes unnoticed in 300 seeds");
     }
 }

@@ -8,6 +8,8 @@ const NETWORK: &str = "red";
 const HOSTS: u8 = 3;
 /// An OVSDB port without inactivity probes.
 const NO_TIMEOUT_PORT: u16 = 6641;
+/// A leader that is replaced before its time resets its connections, which discards the held writes.
+const SLOW_ELECTIONS: &str = "[raft]\nelection_timeout_min = \"2s\"\nelection_timeout_max = \"3s\"\n";
 
 #[test]
 fn a_leader_paused_with_writes_in_flight_is_refused_and_becomes_a_follower() {
@@ -54,7 +56,8 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
 /// A cluster in which neither controllers nor hosts disconnect a silent peer, so that a write stays in
 /// progress until the test lets it arrive, however slow the machine.
 fn cluster_without_timeouts() -> Result<Lab> {
-    let lab = Lab::builder().hosts(HOSTS).controllers(3).ovsdb_timeout(PATIENCE).build()?;
+    let lab = Lab::builder().hosts(HOSTS).controllers(3).ovsdb_timeout(PATIENCE);
+    let lab = lab.controller_settings(SLOW_ELECTIONS).build()?;
     lab.init_cluster()?;
     lab.asterctl_ok(&["pool", "add", "p1"])?;
     for host in lab.hosts() {
@@ -113,7 +116,10 @@ fn wait_for_refusals(lab: &Lab, old: u8, hosts: u8) -> Result<usize> {
         let refused = lab.hosts().map(|host| host.refused_writes_of(controller_address(old)));
         let refused = refused.collect::<Result<Vec<_>>>().map_err(|error| error.chain())?;
         let refusing = refused.iter().filter(|count| **count > 0).count();
-        if refusing >= usize::from(hosts) { Ok(refused.iter().sum()) } else { Err(format!("{refused:?}")) }
+        if refusing >= usize::from(hosts) {
+            return Ok(refused.iter().sum());
+        }
+        Err(format!("{refused:?}; its log:\n{}", log_of(lab, old).map_err(|error| error.chain())?))
     })
 }
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use asterism_model::{DirectoryId, NodeId};
+use asterism_raft::Timing;
 use asterism_raft::parts::{
     Addresses, Blocking, CommittedLeaderId, Entry, Envelope, Failure, Identity, LocalNode, LogId, LogStore,
     LossReport, Misdirected, Payload, Position, SimLog, SimSnapshots, Snapshots, StateMachine, TokioTypes,
@@ -25,6 +26,10 @@ struct Started {
 }
 
 async fn start(node: u64, disk: &Arc<SimLog>, now: &Arc<AtomicU64>) -> Started {
+    start_with(Timing::default(), node, disk, now).await
+}
+
+async fn start_with(timing: Timing, node: u64, disk: &Arc<SimLog>, now: &Arc<AtomicU64>) -> Started {
     let failure = Failure::default();
     let log = LogStore::open(disk.clone(), Blocking::Inline, failure.clone()).unwrap();
     let snapshots = Snapshots::open(Arc::new(SimSnapshots::default()), None).unwrap();
@@ -34,7 +39,8 @@ async fn start(node: u64, disk: &Arc<SimLog>, now: &Arc<AtomicU64>) -> Started {
     let now = now.clone();
     let clock = Arc::new(move || Duration::from_millis(now.load(Ordering::SeqCst)));
     let addresses = Addresses::new(format!("node-{node}:7400"), [].into());
-    Started { local_node: LocalNode::open(identity, addresses, &log, &machine, clock).await.unwrap(), log }
+    let local_node = LocalNode::open(identity, addresses, &log, &machine, clock, timing).await.unwrap();
+    Started { local_node, log }
 }
 
 impl Started {
@@ -199,5 +205,20 @@ async fn a_second_leader_of_one_term_stops_only_a_replica_without_a_majority() {
         }
         local_node.examine_entries(NodeId(2), 3, &heartbeat(3, 2)).unwrap();
         assert_eq!(local_node.require_clearance().is_ok(), takes_part, "{own}, led: {is_led}");
+    }
+}
+
+#[tokio::test]
+async fn a_follower_counts_as_led_until_an_election_could_have_ended() {
+    let slow = Timing { election_max: Duration::from_secs(4), ..Timing::default() };
+    for (timing, ends_ms) in [(Timing::default(), 3000), (slow, 12_000)] {
+        let now = Arc::default();
+        let Started { local_node, .. } = start_with(timing, 1, &Arc::default(), &now).await;
+        local_node.gate.grant();
+        local_node.note_entries(NodeId(3), None, &AppendEntriesResponse::<TokioTypes>::Success);
+        now.store(ends_ms - 1, Ordering::SeqCst);
+        assert_eq!(local_node.leader(), Some(NodeId(3)));
+        now.store(ends_ms, Ordering::SeqCst);
+        assert_eq!(local_node.leader(), None);
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use asterism_model::{DirectoryId, NetworkState, NodeId, Timestamp};
 use asterism_raft::{
-    Contents, ReplicaConfig,
+    Contents, ReplicaConfig, Timing,
     parts::{
         Addresses, Blocking, Clearance, Failure, Fault, Identity, LocalNode, LogStore, Snapshots,
         StateMachine, Vote, openraft_config,
@@ -162,8 +162,15 @@ impl Node {
         let began = SimInstant::now();
         let clock = Arc::new(move || SimInstant::now() - began);
         let addresses = Addresses::new(at.clone(), [].into());
-        let local_node =
-            LocalNode::open(self.storage.identity.clone(), addresses, &log, &machine, clock).await;
+        let local_node = LocalNode::open(
+            self.storage.identity.clone(),
+            addresses,
+            &log,
+            &machine,
+            clock,
+            Timing::default(),
+        )
+        .await;
         let local_node = Arc::new(local_node.map_err(|error| format!("the peers of {}: {error}", self.id))?);
         let mut config =
             ReplicaConfig::new(NodeId(self.id), "simulated".parse().expect("a name"), "/nowhere".into(), at);

@@ -17,6 +17,7 @@ use super::{
     past::last_of,
 };
 use crate::{
+    Timing,
     data_dir::Identity,
     history::{History, Loss, Position},
     log::LogStore,
@@ -142,10 +143,11 @@ impl LocalNode {
         log: &LogStore,
         machine: &StateMachine,
         clock: Clock,
+        timing: Timing,
     ) -> io::Result<Self> {
         let history = History::begin(log, machine.last_in_snapshot()).await?;
         Ok(Self {
-            majority: Majority::new(identity.node, clock.clone(), machine.clone()),
+            majority: Majority::new(identity.node, clock.clone(), timing, machine.clone()),
             machine: machine.clone(),
             log: log.clone(),
             identity,

@@ -126,7 +126,8 @@ impl Replica {
         let addresses = Addresses::new(config.advertise.clone(), config.peers.clone());
         let began = Instant::now();
         let clock = Arc::new(move || began.elapsed());
-        let local_node = LocalNode::open(data.identity, addresses, &log, &machine, clock).await;
+        let local_node =
+            LocalNode::open(data.identity, addresses, &log, &machine, clock, config.timing).await;
         let local_node = local_node.map_err(unreadable)?;
         let local_node = Arc::new(local_node);
         let links = Arc::new(Links::new(local_node, peers));

@@ -101,11 +101,12 @@ create_in_asterism() {
     lab ctl -- apply -f "$work/networks.yaml" --wait verified --wait-timeout 120s >"$work/apply.log" 2>&1
 }
 
+# Asterism's first network fails over fastest, so the VMs are in the last.
 add_vms() {
-    local host bridge=()
-    [ "$kind" != ovn ] || bridge=(--bridge br-int)
+    local host place=(--network "n$count")
+    [ "$kind" != ovn ] || place=(--network n1 --bridge br-int)
     for host in "${hosts[@]:1}"; do
-        lab vm add "v$host" --host "p1/h$host" "${bridge[@]}" --network n1 --address "192.168.7.$host/24" >/dev/null
+        lab vm add "v$host" --host "p1/h$host" "${place[@]}" --address "192.168.7.$host/24" >/dev/null
         [ "$kind" != ovn ] || vsctl "$host" set Interface "vm-v$host" "external_ids:iface-id=n1-$host"
     done
     sleep 5

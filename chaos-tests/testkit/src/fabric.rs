@@ -38,6 +38,7 @@ pub struct End<M> {
     pub is_bonded: bool,
     pub is_protected: bool,
     is_blocked: bool,
+    is_primary: bool,
     wire: Wire,
     pub interval_ms: u64,
     is_draining: bool,
@@ -156,7 +157,8 @@ impl<M: Copy + Ord> Fabric<M> {
         turning.into_iter().map(|(place, _)| place).collect()
     }
 
-    /// Fails each bond of a running switch over from an unusable member to the one that `choose` picks.
+    /// Fails each bond of a running switch over from an unusable member to the one that `choose` picks. A
+    /// usable primary comes first.
     /// Returns the machine of each bond that has changed.
     pub fn follow_bonds(
         &mut self,
@@ -175,7 +177,8 @@ impl<M: Copy + Ord> Fabric<M> {
         for (bond, usable) in ports.into_iter().filter(|((machine, _), _)| runs(*machine)) {
             let usable: Vec<RowUuid> = usable.into_iter().map(|(_, row)| row).collect();
             let known = self.active.get(&bond).copied();
-            let next = known.filter(|row| usable.contains(row)).or_else(|| choose(&usable));
+            let primary = usable.iter().copied().find(|row| self.ends[&(bond.0, *row)].is_primary);
+            let next = primary.or(known.filter(|row| usable.contains(row))).or_else(|| choose(&usable));
             if next != known {
                 let is_plain = next.is_some_and(|row| !self.ends[&(bond.0, row)].is_bonded);
                 changed.extend((!is_plain).then_some(bond.0));
@@ -235,6 +238,7 @@ fn survey<M: Copy + Ord>(
                     is_bonded: port.interfaces.len() > 1,
                     is_protected: port.is_protected == Some(true),
                     is_blocked: port.is_blocked,
+                    is_primary: port.active.as_ref() == Some(&interface.name),
                     wire: Wire {
                         kind: interface.kind.parse().ok(),
                         key: option("key").parse().ok().filter(|_| !ignores_keys),

@@ -1,6 +1,9 @@
 //! What must change on one host to bring it from observed to target.
 
-use crate::{BondMode, HostId, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort, Tunnel, XapiUuid};
+use crate::{
+    BondMode, CompactString, HostId, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort, Tunnel,
+    XapiUuid,
+};
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
 /// adopted network that are taken over or removed. It never removes a row that it adds again unchanged.
@@ -149,6 +152,8 @@ pub struct PortChange {
     pub resets: bool,
     /// The next mode of the bond, if it changes; never [`BondMode::Other`].
     pub mode: Option<BondMode>,
+    /// The member that the bond must change to. The port's mode is [`BondMode::Other`] until it is set again.
+    pub primary: Option<CompactString>,
     /// Members that the port gains.
     pub add_tunnels: Vec<Tunnel>,
     /// Members that the port loses, by row and name. One may be taken off here and given to another port
@@ -168,6 +173,7 @@ impl PortChange {
             forgets: false,
             resets: false,
             mode: None,
+            primary: None,
             add_tunnels: Vec::new(),
             remove_interfaces: Vec::new(),
         }

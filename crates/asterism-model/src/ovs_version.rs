@@ -27,6 +27,11 @@ impl OvsVersion {
     /// The oldest supported version. Older hosts work within their limits.
     pub const OLDEST: Self = Self(2, 13);
 
+    /// Whether a bond can be told which member to use (`other_config:bond-primary`).
+    pub fn has_bond_primary(self) -> bool {
+        self >= Self(2, 14)
+    }
+
     /// The limitations of this version, as text for operators; `None` if it is supported.
     pub fn shortcomings(self) -> Option<String> {
         let missing: Vec<&str> =

@@ -103,7 +103,7 @@ impl<'a> Targets<'a> {
     }
 
     fn ports(&self, host: &Host, network: &PrivateNetwork, fabric: &Fabric<'_>) -> Vec<TargetPort> {
-        let end = self.tunnels(host, network, fabric.topology(), network.detection.into());
+        let end = self.tunnels(host, network, fabric.topology(), None);
         let uplinks: Vec<Tunnel> =
             fabric.uplinks(host).into_iter().filter_map(|peer| end(peer, false)).collect();
         let uplink_port = (!uplinks.is_empty()).then(|| TargetPort {
@@ -116,7 +116,7 @@ impl<'a> Targets<'a> {
         let downlinks = downlinks.filter_map(|peer| end(peer, fabric.is_drained(host, peer)));
         let downlinks = downlinks.map(|tunnel| TargetPort::plain(PortRole::Downlink, tunnel));
         let role = if fabric.topology().is_mesh() { PortRole::Direct } else { PortRole::Probe };
-        let direct_end = self.tunnels(host, network, fabric.topology(), BfdClass::Mesh);
+        let direct_end = self.tunnels(host, network, fabric.topology(), Some(BfdClass::Mesh));
         // Probes are drained, so that a peer's outdated bond does not use them.
         let direct = fabric
             .direct_peers(host)
@@ -125,17 +125,18 @@ impl<'a> Targets<'a> {
         uplink_port.into_iter().chain(downlinks).chain(direct).collect()
     }
 
-    /// Makes the host's end of a tunnel to a peer, drained or not.
+    /// Makes the host's end of a tunnel to a peer, drained or not. Without a class, the tunnel is a star's.
     fn tunnels(
         &self,
         host: &Host,
         network: &PrivateNetwork,
         topology: &Topology,
-        class: BfdClass,
+        class: Option<BfdClass>,
     ) -> impl Fn(HostId, bool) -> Option<Tunnel> {
         let (transport, level) = (network.transport_of(host), self.members.state().level());
-        let interval_ms = self.budget().host(host.id).interval(class);
+        let (budget, load) = (self.budget(), self.budget().host(host.id));
         move |peer, is_drained| {
+            let interval_ms = load.interval(class.unwrap_or_else(|| budget.class(network, [host.id, peer])));
             let (peer, local_ip) = (self.members.get(peer)?, transport?.address);
             Some(Tunnel {
                 name: tunnel_name(network.id, peer.id),
@@ -174,7 +175,7 @@ impl Targets<'_> {
     ) -> Option<Tunnel> {
         let state = self.members.state();
         let (network, topology) = (state.networks().get(&network)?, state.topologies().get(&network)?);
-        self.tunnels(self.members.get(host)?, network, topology, network.detection.into())(peer, is_drained)
+        self.tunnels(self.members.get(host)?, network, topology, None)(peer, is_drained)
     }
 
     /// The peers of a host in one network.

@@ -8,8 +8,8 @@ use std::{
 };
 
 use asterism_model::{
-    ClusterId, Command, FeatureLevel, HostRef, NodeId, Operation, SealedSecret, Timestamp, TransportName,
-    XapiAccess, XapiTrust,
+    ClusterId, ClusterSettings, Command, FeatureLevel, HostRef, NodeId, Operation, SealedSecret,
+    SettingsChange, Timestamp, TransportName, XapiAccess, XapiTrust,
 };
 use asterism_planner::Event;
 
@@ -163,6 +163,14 @@ impl World {
             is_over: false,
         };
         world.bootstrap(&mut rng, pools, options.hosts);
+        if seed % 4 == 2 {
+            // Hosts with several networks then have slow tunnels and sentinels.
+            let bfd_budget = Some(ClusterSettings::BFD_BUDGET.0);
+            world.commit_at_start(Operation::ChangeSettings(SettingsChange {
+                bfd_budget,
+                ..Default::default()
+            }));
+        }
         world
     }
 

@@ -14,7 +14,7 @@ mod plugin_rows;
 /// One host.
 #[derive(Debug, Clone)]
 pub struct FakeHost {
-    /// BFD states in it are not updated; see [`super::world`].
+    /// BFD states in it are not updated, and the active member of a bond is its primary; see [`super::world`].
     pub rows: ObservedHost,
     /// Whether the machine runs.
     pub is_alive: bool,
@@ -335,7 +335,10 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
         port.is_protected = change.is_protected.or(port.is_protected);
         port.is_blocked = change.is_blocked.unwrap_or(port.is_blocked);
         port.needs_reset &= !change.resets;
-        port.mode = change.mode.or(port.mode);
+        port.mode = change.primary.as_ref().map(|_| BondMode::Other).or(change.mode).or(port.mode);
+        if change.mode.is_some() || change.primary.is_some() {
+            port.active.clone_from(&change.primary);
+        }
         for (uuid, name) in &change.remove_interfaces {
             let gone = port.interfaces.remove(uuid).ok_or("an interface to remove is gone")?;
             same_name(&gone.name, name)?;

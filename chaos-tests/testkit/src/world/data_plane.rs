@@ -14,8 +14,11 @@ impl World {
         self.fabric.connect(&self.addresses, |one, other| {
             carries(one) && carries(other) && !self.cut_links.contains(&[one.min(other), one.max(other)])
         });
-        for place in self.fabric.expect_turns(|_| true) {
-            self.fabric.ends.get_mut(&place).unwrap().complete_turn();
+        self.fabric.expect_turns(|_| true);
+        for end in self.fabric.ends.values_mut() {
+            if end.coming != BfdState::Down || end.interval_ms <= self.noticing_ms {
+                end.complete_turn();
+            }
         }
     }
 

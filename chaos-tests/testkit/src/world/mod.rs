@@ -47,6 +47,8 @@ pub struct World {
     pub cut_links: BTreeSet<[HostId; 2]>,
     /// Hosts whose database server has restarted, and whose switch has not reconnected yet.
     pub switch_disconnected: BTreeSet<HostId>,
+    /// BFD with a longer interval than this does not notice a failure.
+    pub noticing_ms: u64,
     /// The host that last got each transport address.
     addresses: BTreeMap<IpAddr, HostId>,
     fabric: Fabric<HostId>,
@@ -88,6 +90,7 @@ impl World {
             cut: BTreeSet::new(),
             cut_links: BTreeSet::new(),
             switch_disconnected: BTreeSet::new(),
+            noticing_ms: u64::MAX,
             addresses: BTreeMap::new(),
             fabric: Fabric::default(),
             allows_duplicates: false,

@@ -161,14 +161,13 @@ impl Builder<'_> {
             self.configure(Table::Port, change.port, FALLBACK_KEY, Some("true"), format!("opening {what}"));
         }
         let row = self.replica.row(Table::Port, change.port);
-        if change.mode.is_some() && row.is_some_and(|row| has_done_with_primary(self.replica, row)) {
-            self.configure(
-                Table::Port,
-                change.port,
-                PRIMARY_KEY,
-                None,
-                format!("clearing the primary member of {what}"),
-            );
+        let primary = change.primary.as_deref();
+        let is_done =
+            change.mode.is_some() && row.is_some_and(|row| has_done_with_primary(self.replica, row));
+        if primary.is_some() || is_done {
+            let verb = if primary.is_some() { "setting" } else { "clearing" };
+            let what = format!("{verb} the primary member of {what}");
+            self.configure(Table::Port, change.port, PRIMARY_KEY, primary, what);
         }
         if change.forgets && self.knows(Table::Port, "other_config") {
             // Either value will do; it is the change that counts.

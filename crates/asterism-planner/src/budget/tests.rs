@@ -1,11 +1,17 @@
 //! Tunnels are counted right, and intervals keep the budget.
 
+use std::collections::BTreeSet;
+
 use asterism_model::PortRole;
 use asterism_testkit::model::generate::reachable_state;
 use proptest::prelude::*;
 
 use super::*;
-use crate::{Targets, testing::state};
+use crate::{Targets, links::Fabric, testing::state};
+
+fn load([sentinels, normal, fast, mesh]: [u32; 4], budget: u32) -> BfdLoad {
+    BfdLoad::of(Sessions { sentinels, normal, fast, mesh }, budget, Shortest::default())
+}
 
 proptest! {
     #[test]
@@ -24,27 +30,43 @@ proptest! {
                     *count += u32::try_from(port.tunnels.len()).unwrap();
                 }
             }
-            prop_assert_eq!(budget.host(*host).sessions, counted, "{}", host);
+            let found = budget.host(*host).sessions;
+            let found = Sessions { sentinels: 0, normal: found.normal + found.sentinels, ..found };
+            prop_assert_eq!(found, counted, "{}", host);
         }
     }
 
     #[test]
+    fn the_oldest_tunnel_of_each_route_is_its_sentinel(state in reachable_state()) {
+        let members = Participants::of(&state);
+        let (mut routes, mut expected) = (BTreeSet::new(), Sentinels::new());
+        for network in state.networks().values().filter(|it| it.detection == Detection::Normal) {
+            let links = Fabric::of(&members, network).map(|fabric| fabric.links()).unwrap_or_default();
+            for (host, peer) in links.iter().flat_map(|(host, all)| all.iter().map(|peer| (*host, *peer))) {
+                if routes.insert(sentinels::route(network, &state.hosts()[&host], &state.hosts()[&peer])) {
+                    expected.extend([(host, peer, network.id), (peer, host, network.id)]);
+                }
+            }
+        }
+        prop_assert_eq!(sentinels::choose(&members), expected);
+    }
+
+    #[test]
     fn a_host_keeps_its_budget_until_the_last_step(
-        [normal, fast, mesh] in [0..3000_u32, 0..3000, 0..3000],
+        [sentinels, normal, fast, mesh] in [0..500_u32, 0..3000, 0..3000, 0..3000],
         budget in 100..10_000_u32,
     ) {
-        let load = BfdLoad::of(Sessions { normal, fast, mesh }, budget);
-        prop_assert!(load.packets_per_second() <= u64::from(budget) || load.normal_ms == 10_000);
-        prop_assert!(load.fast_ms <= load.normal_ms);
-        let more = BfdLoad::of(Sessions { normal: normal + 1, fast, mesh }, budget);
-        prop_assert!(more.normal_ms >= load.normal_ms && more.fast_ms >= load.fast_ms, "more tunnels are never faster");
+        let (its, more) = (load([sentinels, normal, fast, mesh], budget), load([sentinels, normal + 1, fast, mesh], budget));
+        prop_assert!(its.packets_per_second() <= u64::from(budget) || its.normal_ms == SLOWEST_MS);
+        prop_assert!(its.fast_ms.max(its.sentinel_ms) <= its.normal_ms);
+        prop_assert!(more.normal_ms >= its.normal_ms && more.fast_ms >= its.fast_ms, "more tunnels are never faster");
     }
 }
 
 #[test]
 fn fast_tunnels_are_slowed_down_first_and_then_all_together() {
     let steps = |normal, fast| {
-        let load = BfdLoad::of(Sessions { normal, fast, mesh: 0 }, 4000);
+        let load = load([0, normal, fast, 0], 4000);
         (load.normal_ms, load.fast_ms, load.packets_per_second())
     };
     assert_eq!(steps(1, 0), (100, 15, 10));
@@ -76,7 +98,7 @@ fn a_center_is_slower_than_its_leaves_where_it_has_more_tunnels() {
 #[test]
 fn meshes_are_slowed_down_before_stars() {
     let steps = |mesh| {
-        let load = BfdLoad::of(Sessions { normal: 100, fast: 15, mesh }, 4000);
+        let load = load([0, 100, 15, mesh], 4000);
         (load.normal_ms, load.fast_ms, load.mesh_ms)
     };
     assert_eq!(steps(200), (100, 15, 100));
@@ -87,14 +109,35 @@ fn meshes_are_slowed_down_before_stars() {
 }
 
 #[test]
-fn a_userspace_switch_with_many_networks_has_a_smaller_budget() {
-    let interval = |datapath: &str, networks: u32| {
+fn sentinels_are_slowed_down_last() {
+    let steps = |sentinels, normal| {
+        let load = load([sentinels, normal, 0, 0], 4000);
+        (load.sentinel_ms, load.normal_ms)
+    };
+    assert_eq!(steps(63, 337), (100, 100));
+    assert_eq!(steps(63, 10_000), (100, 3000));
+    assert_eq!(steps(63, 100_000), (100, 10_000));
+    assert_eq!(steps(401, 0), (150, 150));
+    assert_eq!(steps(401, 4000), (200, 3000));
+}
+
+#[test]
+fn a_userspace_switch_with_many_networks_has_one_fast_tunnel_to_each_peer() {
+    let steps = |datapath: &str, budget: u32, networks: u32| {
         let hosts = (1..=4).map(|host| format!("host p1/h{host} 10.0.1.{host} datapath={datapath}\n"));
         let networks = (1..=networks)
             .map(|id| format!("network n{id} p1 resilience=dual\nadopt n{id}:vni={id}:p1=h1+h2:center=p1\n"));
-        let state = state(&format!("pool p1\n{}", hosts.chain(networks).collect::<String>()));
-        Budget::of(&Participants::of(&state)).host(HostId(1)).normal_ms
+        let state =
+            state(&format!("settings bfd={budget}\npool p1\n{}", hosts.chain(networks).collect::<String>()));
+        let load = Budget::of(&Participants::of(&state)).host(HostId(1));
+        (load.sessions.sentinels, load.sentinel_ms, load.normal_ms)
     };
-    assert_eq!([1, 20, 40, 100].map(|networks| interval("netdev", networks)), [100, 100, 300, 2000]);
-    assert_eq!(interval("system", 100), 100);
+    assert_eq!(steps("netdev", 4000, 4), (0, 100, 100));
+    assert_eq!(steps("netdev", 4000, 5), (3, 100, 1000));
+    assert_eq!(steps("netdev", 4000, 20), (3, 100, 3000));
+    assert_eq!(steps("netdev", 4000, 100), (3, 500, 3000));
+    assert_eq!(steps("netdev", 4000, 200), (3, 1000, 10_000));
+    assert_eq!(steps("netdev", 20_000, 20), (0, 100, 100));
+    assert_eq!(steps("system", 4000, 100), (0, 100, 100));
+    assert_eq!(steps("system", 200, 100), (3, 100, 2000));
 }

@@ -230,6 +230,7 @@ impl Differ<'_> {
             // The learned addresses are those of the other shape.
             forgets: has_new_key || was_uplink,
             resets: port.needs_reset,
+            primary: None,
             mode: port.mode.and_then(|mode| next_mode(mode, target)),
             remove_interfaces: superfluous(port, target),
             add_tunnels: missing,

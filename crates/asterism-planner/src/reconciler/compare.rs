@@ -32,12 +32,13 @@ impl Reconciler {
             let mut found = diff_within(&scope, &target, &picture);
             let accepts_changes = |peer| lanes.accepts_changes(peer);
             let readdressing = keep_addresses(state, accepts_changes, &picture, &leaving, &mut found.diff);
+            let Some(lane) = lanes.get_mut(host) else { continue };
+            lane.suspects.leave(&picture, &target, &mut found);
             if found.diff.is_empty() {
                 found.scope = Scope::none();
             }
 
             // One transaction for all of them.
-            let Some(lane) = lanes.get_mut(host) else { continue };
             let Phase::Ready { fence: stored } = lane.phase else { continue };
             lane.flushes.send(&scope, &picture, &mut found);
             let is_news = lane.note(&scope, [withheld, leaving, readdressing, steered], found.conflicts, now);

@@ -16,7 +16,7 @@ pub(super) struct Context {
     /// The version of `state`.
     pub version: Option<StateVersion>,
     /// The BFD budget of `state`.
-    budget: Arc<Budget>,
+    pub budget: Arc<Budget>,
     /// Changes that hosts have and `state` lacks.
     pub losses: Losses,
 }

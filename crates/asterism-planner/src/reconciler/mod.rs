@@ -39,6 +39,7 @@ mod rows;
 mod settings;
 mod status;
 mod steering;
+mod suspects;
 mod twins;
 mod withholding;
 
@@ -179,6 +180,7 @@ impl Reconciler {
             .chain(self.outbox.proposals.deadlines())
             .chain(self.pools.iter().flat_map(|(_, lane)| lane.deadlines()))
             .chain(self.lanes.values().filter_map(|lane| lane.recall.deadline()))
+            .chain(self.lanes.values().filter_map(|lane| lane.suspects.deadline()))
             .chain(mac_flush::deadline(&self.lanes))
             .min()
     }
@@ -276,6 +278,7 @@ impl Reconciler {
 
     fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
         let Self { context, lanes, withholding, steering, ipsec, pools, planning, outbox, .. } = self;
+        let picture = suspects::mark(context, lanes, host, picture, now);
         let Some(lane) = lanes.get_mut(host) else { return };
         let (before, has_connected) = (lane.picture.clone(), !lane.evidence.answers());
         let is_news = lane.observe(picture, context.leadership, now);
@@ -363,7 +366,9 @@ impl Reconciler {
         for host in due {
             self.expire_lane(host, now);
         }
-        let overdue = self.lanes.iter().filter_map(|(host, lane)| Some((*host, lane.recall.overdue(now)?)));
+        let overdue = self.lanes.iter().filter_map(|(host, lane)| {
+            Some((*host, lane.recall.overdue(now).or_else(|| lane.suspects.overdue(now))?))
+        });
         for (host, picture) in overdue.collect::<Vec<_>>() {
             self.take_picture(host, picture, now);
         }

@@ -6,7 +6,8 @@ use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
 
 use super::{Phase, Reconciler, lane::Lane, mac_flush};
 use crate::{
-    Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, loop_guard::Peers, pools::PoolLane,
+    Budget, Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, loop_guard::Peers,
+    pools::PoolLane,
 };
 
 /// The lane of one host, for `host list`, progress and `doctor`.
@@ -62,6 +63,11 @@ impl Reconciler {
     /// The revision of the current state.
     pub fn revision(&self) -> u64 {
         self.context.state.revision()
+    }
+
+    /// The BFD intervals of the current state.
+    pub fn budget(&self) -> Arc<Budget> {
+        Arc::clone(&self.context.budget)
     }
 
     /// All lanes, ordered by host id.

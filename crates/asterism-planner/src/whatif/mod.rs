@@ -21,9 +21,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId, PrivateNetwork, Resilience, Uplinks};
 
-use crate::{
-    Evidence, HealthTimeouts, Targets, budget::noticed_within, links::Fabric, participants::Participants,
-};
+use crate::{Evidence, HealthTimeouts, Targets, budget::Noticed, links::Fabric, participants::Participants};
 use reach::{Damage, Reach};
 use trial::Trial;
 
@@ -131,8 +129,14 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
     let members_after = Participants::of(&trial.state);
     let mut forecast = Forecast::default();
     for network in state.networks().values() {
-        let failure =
-            NetworkFailure { members: &members, targets: &targets, network, before: &before, after: &after };
+        let failure = NetworkFailure {
+            members: &members,
+            targets: &targets,
+            network,
+            kill,
+            before: &before,
+            after: &after,
+        };
         let found = failure.forecast(evidence, &members_after, &trial);
         let is_touched = !(found.killed.is_empty()
             && found.successions.is_empty()
@@ -151,6 +155,7 @@ struct NetworkFailure<'a> {
     members: &'a Participants<'a>,
     targets: &'a Targets<'a>,
     network: &'a PrivateNetwork,
+    kill: &'a Kill,
     before: &'a Damage,
     after: &'a Damage,
 }
@@ -234,11 +239,14 @@ impl NetworkFailure<'_> {
 
     /// How long the slowest of the hosts that change their uplink takes to notice.
     fn detection(&self, before: &Reach, after: &Reach) -> Duration {
-        let load = |host: HostId| self.targets.budget().host(host);
         let turned = before.active.iter().filter(|(host, uplink)| after.active.get(host) != Some(uplink));
-        let noticed = turned
-            .map(|(host, uplink)| noticed_within(load(*host), load(*uplink), self.network.detection.into()));
-        noticed.max().unwrap_or_default()
+        let noticed =
+            turned.map(|(host, uplink)| self.targets.budget().noticed(self.network, [*host, *uplink]));
+        let time = |noticed: Noticed| match self.kill.has_no_quorum {
+            true => noticed.without_leader,
+            false => noticed.without_leader.min(noticed.with_leader + self.kill.leaderless),
+        };
+        noticed.map(time).max().unwrap_or_default()
     }
 }
 

@@ -16,11 +16,8 @@ use super::{
     reach::{Damage, way},
 };
 use crate::{
-    Budget, Evidence, HostEvidence, Path, SessionEvidence, Tick,
-    budget::{BfdClass, noticed_within},
-    links::Fabric,
-    participants::Participants,
-    plan,
+    Budget, Evidence, HostEvidence, Path, SessionEvidence, Tick, budget::BfdClass, links::Fabric,
+    participants::Participants, plan,
 };
 
 /// When the failure happens: every grace since the beginning is over by then.
@@ -126,9 +123,9 @@ fn peers(state: &NetworkState) -> Peers {
         let Some(fabric) = Fabric::of(&members, network) else { continue };
         let links = fabric.links();
         let uplinks = links.iter().flat_map(|(host, uplinks)| uplinks.iter().map(|uplink| [*host, *uplink]));
-        let uplinks = uplinks.map(|pair| (pair, network.detection.into()));
-        for ([host, peer], class) in uplinks.chain(fabric.direct_links().map(|pair| (pair, BfdClass::Mesh))) {
-            let noticed = noticed_within(budget.host(host), budget.host(peer), class);
+        let uplinks = uplinks.map(|pair| (pair, budget.noticed(network, pair).with_leader));
+        let direct = fabric.direct_links().map(|pair| (pair, budget.noticed_within(pair, BfdClass::Mesh)));
+        for ([host, peer], noticed) in uplinks.chain(direct) {
             for (near, far) in [(host, peer), (peer, host)] {
                 let slowest = peers.entry(near).or_default().entry(far).or_default();
                 *slowest = noticed.max(*slowest);

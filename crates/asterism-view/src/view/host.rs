@@ -65,6 +65,9 @@ pub struct BfdView {
     pub sessions: u32,
     /// In networks with normal detection; null where it has none.
     pub interval_ms: Option<u32>,
+    /// On one tunnel to each peer; omitted unless it is shorter than `interval_ms`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sentinel_interval_ms: Option<u32>,
     /// In networks with fast detection; null where it has none.
     pub fast_interval_ms: Option<u32>,
     /// In meshes; null where it has none.
@@ -140,12 +143,21 @@ impl From<v1::BfdLoad> for BfdView {
         let v1::BfdLoad {
             sessions,
             interval_ms,
+            sentinel_interval_ms,
             fast_interval_ms,
             mesh_interval_ms,
             packets_per_second,
             budget,
         } = load;
-        Self { sessions, interval_ms, fast_interval_ms, mesh_interval_ms, packets_per_second, budget }
+        Self {
+            sessions,
+            interval_ms,
+            sentinel_interval_ms,
+            fast_interval_ms,
+            mesh_interval_ms,
+            packets_per_second,
+            budget,
+        }
     }
 }
 
@@ -153,9 +165,11 @@ impl BfdView {
     /// `12 sessions, every 100 ms, fast ones every 15 ms: 240 of 4000 packets/s`
     fn text(&self) -> String {
         let normal = self.interval_ms.map(|interval| format!("every {interval} ms"));
+        let sentinels =
+            self.sentinel_interval_ms.map(|interval| format!("one to each peer every {interval} ms"));
         let fast = self.fast_interval_ms.map(|interval| format!("fast ones every {interval} ms"));
         let mesh = self.mesh_interval_ms.map(|interval| format!("every {interval} ms in meshes"));
-        let intervals: Vec<String> = normal.into_iter().chain(fast).chain(mesh).collect();
+        let intervals: Vec<String> = [normal, sentinels, fast, mesh].into_iter().flatten().collect();
         let sessions = counted(self.sessions, "session");
         let (sends, budget) = (self.packets_per_second, self.budget);
         format!("{sessions}, {}: {sends} of {budget} packets/s", intervals.join(", "))

@@ -8,7 +8,7 @@ use std::{
 use asterism_model::{HostId, ObservedPool, PoolId, StateVersion, XapiUuid};
 use asterism_ovsdb::traffic::TrafficMeter;
 use asterism_planner::{
-    Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
+    Budget, Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
     pools::{Blocked, Obstacle, PoolLane, PoolSession},
     verify,
     vms::Directory,
@@ -36,6 +36,8 @@ pub struct LeadingView {
     pub epoch: u64,
     /// The revision of the reconciler's state.
     pub revision: u64,
+    /// The BFD intervals of that state.
+    pub budget: Arc<Budget>,
     /// Ordered by host id.
     pub lanes: Vec<LaneStatus>,
     pub evidence: Evidence,
@@ -99,6 +101,7 @@ impl LeaderView {
             leading: Some(LeadingView {
                 epoch: reconciler.epoch(),
                 revision: reconciler.revision(),
+                budget: reconciler.budget(),
                 lanes: reconciler.lanes(),
                 evidence: reconciler.evidence(),
                 findings: reconciler.findings().to_vec(),

@@ -280,7 +280,7 @@ pub fn network_status(
     links.retain(|link| link.kind != LinkKind::Probe);
     let answers = |host| leading.evidence.answers(host);
     let direct = links.iter().filter(|it| it.kind == LinkKind::Direct && answers(it.from) && answers(it.to));
-    let (failover_ms, failover_without_leader_ms) = failover_ms(state, network, &links);
+    let (failover_ms, failover_without_leader_ms) = failover_ms(state, &leading.budget, network, &links);
     v1::NetworkStatus {
         failover_ms,
         failover_without_leader_ms,
@@ -298,19 +298,20 @@ pub fn network_status(
 /// How long traffic stops when a center fails, with and without a leader.
 fn failover_ms(
     state: &NetworkState,
+    budget: &budget::Budget,
     network: &PrivateNetwork,
     links: &[Link<'_>],
 ) -> (Option<u32>, Option<u32>) {
     let of = |kind| links.iter().filter(move |link| link.kind == kind);
-    let intervals = of(LinkKind::Uplink).flat_map(|link| link.ends).flatten().map(End::interval_ms);
-    let Some(detection) = intervals.max().map(budget::detection_time) else { return (None, None) };
+    let noticed = || of(LinkKind::Uplink).map(|link| budget.noticed(network, [link.from, link.to]));
+    let Some(detection) = noticed().map(|it| it.with_leader).max() else { return (None, None) };
     let topology = state.topologies().get(&network.id);
     let root_standby = topology.and_then(|it| it.stars.get(&it.pool_center.as_ref()?.holder)?.standby);
     let backups = of(LinkKind::Backup).filter(|link| is_up(link.state()));
     let protected: BTreeSet<HostId> = backups.map(|link| link.from).chain(root_standby).collect();
     let ms = |time: std::time::Duration| u32::try_from(time.as_millis()).ok();
     if of(LinkKind::Uplink).all(|link| protected.contains(&link.from)) {
-        (ms(detection), ms(detection))
+        (ms(detection), noticed().map(|it| it.without_leader).max().and_then(ms))
     } else {
         (ms(detection + election_time(&HealthTimeouts::default())), None)
     }

@@ -59,6 +59,7 @@ impl Stage {
         let leading = LeadingView {
             epoch: 1,
             revision: 1,
+            budget: Arc::default(),
             lanes: Vec::new(),
             evidence: Evidence::default(),
             findings: Vec::new(),

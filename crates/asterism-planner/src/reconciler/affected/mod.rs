@@ -22,6 +22,7 @@ pub(super) fn affected(
     found.compare_hosts(&before, &after);
     let paced = budget_after.changed(budget_before).chain(budget_before.changed(budget_after));
     found.scopes.extend(paced.map(|host| (host, Scope::All)));
+    budget_after.changed_sentinels(budget_before).for_each(|(host, network)| found.add(host, network));
     if before.state().level() != after.state().level() {
         // A new feature may concern all rows.
         found.scopes.extend(after.state().hosts().keys().map(|host| (*host, Scope::All)));

@@ -21,6 +21,7 @@ use super::{
     mac_flush::MacFlushes,
     recall::Recall,
     rows,
+    suspects::Suspects,
     twins::Twin,
 };
 use crate::{
@@ -61,6 +62,7 @@ pub(super) struct Lane {
     /// The latest picture. Kept when the session is lost, as the last known content of the host.
     pub picture: Option<Arc<Picture>>,
     pub recall: Recall,
+    pub suspects: Suspects,
     /// Tunnels whose BFD has never been up at this end, by network and peer, since they were first seen.
     pub coming: BTreeMap<(NetworkId, HostId), Tick>,
     /// Since when the switch has not applied the rows.
@@ -103,6 +105,7 @@ impl Lane {
             given_up_alive: None,
             picture: None,
             recall: Recall::default(),
+            suspects: Suspects::default(),
             coming: BTreeMap::new(),
             lags_since: None,
             is_confirmed: false,
@@ -264,6 +267,7 @@ impl Lane {
     pub fn lose_session(&mut self, why: String, now: Tick) -> bool {
         self.given_up_alive = None;
         self.recall.end();
+        self.suspects.end();
         self.open.clear();
         self.phase = Phase::Disconnected;
         self.is_confirmed = false;

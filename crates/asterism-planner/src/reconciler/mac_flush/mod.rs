@@ -189,7 +189,11 @@ fn has_tunnel(view: View<'_>, peer: HostId) -> bool {
     view.link(peer).is_some()
 }
 
-fn port_to(picture: &Picture, network: NetworkId, peer: HostId) -> Option<(RowUuid, &ObservedPort)> {
+pub(super) fn port_to(
+    picture: &Picture,
+    network: NetworkId,
+    peer: HostId,
+) -> Option<(RowUuid, &ObservedPort)> {
     let is_its = |name: &str| tunnel_peer(network, name) == Some(peer);
     let mut ports = picture.ports_of(network);
     ports.find(|(_, port)| port.interfaces.values().any(|it| is_its(&it.name)))

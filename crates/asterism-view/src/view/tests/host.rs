@@ -44,6 +44,7 @@ fn hosts() -> Vec<HostView> {
         bfd: Some(v1::BfdLoad {
             sessions: 2,
             interval_ms: Some(100),
+            sentinel_interval_ms: None,
             fast_interval_ms: Some(15),
             mesh_interval_ms: Some(1000),
             packets_per_second: 77,

@@ -195,7 +195,13 @@ fn bfd_finding(state: &NetworkState, explained: &Explanation<'_>) -> v1::Finding
         (detection.into(), budget::wanted_ms(detection), format!("{detection} detection"))
     };
     let candidates = explained.pools.iter().flat_map(|pool| &pool.candidates);
-    let is_slow = |bfd: &BfdLoad| bfd.sessions(class) > 0 && bfd.interval(class) > wanted;
+    let sentinels = (class == BfdClass::Normal).then_some(BfdClass::Sentinel);
+    let is_slow = |bfd: &BfdLoad| {
+        sentinels
+            .into_iter()
+            .chain([class])
+            .any(|class| bfd.sessions(class) > 0 && bfd.interval(class) > wanted)
+    };
     let slowed: Vec<v1::Finding> = candidates
         .filter(|candidate| is_slow(&candidate.bfd))
         .filter_map(|candidate| {

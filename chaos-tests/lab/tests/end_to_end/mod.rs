@@ -28,6 +28,7 @@ mod readdressing;
 mod recovery;
 mod refusals;
 mod router;
+mod sentinels;
 mod silent;
 mod stage;
 mod steering;

@@ -14,7 +14,8 @@ mod plugin_rows;
 /// One host.
 #[derive(Debug, Clone)]
 pub struct FakeHost {
-    /// BFD states in it are not updated, and the active member of a bond is its primary; see [`super::world`].
+    /// BFD states in it are not updated, and the active member of a bond is its primary; see
+    /// [`super::world`].
     pub rows: ObservedHost,
     /// Whether the machine runs.
     pub is_alive: bool,

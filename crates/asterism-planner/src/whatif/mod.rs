@@ -198,8 +198,9 @@ impl NetworkFailure<'_> {
             let count = in_the_end - by_switches.max(kept);
             let pairs = Pairs { count, examples: elected.parted(&healed, &living) };
             let chosen = trial.elected_within.get(&network.id).copied().unwrap_or_default();
-            let waits = |host: HostId| waits_for_bfd(fabric, network, self.members, host, &elected);
-            let start = if living.iter().copied().any(waits) { BFD_START } else { Duration::ZERO };
+            let waits = |host: &&HostId| waits_for_bfd(fabric, network, self.members, **host, &elected);
+            let start = living.iter().filter(waits).map(|host| self.bfd_start(*host, &elected)).max();
+            let start = start.unwrap_or_default();
             let heals_within = chosen + PROGRAMMING + start;
             interruptions.push(Interruption { pairs, heals_within, remedy: Remedy::Election });
         }
@@ -235,6 +236,14 @@ impl NetworkFailure<'_> {
             cut: (cut.count > 0).then_some(cut),
             pairs,
         }
+    }
+
+    /// How long a host's new uplink takes to come up.
+    fn bfd_start(&self, host: HostId, reach: &Reach) -> Duration {
+        let ends = reach.active.get(&host).into_iter().chain([&host]);
+        let interval =
+            |host: &HostId| self.targets.budget().host(*host).interval(self.network.detection.into());
+        BFD_START.max(2 * Duration::from_millis(ends.map(interval).max().unwrap_or(0).into()))
     }
 
     /// How long the slowest of the hosts that change their uplink takes to notice.

@@ -212,8 +212,12 @@ impl NetworkView {
 
     fn failover_text(&self) -> Option<String> {
         let status = self.status.as_ref()?;
-        let without = if status.failover_without_leader_ms.is_some() { "also" } else { "none" };
-        Some(format!("about {:.1} s; {without} without controllers", f64::from(status.failover_ms?) / 1000.0))
+        let about = |ms: u32| format!("about {:.1} s", f64::from(ms) / 1000.0);
+        let without = match status.failover_without_leader_ms {
+            same if same == status.failover_ms => "also".into(),
+            other => other.map_or_else(|| "none".into(), about),
+        };
+        Some(format!("{}; {without} without controllers", about(status.failover_ms?)))
     }
 
     fn links_text(&self) -> String {

@@ -90,6 +90,51 @@ fn silent_vms_pause_under_half_a_second_while_their_star_center_is_drained() {
     });
 }
 
+/// Sends a frame from or to each of many MAC addresses, or waits until each has received one.
+const ADDRESSES: &str = "
+import socket, sys, time
+link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x88b5))
+link.bind(('eth0', 0))
+addresses = {bytes([2, 9, 9, 9, number >> 8, number & 255]) for number in range(1500)}
+if sys.argv[1] == 'receive':
+    link.settimeout(5)
+    end = time.monotonic() + 30
+    while addresses and time.monotonic() < end:
+        addresses.discard(link.recv(99)[:6])
+    sys.exit(f'{len(addresses)} addresses got no frame' if addresses else 0)
+for address in addresses:
+    ends = b'\\xff' * 6 + address if sys.argv[1] == 'from' else address + link.getsockname()[4]
+    link.send(ends + b'\\x88\\xb5' + bytes(50))
+    time.sleep(0.0005)
+";
+
+/// A switch announces all addresses in one burst, of which the standby misses a part.
+#[test]
+fn many_silent_addresses_are_reached_after_their_star_center_dies() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(2, 3)?;
+        stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
+        let (asking, leaf) = (HostName::new(1, 3), HostName::new(2, 3));
+        assert!(!lab.role_holders(NETWORK)?.contains(&leaf));
+        stage::add_vms(&mut lab, NETWORK, &[asking, leaf])?;
+        let tool = |lab: &Lab, host: HostName, action: &str| -> Result<Tool> {
+            let vm = lab.vm(&format!("{NETWORK}-{}", host.flat()))?;
+            Ok(Tool::new("python3").args(["-c", ADDRESSES, action]).inside(vm.netns()).deadline(PATIENCE))
+        };
+        let receiving = tool(&lab, leaf, "receive")?;
+        tool(&lab, leaf, "from")?.run("sending from many addresses")?;
+
+        lab.kill_host(lab.star_centers(NETWORK)?["p2"])?;
+        std::thread::scope(|scope| {
+            let received = scope.spawn(|| receiving.run("receiving on many addresses").map(drop));
+            while !received.is_finished() {
+                tool(&lab, asking, "to")?.run("sending to many addresses")?;
+            }
+            received.join().expect("the receiver does not panic")
+        })
+    });
+}
+
 /// The star-center, its standby, and a leaf.
 fn roles(lab: &Lab) -> Result<[HostName; 3]> {
     let center = lab.star_centers(NETWORK)?["p1"];

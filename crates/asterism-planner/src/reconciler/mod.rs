@@ -302,7 +302,6 @@ impl Reconciler {
         mac_flush::follow_outages(lanes, &context.state, host);
         mac_flush::resume(lanes, host);
         conversions::observe(lanes, &context.state, host, now);
-        switchover::observe(lanes, host, now);
         unreported::observe(lanes, host, now);
         if let Some(before) = before {
             vm_moves::observe(lanes, &context.state, host, &before, now);

@@ -3,9 +3,9 @@
 //!
 //! A host whose bond changes its uplink announces the new path of its VMs. A center that was cut off at that
 //! time does not receive this. After a restart of the host's switch no switch does, since the switch knows no
-//! VM yet. Other switches receive it, but learn the old path once more ([`switchover`]). All of them would
-//! then send over the old path, where frames are dropped, until the VMs send something. VMs that only answer
-//! never do. In a mesh, a VM that moves has the same effect ([`vm_moves`]).
+//! VM yet. Other switches miss a part of it, or learn the old path once more ([`switchover`]). All of them
+//! would then send over the old path, where frames are dropped, until the VMs send something. VMs that only
+//! answer never do. In a mesh, a VM that moves has the same effect ([`vm_moves`]).
 
 pub(super) mod conversions;
 pub(super) mod switchover;
@@ -24,7 +24,7 @@ use super::lanes::{Lanes, Stale};
 use crate::{
     Picture, Tick, diff::Difference, evidence::View, loop_guard::Peers, scope::Scope, target::Targets,
 };
-use switchover::{ActiveUplink, Switchover, outdated_ports};
+use switchover::{ActiveUplink, outdated_ports};
 use timers::Timers;
 
 /// How much later than the host below the upper end may notice that their tunnel is down.
@@ -40,8 +40,8 @@ const COUNTED: Duration = Duration::from_millis(150);
 pub(super) struct MacFlushes {
     /// The tunnel that each of its bonds uses. The last known one, if the switch does not report it.
     uplinks: BTreeMap<NetworkId, ActiveUplink>,
-    /// Bonds that changed their uplink, until the consequences are decided.
-    switchovers: BTreeMap<NetworkId, Switchover>,
+    /// Bonds that changed their uplink, and when other switches clear the old path.
+    switchovers: BTreeMap<NetworkId, Tick>,
     /// Tunnels that were down, and since when, until the consequences are decided.
     dead: BTreeMap<(NetworkId, HostId), Tick>,
     /// Meshes in which a VM has left this host, and when the other hosts clear their ports to it again.
@@ -63,10 +63,7 @@ impl MacFlushes {
             if known.is_none_or(|uplink| uplink.by != peer) {
                 let before = known.map(|uplink| uplink.by);
                 self.uplinks.insert(network, ActiveUplink { by: peer, since: now, before });
-                if let Some(before) = before {
-                    let was_alive = View { picture, network }.lives(before);
-                    self.switchovers.insert(network, Switchover::new(was_alive, now));
-                }
+                self.switchovers.extend(before.map(|_| (network, now + COUNTED)));
             }
         }
         for (network, peer, _) in picture.tunnels().filter(|(_, _, state)| *state == BfdState::Down) {

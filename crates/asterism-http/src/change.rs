@@ -14,7 +14,7 @@ use asterism_view::{
     },
 };
 use axum::{
-    http::StatusCode,
+    http::{StatusCode, header},
     response::{IntoResponse as _, Response},
 };
 use schemars::JsonSchema;
@@ -38,6 +38,9 @@ const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 pub struct Change {
     #[serde(skip)]
     pub status: StatusCode,
+    /// The path of a new object.
+    #[serde(skip)]
+    pub location: Option<String>,
     /// Whether something changed, or would change in a dry run.
     pub changed: bool,
     /// Null for a dry run.
@@ -60,7 +63,8 @@ impl Output for Change {
     }
 
     fn respond(self) -> Response {
-        (self.status, json(JSON, &Document::one(KIND, None, &self))).into_response()
+        let location = self.location.as_deref().map(|path| [(header::LOCATION, path)]);
+        (self.status, location, json(JSON, &Document::one(KIND, None, &self))).into_response()
     }
 }
 

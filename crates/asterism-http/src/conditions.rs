@@ -51,29 +51,41 @@ impl FromStr for Tags {
         if text == "*" {
             return Ok(Self::Any);
         }
-        let unquote = |tag: &str| Some(tag.trim().strip_prefix('"')?.strip_suffix('"')?.to_owned());
-        let tags = text.split(',').map(unquote).collect::<Option<_>>();
-        tags.map(Self::OneOf)
-            .ok_or_else(|| format!("`{text}` is not valid; expected `*`, or a strong ETag in double quotes"))
+        let unquote = |tag: &str| match tag.strip_prefix('"').and_then(|tag| tag.strip_suffix('"')) {
+            Some(version) => Ok(version.to_owned()),
+            None if tag.starts_with("W/") => {
+                Err(format!("`{tag}` is weak; a proxy that compresses responses has added `W/`: remove it"))
+            }
+            None => Err(format!("`{tag}` is not valid; expected `*`, or a strong ETag in double quotes")),
+        };
+        if text.trim_matches([',', ' ']).is_empty() {
+            return Err("it is empty; expected `*`, or a strong ETag in double quotes".into());
+        }
+        let tags = text.split(',').map(str::trim).filter(|tag| !tag.is_empty());
+        tags.map(unquote).collect::<Result<_, _>>().map(Self::OneOf)
     }
 }
 
 /// The preconditions of a change.
 #[derive(Default)]
 pub struct Conditions {
-    if_match: Option<Tags>,
-    if_none_match: Option<Tags>,
+    /// One for each line of the header.
+    if_match: Vec<Tags>,
+    if_none_match: Vec<Tags>,
 }
 
 impl Conditions {
-    pub const ABSENT: Self = Self { if_match: None, if_none_match: Some(Tags::Any) };
+    pub fn absent() -> Self {
+        Self { if_match: Vec::new(), if_none_match: vec![Tags::Any] }
+    }
 
     /// Why an object with this version does not meet the conditions.
     pub fn violation(&self, version: Option<&str>) -> Option<&'static str> {
-        if self.if_match.as_ref().is_some_and(|tags| !tags.contain(version)) {
+        let is_in = |lines: &[Tags]| lines.iter().any(|tags| tags.contain(version));
+        if !self.if_match.is_empty() && !is_in(&self.if_match) {
             return Some(if version.is_some() { "has changed; read it again" } else { "does not exist" });
         }
-        self.if_none_match.as_ref().is_some_and(|tags| tags.contain(version)).then_some("already exists")
+        is_in(&self.if_none_match).then_some("already exists")
     }
 }
 

@@ -8,6 +8,7 @@
 
 mod change;
 mod conditions;
+mod duplicates;
 mod handlers;
 mod openapi;
 mod parameters;
@@ -83,10 +84,19 @@ impl Api {
         B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
     {
         request.extensions_mut().insert(backend);
+        if let Some(uri) = unescape_host(request.uri()) {
+            *request.uri_mut() = uri;
+        }
         let Ok(mut response) = self.router.oneshot(request).await;
         // An ETag covers an object's configuration but not its status, so caches must not rely on it.
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
         response.headers_mut().insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         response
     }
+}
+
+/// A client that puts a host's name into a path escapes the slash in `POOL/HOST`.
+fn unescape_host(uri: &Uri) -> Option<Uri> {
+    let name = uri.path().strip_prefix("/v1/hosts/")?.replace("%2F", "/").replace("%2f", "/");
+    format!("/v1/hosts/{name}?{}", uri.query().unwrap_or_default()).parse().ok()
 }

@@ -3,9 +3,9 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use asterism_api::v1;
-use asterism_model::{HostRef, Name};
+use asterism_model::{HostRef, Name, config::NAME_PATTERN};
 use asterism_view::input::{KillArg, RequestIdArg, Stage, duration};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     conditions::Tags,
@@ -43,11 +43,11 @@ macro_rules! parameters {
 
 parameters! {
     /// The network's name.
-    NetworkPath(Name) = required(Path, "network", str::parse), {"type": "string"};
+    NetworkPath(Name) = required(Path, "network", str::parse), (name());
     /// The pool's name.
-    PoolPath(Name) = required(Path, "pool", str::parse), {"type": "string"};
+    PoolPath(Name) = required(Path, "pool", str::parse), (name());
     /// The host's name within its pool.
-    HostName(Name) = required(Path, "host", str::parse), {"type": "string"};
+    HostName(Name) = required(Path, "host", str::parse), (name());
     /// The replica's node id.
     NodePath(u64) = required(Path, "node", number), {"type": "integer"};
     /// The revision of a change.
@@ -100,9 +100,9 @@ parameters! {
     /// Forget the hosts at once, without cleaning their switches.
     Force(bool) = or_default(Query, "force", boolean), {"type": "boolean"};
     /// The ETag that the object must have, or `*` if it must exist.
-    IfMatch(Option<Tags>) = optional(Header, "If-Match", str::parse), {"type": "string"};
+    IfMatch(Vec<Tags>) = repeated(Header, "If-Match", str::parse), {"type": "string"};
     /// `*` if the object must not exist.
-    IfNoneMatch(Option<Tags>) = optional(Header, "If-None-Match", str::parse), {"type": "string"};
+    IfNoneMatch(Vec<Tags>) = repeated(Header, "If-None-Match", str::parse), {"type": "string"};
     /// `SESSION:SEQUENCE`. A request that is repeated with the same id takes effect once.
     GivenRequestId(Option<RequestIdArg>) = optional(Header, "Request-Id", str::parse), {"type": "string"};
 }
@@ -119,6 +119,10 @@ impl Input for HostPath {
     fn extract(request: &Request) -> Result<Self> {
         Ok(Self(HostRef { pool: PoolPath::extract(request)?.0, host: HostName::extract(request)?.0 }))
     }
+}
+
+fn name() -> Value {
+    json!({"type": "string", "pattern": format!("^{NAME_PATTERN}$")})
 }
 
 fn number(text: &str) -> Result<u64, String> {

@@ -3,7 +3,7 @@
 use std::{fmt::Display, time::Duration};
 
 use asterism_api::Client;
-use asterism_model::pasted::Pasted;
+use asterism_model::{pasted::Pasted, text::without_type_names};
 use axum::{
     body::{Body, Bytes},
     extract::{FromRequestParts as _, Path},
@@ -17,6 +17,7 @@ use tokio::time::timeout;
 
 use crate::{
     Backend,
+    duplicates::UniqueKeys,
     openapi::{Operation, Schemas},
     problem::{Problem, Result},
     response::JSON,
@@ -138,21 +139,37 @@ impl Request {
         self.optional(location, name, parse)?.ok_or_else(|| Problem::invalid(name, "missing parameter"))
     }
 
-    /// Whether the `Accept` header names this media type.
+    /// Whether the `Accept` header names this media type, with a weight above 0.
     pub fn accepts(&self, media_type: &str) -> bool {
         let values = self.headers.get_all(header::ACCEPT).into_iter().filter_map(|value| value.to_str().ok());
-        values.flat_map(|value| value.split(',')).any(|value| is_media_type(value, media_type))
+        let is_zero =
+            |part: &str| part.trim().strip_prefix("q=").is_some_and(|it| it.parse::<f32>() == Ok(0.0));
+        let mut named = values.flat_map(|value| value.split(','));
+        named.any(|value| is_media_type(value, media_type) && !value.split(';').any(is_zero))
     }
 
     /// The body as a JSON object. It may have this media type, or `application/json`.
     pub fn object(&self, media_type: &str) -> Result<Value> {
-        let given = self.headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
+        let text = |name| self.headers.get(name).and_then(|value| value.to_str().ok());
+        let unsupported =
+            |detail| Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported_media_type", detail));
+        let given = text(header::CONTENT_TYPE);
         if !given.is_some_and(|given| is_media_type(given, media_type) || is_media_type(given, JSON)) {
-            let detail = format!("Content-Type is {}; expected {media_type}", given.unwrap_or("missing"));
-            return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "unsupported_media_type", detail));
+            return unsupported(format!(
+                "Content-Type is {}; expected {media_type}",
+                given.unwrap_or("missing")
+            ));
+        }
+        if let Some(encoding) =
+            text(header::CONTENT_ENCODING).filter(|it| !it.eq_ignore_ascii_case("identity"))
+        {
+            return unsupported(format!(
+                "Content-Encoding is {encoding}; expected a body without compression"
+            ));
         }
         let explain = |error| Pasted::explain(error, &String::from_utf8_lossy(&self.body));
         serde_json::from_slice(&self.body)
+            .and_then(|UniqueKeys| serde_json::from_slice(&self.body))
             .map(Value::Object)
             .map_err(|error| Problem::invalid("body", explain(error)))
     }
@@ -189,7 +206,7 @@ pub fn decode<T: DeserializeOwned>(body: Value) -> Result<T> {
         let path = error.path().to_string();
         Problem::invalid(
             if path == "." { "body" } else { &path },
-            Pasted::explain(error.inner(), &body.to_string()),
+            Pasted::explain(without_type_names(&error.inner().to_string()), &body.to_string()),
         )
     })
 }

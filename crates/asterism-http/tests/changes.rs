@@ -56,6 +56,21 @@ async fn documents_can_be_sent_back() {
 }
 
 #[tokio::test]
+async fn requests_are_taken_as_generic_clients_write_them() {
+    let (_cluster, _host, api) = start().await;
+    let quoted = merged(network(), &json!({"name": "red", "mtu": "1400", "is_encrypted": "False"}));
+    let created = api.send("POST /v1/networks", quoted).await;
+    let red = api.get(created.headers["location"].to_str().unwrap()).await;
+    assert_eq!((&red.json["name"], &red.json["mtu"]), (&json!("red"), &json!(1400)));
+
+    let lines = [("if-match", "\"other\", "), ("if-match", red.etag())];
+    api.send_with("DELETE /v1/networks/red", &lines, Value::Null).await.expect(200);
+    assert_eq!(api.get("/v1/hosts/p1%2Fh1?consistency=stale").await.expect(200)["name"], "p1/h1");
+    let list = api.send_with("GET /v1/events", &[("accept", "text/event-stream; q=0")], Value::Null).await;
+    assert!(list.expect(200)["items"].is_array());
+}
+
+#[tokio::test]
 async fn a_dry_run_changes_nothing() {
     let (_cluster, _host, api) = start().await;
     let before = config(&api).await;
@@ -92,7 +107,8 @@ async fn a_wait_that_times_out_gives_202() {
 async fn a_stream_resumes_after_the_last_event_and_shows_new_ones() {
     let (_cluster, _host, api) = start().await;
     let headers = [("accept", "text/event-stream"), ("last-event-id", "2")];
-    let mut stream = api.open("GET /v1/events", &headers, Value::Null).await.into_body();
+    let (head, mut stream) = api.open("GET /v1/events", &headers, Value::Null).await.into_parts();
+    assert_eq!(head.headers["x-accel-buffering"], "no");
     api.send("PUT /v1/pools/later", json!({})).await.expect(201);
     let mut text = String::new();
     while !text.contains("pool later added") {

@@ -18,6 +18,12 @@ async fn bad_requests_are_explained_and_change_nothing() {
     // `@` is the path of blue. A header follows `|`.
     for (status, text, request, body) in [
         (400, "mtu: ", "PATCH @", json!({"mtu": "large"})),
+        (400, "mtu: it has no default", "PATCH @", json!({"mtu": null})),
+        (400, "expected keys with values", "PATCH @", json!({"pools": {"p1": "storage"}})),
+        (400, "`mtu` is given twice", "PATCH @", json!(r#"{"mtu": 1300, "mtu": 1400}"#)),
+        (400, "`p1` is given twice", "PATCH @", json!(r#"{"pools": {"p1": {}, "p1": {}}}"#)),
+        (400, "remove it", "DELETE @|if-match: W/\"abc\"", Value::Null),
+        (400, "is empty", "DELETE @|if-none-match: ,", Value::Null),
         (400, "at least", "PATCH @", json!({"mtu": 1, "resilience": "single"})),
         (400, "`single` or `dual`", "PATCH @", json!({"resilience": "triple"})),
         (400, "pools.p1.transprot", "PATCH @", json!({"pools": {"p1": {"transprot": "x"}}})),
@@ -37,6 +43,7 @@ async fn bad_requests_are_explained_and_change_nothing() {
         (403, "Origin", "DELETE @|origin: https://site.example", Value::Null),
         (404, "red", "PATCH /v1/networks/red", json!({})),
         (404, "red", "DELETE /v1/networks/red", Value::Null),
+        (404, "red", "DELETE /v1/networks/red|if-match: \"abc\"", Value::Null),
         (404, "openapi.json", "GET /", Value::Null),
         (405, "Allow", "DELETE /v1/networks", Value::Null),
         (409, "already exists", "POST /v1/networks", named("blue")),
@@ -46,6 +53,7 @@ async fn bad_requests_are_explained_and_change_nothing() {
         (412, "already exists", "PUT @|if-none-match: *", network()),
         (412, "does not exist", "PUT /v1/networks/red|if-match: *", network()),
         (412, "has changed", "DELETE @|if-match: \"*\"", Value::Null),
+        (415, "compression", "PUT @|content-encoding: gzip", network()),
         (415, "application/json", "PUT @|content-type: application/x-www-form-urlencoded", json!("mtu=1300")),
     ] {
         let (line, header) = request.split_once('|').unwrap_or((request, ""));

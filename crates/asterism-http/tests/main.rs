@@ -124,7 +124,8 @@ fn openapi() -> &'static Value {
 }
 
 fn assert_documented(method: &str, path: &str, response: &Response<Body>) {
-    let segments: Vec<&str> = path.split('?').next().unwrap().split('/').collect();
+    let segments: Vec<&str> =
+        path.split('?').next().unwrap().split("%2F").flat_map(|it| it.split('/')).collect();
     let is_route = |route: &str| {
         let mut pairs = route.split('/').zip(&segments);
         route.split('/').count() == segments.len()

@@ -38,6 +38,23 @@ pub fn first_line(text: &str) -> Option<&str> {
     text.lines().next().filter(|line| !line.is_empty())
 }
 
+/// A parser's message without the name of the Rust type that it expected.
+pub fn without_type_names(message: &str) -> String {
+    let Some((found, rest)) = message.rsplit_once(", expected ") else { return message.to_owned() };
+    let (expected, rest) = rest.split_at(rest.find(['\n', ';']).unwrap_or(rest.len()));
+    let expected = match expected {
+        "u8" => "a whole number up to 255",
+        "u16" => "a whole number up to 65535",
+        "u32" => "a whole number up to 4294967295",
+        "u64" | "usize" => "a whole number, 0 or greater",
+        "f32" | "f64" => "a number",
+        "a sequence" => "a list",
+        _ if expected == "a map" || expected.starts_with("struct ") => "keys with values",
+        _ => expected,
+    };
+    format!("{found}, expected {expected}{rest}")
+}
+
 fn lines_before(bytes: &[u8]) -> usize {
     let count = |end: u8| bytes.iter().filter(|byte| **byte == end).count();
     match count(b'\n') {
@@ -49,6 +66,17 @@ fn lines_before(bytes: &[u8]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_expected_type_is_described_in_plain_words() {
+        for (message, plain) in [
+            ("string \"u64\", expected u64\n", "string \"u64\", expected a whole number, 0 or greater\n"),
+            ("integer `1`, expected struct RawTls", "integer `1`, expected keys with values"),
+            ("unknown field `a`, expected `u16`", "unknown field `a`, expected `u16`"),
+        ] {
+            assert_eq!(without_type_names(message), plain);
+        }
+    }
 
     #[test]
     fn marks_and_line_ends_are_no_part_of_a_text() {

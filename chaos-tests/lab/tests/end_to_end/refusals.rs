@@ -103,7 +103,7 @@ fn a_controller_with_a_malformed_configuration_does_not_start_and_names_the_key(
         let valid = fs::read_to_string(&file).map_err(io)?;
         for (from, to, sentence) in [
             ("node_id = 1", "node_id = 0", ["node_id", "1 or more"]),
-            ("node_id = 1", "node_id = \"one\"", ["node_id", "expected u64"]),
+            ("node_id = 1", "node_id = \"one\"", ["node_id", "expected a whole number"]),
             ("cluster = \"lab\"", "cluster = \"two words\"", ["cluster", "letters"]),
             ("listen = \"10.", "listen = \"x10.", ["listen", "IP:PORT"]),
             ("advertise = \"10.10.250.1:7400\"", "advertise = \"0.0.0.0:7400\"", ["advertise", "HOST:PORT"]),

@@ -68,6 +68,9 @@ pub struct Apply {
 impl Apply {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let mut files = Files::read(&self.files)?;
+        if self.prune {
+            files.require_all()?;
+        }
         let passwords = files.take_passwords()?;
         let request = v1::ApplyConfigurationRequest {
             json: serde_json::to_string(&files.configuration)?,

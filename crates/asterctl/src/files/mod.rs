@@ -1,5 +1,6 @@
 //! The configuration files of `asterctl apply`, merged into one configuration.
 
+mod extensions;
 mod passwords;
 mod position;
 mod read;
@@ -17,7 +18,7 @@ use asterism_model::pasted::Pasted;
 use serde::Deserialize;
 
 pub use self::passwords::default_variable;
-use self::read::Source;
+use self::{extensions::WithExtensions, read::Source};
 use crate::exit::usage;
 
 /// One YAML document. A section may be null, as it is when all of its entries are commented out.
@@ -57,6 +58,8 @@ struct Origin {
 pub struct Files {
     pub configuration: Configuration,
     sources: Vec<Source>,
+    /// What may have defined more resources, and is not there.
+    gaps: Vec<String>,
     /// [`Resource::Cluster`] stands for the section `identity`.
     origins: BTreeMap<Resource, Origin>,
 }
@@ -67,10 +70,13 @@ impl Files {
     /// # Errors
     /// The input is unreadable, too large, malformed or empty, or defines a resource twice.
     pub fn read(paths: &[PathBuf]) -> Result<Self> {
-        let sources = read::all(paths)?;
-        let mut files = Self { configuration: Configuration::default(), sources, origins: BTreeMap::new() };
+        let (sources, gaps) = read::all(paths)?;
+        let mut files =
+            Self { configuration: Configuration::default(), sources, gaps, origins: BTreeMap::new() };
         for source in 0..files.sources.len() {
-            for (number, document) in yaml::parse(&files.sources[source])?.into_iter().enumerate() {
+            for (number, WithExtensions(document)) in
+                yaml::parse(&files.sources[source])?.into_iter().enumerate()
+            {
                 files.add(source, number, document)?;
             }
         }
@@ -80,6 +86,13 @@ impl Files {
             ));
         }
         Ok(files)
+    }
+
+    /// # Errors
+    /// A part of the input seems to be missing, so its resources must not be removed.
+    pub fn require_all(&self) -> Result<()> {
+        let Some(gap) = self.gaps.first() else { return Ok(()) };
+        Err(usage(format!("{gap}, and --prune would remove what it should define; repair or remove it")))
     }
 
     /// `FILE:LINE:COLUMN` of a resource's field, or of the nearest enclosing value that is in the file.

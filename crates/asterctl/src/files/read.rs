@@ -31,10 +31,15 @@ impl fmt::Display for Source {
     }
 }
 
-pub fn all(paths: &[PathBuf]) -> Result<Vec<Source>> {
-    let mut files = Vec::new();
+/// Also returns the signs of missing input: links without a target, and empty files and directories.
+pub fn all(paths: &[PathBuf]) -> Result<(Vec<Source>, Vec<String>)> {
+    let (mut files, mut gaps) = (Vec::new(), Vec::new());
     for path in paths {
-        files.extend(if path != STDIN && path.is_dir() { files_in(path)? } else { vec![path.clone()] });
+        files.extend(if path != STDIN && path.is_dir() {
+            files_in(path, &mut gaps)?
+        } else {
+            vec![path.clone()]
+        });
     }
     let mut remaining = MAX_BYTES;
     let sources = files.into_iter().map(|path| {
@@ -46,15 +51,17 @@ pub fn all(paths: &[PathBuf]) -> Result<Vec<Source>> {
             )
         })?;
         let text = decode(&bytes).map_err(|error| failure(&path, error))?;
+        gaps.extend(text.trim().is_empty().then(|| format!("{}: the file is empty", name(&path))));
         Ok(Source { path, text })
     });
-    sources.collect()
+    Ok((sources.collect::<Result<_>>()?, gaps))
 }
 
 /// Searches subdirectories too, since `--prune` would remove what they define. Skips hidden entries.
-fn files_in(root: &Path) -> Result<Vec<PathBuf>> {
+fn files_in(root: &Path, gaps: &mut Vec<String>) -> Result<Vec<PathBuf>> {
     let (mut files, mut directories, mut entries) = (Vec::new(), vec![root.to_owned()], 0);
     while let Some(directory) = directories.pop() {
+        let entries_before = entries;
         for entry in fs::read_dir(&directory).map_err(|error| failure(&directory, error))? {
             let entry = entry.map_err(|error| failure(&directory, error))?;
             entries += 1;
@@ -70,8 +77,13 @@ fn files_in(root: &Path) -> Result<Vec<PathBuf>> {
                 directories.push(path);
             } else if EXTENSIONS.iter().any(|known| extension.eq_ignore_ascii_case(known)) {
                 files.push(path);
+            } else if let Err(error) = path.metadata() {
+                gaps.push(format!("{}: the link can't be followed: {error}", name(&path)));
             }
         }
+        gaps.extend(
+            (entries == entries_before).then(|| format!("{}: the directory is empty", name(&directory))),
+        );
     }
     if files.is_empty() {
         return Err(failure(root, "no file here ends in .yaml, .yml or .json"));

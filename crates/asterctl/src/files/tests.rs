@@ -48,6 +48,9 @@ fn encodings_and_layouts_give_the_same_configuration() {
         SAMPLE.replace('\n', "  # café\n\n").into(),
         SAMPLE.replace("networks:", "hosts:\n---\n---\nnetworks:").into(),
         SAMPLE.replace("mtu: 1400", "<<: {mtu: 1400}").into(),
+        SAMPLE.replace("1400", "'1400'\n  is_encrypted: \"False\"\n  requested_vni:").into(),
+        format!("x-small: &small {{mtu: 1400}}\nx-none:\n{}", SAMPLE.replace("mtu: 1400", "<<: *small"))
+            .into(),
         format!("{}{SAMPLE}...\n", "# comment\n".repeat(100)).into(),
         serde_json::to_string(&expected).unwrap().into(),
         serde_json::to_string_pretty(&expected).unwrap().replace("  ", "\t").into(),
@@ -80,6 +83,12 @@ fn errors_give_line_and_column() {
         ("mtu:", "mut:"),
         ("1400", "1400\n  mtu: 1300"),
         ("1400", "70000"),
+        ("1400", "01400"),
+        ("1400", "1400.0"),
+        ("1400", "{{ mtu }}"),
+        ("1400", "*elsewhere"),
+        ("1400", "1400\n  shape:"),
+        ("networks:", "network:"),
         ("1400", "1400\n  encapsulation: vlan"),
         ("1400", "1400\n  requested_vni: 0"),
         ("1400", "1400\n  requested_vni: 1,000"),
@@ -104,11 +113,17 @@ fn errors_give_line_and_column() {
     expect![[r#"
         a.yaml:5:3: unknown field `mut`, expected one of `name`, `encapsulation`, `mtu`, `requested_vni`, `shape`, `resilience`, `detection`, `is_encrypted`, `authentication`, `pools`, `preferred_pool`
         a.yaml:6:3: duplicate mapping key `mtu` is not allowed here
-        a.yaml:5:8: expected a whole number up to 65535, without unit or separators
+        a.yaml:5:8: `70000` is not valid; expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:3: invalid type: floating point `1400.0`, expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:3: invalid type: floating point `1400.0`, expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:8: invalid type: map, expected a whole number up to 65535, without unit, separators or leading zeros
+        a.yaml:5:8: no anchor of this name precedes the alias in its document
+        a.yaml:6:8: no value, expected `stars` or `mesh`
+        a.yaml:3:1: unknown field `network`, expected one of `api`, `kind`, `settings`, `pools`, `hosts`, `networks`, `identity`
         a.yaml:6:18: unknown variant `vlan`, expected one of `vxlan`, `gre`, `geneve`
-        a.yaml:6:18: VNI 0 is out of range: expected 1 to 16777215
-        a.yaml:6:18: expected a whole number up to 4294967295, without unit or separators
-        a.yaml:6:17: expected true or false
+        a.yaml:6:18: `0` is not valid; expected a whole number from 1 to 16777215, without separators or leading zeros
+        a.yaml:6:18: `1,000` is not valid; expected a whole number from 1 to 16777215, without separators or leading zeros
+        a.yaml:6:17: `maybe` is not valid; expected true or false
         a.yaml:7:9: expected `key: value` pairs, with an ordinary space after each colon
         a.yaml:4:9: while scanning a plain scalar, found a tab
         a.yaml:4:9: `dark blue` is not a name: expected 1 to 63 of the letters a to z and A to Z, digits, `.`, `_` and `-`, beginning with a letter or digit
@@ -158,6 +173,26 @@ fn a_directory_is_read_recursively_with_passwords_relative_to_each_file() {
     let resources: Vec<String> = files.configuration.resources().map(String::from).collect();
     assert_eq!(resources, ["pool/p1", "pool/x", "network/blue"]);
     assert_eq!(default_variable(&"xcp-1.a".parse().unwrap()), "ASTERISM_XAPI_PASSWORD_XCP_1_A");
+}
+
+#[test]
+fn input_with_a_gap_is_not_complete() {
+    let gap = |make: &dyn Fn(&std::path::Path) -> std::io::Result<()>| {
+        let dir = directory(&[("a.yaml", SAMPLE.as_bytes()), ("b.yaml", b"# none"), ("kept/.gitkeep", b"")]);
+        make(dir.path()).unwrap();
+        Files::read(&[dir.path().into()]).unwrap().require_all().err().map(|error| error.to_string())
+    };
+    assert_eq!(gap(&|_| Ok(())), None);
+    for (found, expected) in [
+        (
+            gap(&|dir| std::os::unix::fs::symlink("../moved", dir.join("team"))),
+            "team: the link can't be followed",
+        ),
+        (gap(&|dir| fs::write(dir.join("vault.yaml"), "\n")), "vault.yaml: the file is empty"),
+        (gap(&|dir| fs::create_dir(dir.join("kept/module"))), "module: the directory is empty"),
+    ] {
+        assert!(found.as_ref().is_some_and(|found| found.contains(expected)), "{found:?}");
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Parses YAML, and JSON as a subset of it.
 
 use anyhow::Result;
-use asterism_model::pasted::Pasted;
+use asterism_model::{pasted::Pasted, text::without_type_names};
 use serde::de::DeserializeOwned;
 use serde_saphyr::{DuplicateKeyPolicy, Error, Location, MessageFormatter as _, UserMessageFormatter};
 
@@ -36,12 +36,16 @@ pub fn position(source: &Source, location: Option<Location>) -> String {
 fn describe(error: &Error) -> String {
     let message = UserMessageFormatter.format_message(error);
     let message = match message.as_ref() {
-        "invalid u16" => "expected a whole number up to 65535, without unit or separators",
-        "invalid u32" => "expected a whole number up to 4294967295, without unit or separators",
+        "invalid u32" | "invalid u64" => "expected a whole number, without quotes",
         "invalid boolean" => "expected true or false",
+        "expected string scalar" => "expected a text; quote it if it begins with `{` or `[`",
+        "reference to unknown value" => "no anchor of this name precedes the alias in its document",
+        other if other.starts_with("unknown variant `~`") => {
+            &other.replace("unknown variant `~`", "no value")
+        }
         "expected mapping start" => "expected `key: value` pairs, with an ordinary space after each colon",
         "expected sequence start" => "expected a list: lines that start with `- `, or `[a, b]`",
         other => other,
     };
-    message.replace(char::is_control, " ")
+    without_type_names(message).replace(char::is_control, " ")
 }

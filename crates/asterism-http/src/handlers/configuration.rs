@@ -25,6 +25,10 @@ use crate::{
 /// How often a change is tried while others change the same object. One of them succeeds in each round.
 const ATTEMPTS: usize = 16;
 
+/// Fields that keep their value if they are omitted, so that a patch can't remove them.
+const WITHOUT_DEFAULT: [&str; 7] =
+    ["mtu", "requested_vni", "datapath", "standing", "bfd_budget", "mode", "auto_extend"];
+
 enum Edit {
     Replace(Value),
     Merge(Value),
@@ -43,7 +47,7 @@ pub async fn get<O: Object>(
 
 pub async fn create<O: Object>(writer: Writer, Config(body, _): Config<O>) -> Result<Change> {
     let resource = resource::named_in::<O>(body.clone())?;
-    let created = change::<O>(writer, resource, Conditions::ABSENT, Edit::Replace(body)).await;
+    let created = change::<O>(writer, resource, Conditions::absent(), Edit::Replace(body)).await;
     created.map_err(|problem| as_conflict(problem, StatusCode::PRECONDITION_FAILED))
 }
 
@@ -116,6 +120,7 @@ async fn change<O: Object>(
     let view = ConfigChangesView::new(answer, None);
     let change = Change {
         status: if is_created { StatusCode::CREATED } else { StatusCode::OK },
+        location: is_created.then(|| location(&resource)),
         changed: view.is_committed || !view.changes.is_empty(),
         text: view.summary(),
         changes: view.changes,
@@ -161,6 +166,9 @@ fn prepare<O: Object>(
 ) -> Result<v1::ApplyConfigurationRequest> {
     let version = current.version(resource);
     if let Some(violation) = conditions.violation(version.as_deref()) {
+        if version.is_none() && !matches!(edit, Edit::Replace(_)) {
+            return Err(missing(resource));
+        }
         let detail = format!("{resource} {violation}");
         return Err(Problem::new(StatusCode::PRECONDITION_FAILED, "precondition_failed", detail));
     }
@@ -168,6 +176,11 @@ fn prepare<O: Object>(
         Edit::Replace(body) => resource::to_request::<O>(resource, body.clone())?,
         Edit::Merge(patch) => {
             let mut body = current.get(resource).ok_or_else(|| missing(resource))?;
+            let is_removed =
+                |field: &&str| patch.get(field) == Some(&Value::Null) && body.get(field).is_some();
+            if let Some(field) = WITHOUT_DEFAULT.into_iter().find(is_removed) {
+                return Err(Problem::invalid(field, "it has no default to return to; expected a value"));
+            }
             json_patch::merge(&mut body, patch);
             resource::to_request::<O>(resource, body)?
         }
@@ -221,6 +234,10 @@ async fn goal(client: &mut Client, resource: &Resource, edit: &Edit) -> Result<O
         }
         (Resource::Host(_) | Resource::Settings | Resource::Cluster, _) => None,
     })
+}
+
+fn location(resource: &Resource) -> String {
+    format!("/v1/{}", resource.to_string().replacen('/', "s/", 1))
 }
 
 fn missing(resource: &Resource) -> Problem {

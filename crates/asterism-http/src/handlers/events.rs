@@ -63,7 +63,9 @@ impl Output for Events {
             };
             Some((next, live))
         });
-        Sse::new(stream::iter(self.past).map(message).chain(live).map(Ok::<_, Infallible>)).into_response()
+        let events = stream::iter(self.past).map(message).chain(live).map(Ok::<_, Infallible>);
+        // Otherwise nginx holds events back until its buffer is full.
+        ([("x-accel-buffering", "no")], Sse::new(events)).into_response()
     }
 }
 

@@ -16,7 +16,7 @@ use crate::{
 pub(super) const MAX_HOSTS: usize = 4096;
 /// Smallest and largest MTU of a transport in bytes: the minimum of IPv6 (RFC 8200 §5), and the largest
 /// length of an IPv4 packet.
-pub(super) const TRANSPORT_MTU: (u16, u16) = (1280, u16::MAX);
+pub(crate) const TRANSPORT_MTU: (u16, u16) = (1280, u16::MAX);
 
 impl NetworkState {
     pub(super) fn add_host(&mut self, pool: &Name, spec: &HostSpec) -> Applied {

@@ -21,6 +21,7 @@ mod topology;
 
 use std::sync::Arc;
 
+pub(crate) use self::{host::TRANSPORT_MTU, network::MIN_MTU};
 use crate::{
     ClusterId, ClusterIdentity, ClusterSettings, Command, Effect, Event, EventKind, FeatureLevel,
     MemberChange, Name, NetworkState, NodeId, Operation, Refusal, Reply, RequestId, ResealedSecret,

@@ -16,7 +16,7 @@ use crate::{
 /// Four times the largest installation that is measured.
 const MAX_NETWORKS: usize = 4096;
 /// Every IPv4 host must take packets of this size (RFC 791 §3.1).
-const MIN_MTU: u16 = 576;
+pub(crate) const MIN_MTU: u16 = 576;
 
 impl NetworkState {
     pub(super) fn create_network(&mut self, spec: &NetworkSpec) -> Applied {

@@ -10,6 +10,7 @@ mod identity;
 mod impact;
 mod plan;
 mod resource;
+mod scalars;
 mod schema;
 mod steps;
 mod types;
@@ -20,6 +21,7 @@ pub use identity::{AdoptionIdentity, Identity, NetworkIdentity};
 pub use impact::{Impact, Scope};
 pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};
 pub use resource::Resource;
+pub use schema::NAME_PATTERN;
 pub use types::{
     AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, SettingsConfig, ShapeConfig,
     TransportConfig, TrustConfig, XapiConfig,

@@ -2,12 +2,15 @@
 
 use std::borrow::Cow;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use crate::{CertificateFingerprint, Name, OvsdbEndpoint, TransportName, Vni, XapiAddress};
 
+/// The regular expression of a [`Name`].
+pub const NAME_PATTERN: &str = "[A-Za-z0-9][A-Za-z0-9._-]{0,62}";
+
 macro_rules! written_as {
-    ($plain:ty: $($checked:ty),*) => {$(
+    ($schema:tt: $($checked:ty),*) => {$(
         impl JsonSchema for $checked {
             fn inline_schema() -> bool {
                 true
@@ -17,12 +20,14 @@ macro_rules! written_as {
                 stringify!($checked).into()
             }
 
-            fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-                <$plain>::json_schema(generator)
+            fn json_schema(_: &mut SchemaGenerator) -> Schema {
+                json_schema!($schema)
             }
         }
     )*};
 }
 
-written_as!(String: CertificateFingerprint, Name, OvsdbEndpoint, TransportName, XapiAddress);
-written_as!(u32: Vni);
+written_as!({"type": "string"}: CertificateFingerprint, XapiAddress);
+written_as!({"type": "string", "pattern": "^(tcp|ssl|unix):."}: OvsdbEndpoint);
+written_as!({"type": "string", "pattern": format!("^{NAME_PATTERN}$")}: Name, TransportName);
+written_as!({"type": "integer", "format": "uint32", "minimum": Vni::MIN, "maximum": Vni::MAX}: Vni);

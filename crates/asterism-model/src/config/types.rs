@@ -11,11 +11,14 @@ use std::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
-use super::Identity;
+use super::{Identity, NAME_PATTERN, scalars};
 use crate::{
-    Authentication, CertificateFingerprint, Datapath, Detection, ETHERNET_MTU, Encapsulation, HostRef, Mode,
-    Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni, XapiAccess, XapiAddress, XapiTrust,
-    network::is_default, pool::Standing,
+    Authentication, CertificateFingerprint, ClusterSettings, Datapath, Detection, ETHERNET_MTU,
+    Encapsulation, HostRef, Mode, Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni, XapiAccess,
+    XapiAddress, XapiTrust,
+    apply::{MIN_MTU, TRANSPORT_MTU},
+    network::is_default,
+    pool::Standing,
 };
 
 /// The configuration of a cluster, or a part of it.
@@ -39,11 +42,12 @@ pub struct Configuration {
 #[serde(deny_unknown_fields)]
 pub struct SettingsConfig {
     /// In packets per second and host.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
+    #[schemars(range(min = ClusterSettings::BFD_BUDGET.0, max = ClusterSettings::BFD_BUDGET.1))]
     pub bfd_budget: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mode: Option<Mode>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
     pub auto_extend: Option<bool>,
 }
 
@@ -106,7 +110,7 @@ pub enum TrustConfig {
 pub struct HostConfig {
     /// `pool/host`.
     #[serde(serialize_with = "write_host", deserialize_with = "parse_host")]
-    #[schemars(with = "String")]
+    #[schemars(with = "String", regex(pattern = format!("^{NAME_PATTERN}/{NAME_PATTERN}$")))]
     pub name: HostRef,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ovsdb: Option<OvsdbEndpoint>,
@@ -114,6 +118,7 @@ pub struct HostConfig {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub datapath: Option<Datapath>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(with = "BTreeMap<String, TransportConfig>")]
     pub transports: BTreeMap<TransportName, TransportConfig>,
     /// `enabled`, or `disabled` for a drained host. If omitted, the host keeps its standing.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -124,7 +129,8 @@ pub struct HostConfig {
 #[serde(deny_unknown_fields)]
 pub struct TransportConfig {
     pub address: IpAddr,
-    #[serde(default = "ethernet_mtu")]
+    #[serde(default = "ethernet_mtu", deserialize_with = "scalars::required")]
+    #[schemars(range(min = TRANSPORT_MTU.0))]
     pub mtu: u16,
 }
 
@@ -136,10 +142,11 @@ pub struct NetworkConfig {
     #[serde(default)]
     pub encapsulation: Encapsulation,
     /// If omitted, a network keeps its MTU, and a new one gets the largest that fits, up to 1500.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
+    #[schemars(range(min = MIN_MTU))]
     pub mtu: Option<u16>,
     /// Can't be changed. If omitted, the cluster allocates a VNI.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
     pub requested_vni: Option<Vni>,
     /// Defaults to `stars`. A mesh stores resilience, detection and preferred centers, but does not use them.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -148,10 +155,11 @@ pub struct NetworkConfig {
     pub resilience: Resilience,
     #[serde(default)]
     pub detection: Detection,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "scalars::required")]
     pub is_encrypted: bool,
     #[serde(default)]
     pub authentication: Authentication,
+    #[schemars(with = "BTreeMap<String, AttachmentConfig>")]
     pub pools: BTreeMap<Name, AttachmentConfig>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preferred_pool: Option<Name>,

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail};
-use asterism_model::pasted::Pasted;
+use asterism_model::{pasted::Pasted, text::without_type_names};
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, Visitor},
@@ -59,7 +59,9 @@ impl<'de> Deserialize<'de> for DurationText {
 pub(super) fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
     toml::from_str(text).map_err(|error| {
         // For a missing key, the parser points at the start of its table, which is misleading.
-        let Some(missing) = error.message().strip_prefix("missing field ") else { return error.into() };
+        let Some(missing) = error.message().strip_prefix("missing field ") else {
+            return anyhow!(without_type_names(&error.to_string()));
+        };
         let begins = error.span().map_or(0, |span| span.start);
         let table = text.get(begins..).and_then(|rest| rest.lines().next()).map(str::trim);
         match table.filter(|line| line.starts_with('[')) {

@@ -1,0 +1,94 @@
+//! Reads numbers and booleans that may be in quotes, as templates of Ansible or Helm write them.
+
+use std::fmt;
+
+use serde::{
+    Deserializer,
+    de::{Error, Unexpected, Visitor},
+};
+
+use crate::Vni;
+
+pub(super) trait Scalar: Sized {
+    const EXPECTED: &str;
+
+    fn read(text: &str) -> Option<Self>;
+}
+
+impl Scalar for u16 {
+    const EXPECTED: &str = "a whole number up to 65535, without unit, separators or leading zeros";
+
+    fn read(text: &str) -> Option<Self> {
+        u32::read(text)?.try_into().ok()
+    }
+}
+
+impl Scalar for u32 {
+    const EXPECTED: &str = "a whole number up to 4294967295, without unit, separators or leading zeros";
+
+    /// Some versions of YAML read `0100` as an octal number.
+    fn read(text: &str) -> Option<Self> {
+        text.parse().ok().filter(|number: &Self| number.to_string() == text)
+    }
+}
+
+impl Scalar for Vni {
+    const EXPECTED: &str = "a whole number from 1 to 16777215, without separators or leading zeros";
+
+    fn read(text: &str) -> Option<Self> {
+        Self::new(u32::read(text)?)
+    }
+}
+
+impl Scalar for bool {
+    const EXPECTED: &str = "true or false";
+
+    fn read(text: &str) -> Option<Self> {
+        match text.to_ascii_lowercase().as_str() {
+            "true" | "yes" | "y" | "on" => Some(true),
+            "false" | "no" | "n" | "off" => Some(false),
+            _ => None,
+        }
+    }
+}
+
+pub(super) fn optional<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<Option<T>, D::Error> {
+    let Some(text) = deserializer.deserialize_any(Text(T::EXPECTED))? else { return Ok(None) };
+    let invalid = || Error::custom(format_args!("`{text}` is not valid; expected {}", T::EXPECTED));
+    T::read(&text).map(Some).ok_or_else(invalid)
+}
+
+pub(super) fn required<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<T, D::Error> {
+    optional(deserializer)?.ok_or_else(|| Error::invalid_type(Unexpected::Other("null"), &T::EXPECTED))
+}
+
+/// Takes any scalar as its text, and null as none.
+struct Text(&'static str);
+
+impl Visitor<'_> for Text {
+    type Value = Option<String>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.0)
+    }
+
+    fn visit_unit<E>(self) -> Result<Self::Value, E> {
+        Ok(None)
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Self::Value, E> {
+        Ok(Some(text.to_owned()))
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<Self::Value, E> {
+        Ok(Some(value.to_string()))
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<Self::Value, E> {
+        Ok(Some(number.to_string()))
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Self::Value, E> {
+        Ok(Some(number.to_string()))
+    }
+}

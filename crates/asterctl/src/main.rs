@@ -23,7 +23,7 @@ mod web;
 
 use std::process::ExitCode;
 
-use asterism_view::{health, view};
+use asterism_client::{health, view};
 use clap::{CommandFactory, FromArgMatches};
 
 use cli::Cli;

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use asterism_api::{Class, Client, Failure, Reason, client::Unary, convert::request_id_to_proto, v1};
-use asterism_model::RequestId;
-use asterism_view::{
+use asterism_client::{
     input::{RequestIdArg, Stage},
     output::document::Document,
     view::{config_changes::ResourceChangeView, plan::PlannedChoiceView},
@@ -13,6 +12,7 @@ use asterism_view::{
         moves::{self, Goal, Outcome},
     },
 };
+use asterism_model::RequestId;
 use axum::{
     http::{StatusCode, header},
     response::{IntoResponse as _, Response},

@@ -1,7 +1,7 @@
 //! Generates the OpenAPI 3.1 document from the routes.
 
+use asterism_client::{output::document::API, view::View};
 use asterism_model::config::XapiConfig;
-use asterism_view::{output::document::API, view::View};
 use axum::http::StatusCode;
 use schemars::{JsonSchema, SchemaGenerator, generate::SchemaSettings, transform::RecursiveTransform};
 use serde::Serialize;

@@ -3,8 +3,8 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use asterism_api::v1;
+use asterism_client::input::{KillArg, RequestIdArg, Stage, duration};
 use asterism_model::{HostRef, Name, config::NAME_PATTERN};
-use asterism_view::input::{KillArg, RequestIdArg, Stage, duration};
 use serde_json::{Value, json};
 
 use crate::{

@@ -1,7 +1,7 @@
 //! The results of handlers.
 
 use asterism_api::v1;
-use asterism_view::{
+use asterism_client::{
     output::document::Document,
     view::{View, index_of},
 };

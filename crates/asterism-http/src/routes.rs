@@ -1,6 +1,6 @@
 //! The table of routes.
 
-use asterism_view::view::{cluster::ClusterView, secrets::SecretsView, upgrade::UpgradeView};
+use asterism_client::view::{cluster::ClusterView, secrets::SecretsView, upgrade::UpgradeView};
 use axum::http::Method;
 
 use crate::{

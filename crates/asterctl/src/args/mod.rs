@@ -13,7 +13,7 @@ use asterism_api::v1;
 use clap::Args;
 
 pub use access::AccessArgs;
-pub use asterism_view::input::{KillArg, RequestIdArg, Stage, duration};
+pub use asterism_client::input::{KillArg, RequestIdArg, Stage, duration};
 pub use attachment::{AttachmentArg, attachments};
 pub use force::ForceArgs;
 pub use member::MemberArg;

@@ -1,7 +1,7 @@
 //! `asterctl trace`
 
 use anyhow::Result;
-use asterism_view::trace::{TraceError, trace};
+use asterism_client::trace::{TraceError, trace};
 use clap::Args;
 
 use crate::{

@@ -8,8 +8,8 @@ use std::{
 };
 
 use anyhow::{Context, Result};
+pub use asterism_client::output::*;
 use asterism_file::{Existing, Readers};
-pub use asterism_view::output::*;
 use clap::{ArgMatches, Args, ValueEnum};
 
 #[derive(Debug, Clone, Args)]

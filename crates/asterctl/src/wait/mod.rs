@@ -6,8 +6,8 @@ use std::{pin::pin, time::Duration};
 
 use anyhow::Result;
 use asterism_api::{Class, Client, v1};
-pub use asterism_view::wait::moves;
-use asterism_view::wait::{key_rotation, line, unreachable_hosts};
+pub use asterism_client::wait::moves;
+use asterism_client::wait::{key_rotation, line, unreachable_hosts};
 use tokio::time::{Instant, timeout_at};
 
 use crate::{args::WriteArgs, exit::Problem, output};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use asterism_api::{Client, convert::operation_to_proto, v1};
+use asterism_client::{view::adoption::AdoptionView, wait::moves::Goal};
 use asterism_model::{HostRef, Name, Operation};
-use asterism_view::{view::adoption::AdoptionView, wait::moves::Goal};
 use schemars::JsonSchema;
 use serde::Deserialize;
 

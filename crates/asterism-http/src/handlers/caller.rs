@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use asterism_api::Client;
-use asterism_view::{input::RequestIdArg, view::time};
+use asterism_client::{input::RequestIdArg, view::time};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Map, Value};

@@ -1,7 +1,7 @@
 //! The controllers: leadership, upgrades, secrets and backups.
 
 use asterism_api::{ApiError, Client, Failure, v1};
-use asterism_view::view::{member::LeaderView, secrets::RotatedView, upgrade::FinalizedView};
+use asterism_client::view::{member::LeaderView, secrets::RotatedView, upgrade::FinalizedView};
 use schemars::JsonSchema;
 use serde::Deserialize;
 

@@ -9,8 +9,8 @@ use asterism_api::{
     Class, Client, Failure, Reason,
     v1::{self, resource_change::Action},
 };
+use asterism_client::{view::config_changes::ConfigChangesView, wait::moves::Goal};
 use asterism_model::config::{Configuration, Resource};
-use asterism_view::{view::config_changes::ConfigChangesView, wait::moves::Goal};
 use axum::http::StatusCode;
 use serde_json::{Value, json};
 

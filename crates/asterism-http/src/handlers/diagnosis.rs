@@ -4,7 +4,7 @@ use asterism_api::{
     Client,
     v1::{self, explain_request::Subject},
 };
-use asterism_view::{
+use asterism_client::{
     health::{Check, Facts, OwnCertificate, Severity, examine},
     trace::{self, TraceError},
     view::{

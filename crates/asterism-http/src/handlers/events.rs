@@ -3,7 +3,7 @@
 use std::{convert::Infallible, time::Duration};
 
 use asterism_api::{Client, Failure, v1};
-use asterism_view::{
+use asterism_client::{
     input::Stage,
     output::document::Document,
     view::{View as _, audit::AuditEntryView, event::EventView, word},

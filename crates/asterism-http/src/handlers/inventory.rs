@@ -1,7 +1,7 @@
 //! Reads pools, hosts, networks, VMs and settings.
 
 use asterism_api::{Client, v1};
-use asterism_view::{
+use asterism_client::{
     output::svg,
     view::{
         host::HostView, network::NetworkView, pool::PoolView, settings::SettingsView, topology::TopologyView,

@@ -4,7 +4,7 @@ use asterism_api::{
     Client,
     v1::{self, change_members_request::Change},
 };
-use asterism_view::view::member::{MemberChangeView, MemberView, members};
+use asterism_client::view::member::{MemberChangeView, MemberView, members};
 use schemars::JsonSchema;
 use serde::Deserialize;
 

@@ -23,7 +23,7 @@ Exit codes:
   6  unknown outcome: no answer in time, the change may have been made;
      repeat the command with the --request-id from the message
   7  not permitted: the certificate is not trusted, or its role does not allow it
-  8  committed, but --wait was not reached within --wait-timeout;
+  8  committed, but --wait was not reached within --wait-timeout, or can't be;
      verify, trace: some links are still coming up;
      check, doctor, pool check: warnings;
      pki show: a certificate expires soon
@@ -32,7 +32,7 @@ Exit codes:
      pool check: something prevents a private network;
      pool vif-map: an interface has no network in the other pool;
      pki show: a certificate is not valid
-  10  apply --dry-run: changes are pending
+  10  --dry-run: changes are pending
   130  interrupted by Ctrl-C; the message says what continues in the background";
 
 /// A failure that has an exit code of its own.

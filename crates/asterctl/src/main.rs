@@ -6,10 +6,10 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod args;
+mod change;
 mod cli;
 mod clock;
 mod commands;
-mod confirm;
 mod connection;
 mod context;
 mod exit;
@@ -18,7 +18,6 @@ mod output;
 mod proxy;
 mod remarks;
 mod top;
-mod wait;
 mod web;
 
 use std::process::ExitCode;

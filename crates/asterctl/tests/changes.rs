@@ -1,5 +1,7 @@
 //! Changes in general: output, refusals, lost answers, waiting and the audit trail.
 
+use asterism_api::v1;
+use asterism_model::AccessRole;
 use asterism_rig::{Cluster, Fault};
 use expect_test::expect;
 
@@ -130,8 +132,8 @@ test!(no_quorum_is_unavailable, |setup| {
 });
 
 test!(an_unknown_outcome_is_learnt_with_the_request_id, |setup| {
-    // The session is opened; then every answer is lost.
-    setup.relay.fail([Fault::None].into_iter().chain(vec![Fault::LoseAnswer; 1000]));
+    // The session is opened and the change is previewed; then every answer is lost.
+    setup.relay.fail([Fault::None, Fault::None].into_iter().chain(vec![Fault::LoseAnswer; 1000]));
     let message = setup.exits(6, "pool add p1 --timeout 3s");
     assert!(message.contains("no answer within 3s, and the request may have taken effect ("), "{message}");
     assert!(message.contains("); run it again with --request-id 1:1 to learn the outcome"), "{message}");
@@ -147,12 +149,15 @@ test!(a_host_that_does_not_answer_is_named_and_waited_for_only_on_request, |setu
         host p1/b added (programmed, revision 2)
         ! warning: host p1/b does not answer and is brought up to date when it returns[..]
     "#]]);
-    let message = setup.exits(8, "pool add p2 --wait verified --wait-unreachable --wait-timeout 1500ms");
+    let message = setup.exits(8, "host update p1/b --transport storage,mtu=9000 --wait verified --wait-unreachable --wait-timeout 1500ms");
     assert!(
         message.contains("committed as revision 3, but not verified within 1.5s: 0 of 1 host"),
         "{message}"
     );
-    assert_eq!(setup.cluster.pools().await, ["p1", "p2"]);
+    setup.ok("pool add p2 --wait verified --wait-unreachable");
+    let message =
+        setup.exits(8, "network create blue --pool p1:storage --wait verified --wait-timeout 1500ms");
+    assert!(message.contains("no host of blue answers"), "{message}");
 });
 
 test!(a_certificate_that_does_not_fit_has_its_own_exit_code, |setup| {
@@ -211,4 +216,54 @@ test!(changes_are_listed_with_caller_and_result, |setup| {
         matches!(&last["items"].as_array().unwrap()[..], [only] if only["result"] == "refused"),
         "{last}"
     );
+});
+
+test!(a_dry_run_checks_each_kind_of_change_and_makes_none, |setup| {
+    let _pool = setup.start_xapi(81);
+    setup.add_pool("p1", &["a", "b"]);
+    setup.ok("network create blue --pool p1:storage");
+    setup.ok("snapshot save $DIR/snapshot");
+    let before = setup.ok("audit");
+    for (code, words) in [
+        (10, "pool add xcp --xapi $XAPI --trust-on-first-use --password-file $DIR/password"),
+        (3, "pool update p1 --user other"),
+        (10, "network create red --pool p1:storage --encrypted"),
+        (0, "network update blue --mtu 1450"),
+        (3, "network update blue --mtu 1500"),
+        (10, "network move-center blue --to p1/b"),
+        (0, "network move-pool-center blue --to p1"),
+        (10, "network rotate-keys"),
+        (3, "release blue"),
+        (10, "member add 2=127.0.0.1:9"),
+        (10, "member replace 1 2=127.0.0.1:9"),
+        (0, "member promote 1"),
+        (3, "member remove 1"),
+        (0, "member undrain 1"),
+        (3, "leader transfer"),
+        (0, "leader transfer 1"),
+        (0, "upgrade finalize"),
+        (10, "secrets rotate"),
+        (10, "snapshot restore $DIR/snapshot"),
+        (0, "cluster accept-data-loss"),
+    ] {
+        setup.exits(code, &format!("{words} --dry-run"));
+    }
+    setup.cluster.issue("op", AccessRole::Operator);
+    setup.exits(7, "member undrain 1 --dry-run --endpoints $NODE --cert $DIR/op.pem --key $DIR/op.key");
+    setup.relay.edit_answers("PreviewWrite", |preview: &mut v1::WritePreview| preview.effect = None);
+    assert!(setup.exits(5, "network delete blue --dry-run").contains("an older version"));
+    assert_eq!(setup.ok("audit"), before);
+});
+
+test!(a_stage_that_can_never_be_reached_ends_the_wait_with_the_reason, |setup| {
+    setup.add_pool("p1", &["a"]);
+    let message = setup.exits(8, "network create blue --pool p1:storage --encrypted --wait verified");
+    assert!(
+        message.contains("but not verified: network blue reaches no host; p1/a is left out"),
+        "{message}"
+    );
+    let host = setup.start_ovsdb() - 1;
+    setup.hosts[host].vsctl(&["set", "Open_vSwitch", ".", "external_ids:asterism-fence=nonsense"]);
+    let message = setup.exits(8, "host add p1/b --ovsdb $OVSDB2 --transport storage=10.20.1.2");
+    assert!(message.contains("but not programmed: host p1/b is blocked: its fence is invalid"), "{message}");
 });

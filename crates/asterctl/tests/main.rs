@@ -24,3 +24,4 @@ mod pools;
 mod recovery;
 mod setup;
 mod vms;
+mod ways;

@@ -57,7 +57,8 @@ test!(a_mesh_is_not_requested_from_a_cluster_that_may_ignore_the_shape, |setup| 
     setup.ok("network create red --pool p1:storage --shape stars --wait committed");
 });
 
-test!(an_update_waits_in_every_stage_of_a_conversion, |setup| {
+test!(with_an_older_leader_the_client_waits_in_every_stage_of_a_conversion, |setup| {
+    setup.relay.edit_requests("Await", |request: &mut v1::AwaitRequest| request.goals.clear());
     setup.add_pool("p1", &["a"]);
     setup.ok("network create blue --pool p1:storage");
     setup.ok("network update blue --shape mesh");
@@ -95,7 +96,7 @@ test!(a_drain_that_only_commits_waits_for_nothing_and_one_that_times_out_names_t
         host p1/a is being drained (committed, revision [..])
     "#]]);
     let message = setup.exits(8, "host drain p1/a --wait-timeout 1s");
-    assert!(message.contains("committed, but not done within 1s; it continues: root of blue"), "{message}");
+    assert!(message.contains("but not programmed within 1s: root of blue"), "{message}");
 });
 
 test!(a_cancelled_move_is_reported, |setup| {
@@ -107,7 +108,7 @@ test!(a_cancelled_move_is_reported, |setup| {
     let message = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(8), "{message}");
     assert!(
-        message.contains("but then cancelled: star-center of p1 is p1/a; see `asterctl events`"),
+        message.contains("it was cancelled: star-center of p1 is p1/a; see `asterctl events`"),
         "{message}"
     );
 });

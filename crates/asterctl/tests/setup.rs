@@ -7,6 +7,7 @@ use std::{
     process::{Command, Output},
 };
 
+use asterism_api::v1;
 use asterism_rig::{Cluster, Relay, pool};
 use asterism_testkit::ovsdb_server::Server;
 use asterism_xapi_sim::Simulator;
@@ -60,6 +61,13 @@ impl Setup {
                 "host add {pool}/{host} --ovsdb $OVSDB{number} --transport storage=10.20.1.{number}"
             ));
         }
+    }
+
+    /// Attaches a VM's port to a bridge of a host, and waits until the leader knows it.
+    pub async fn attach(&mut self, host: usize, bridge: &str, port: &str) {
+        self.hosts[host].vsctl(&["add-port", bridge, port]);
+        let has_it = |list: &v1::ListVmsResponse| list.interfaces.iter().any(|it| it.port == port);
+        self.cluster.until_answer("the port is known", v1::ListVmsRequest::default(), has_it).await;
     }
 
     /// Starts a pool whose master is at `$XAPI`, with the certificate `$FINGERPRINT`.

@@ -69,7 +69,7 @@ test!(a_script_is_warned_and_goes_on, |setup| {
         network blue updated (committed, revision [..])
         $ network update blue --remove-pool p1 --wait committed
         network blue updated (committed, revision [..])
-        ! warning: VMs have interfaces on network blue: db (unplugged), web in pool p1; the interfaces stay, but no longer reach VMs on other hosts
+        ! warning: network/blue: in pool p1, VMs lose this network: db, web
     "#]]);
     setup.ok("network update blue --pool p1:xenbr1 --wait committed");
     let has_vms = |list: &v1::ListNetworksResponse| list.networks[0].vms.len() == 2;
@@ -77,18 +77,36 @@ test!(a_script_is_warned_and_goes_on, |setup| {
     assert!(
         setup
             .ok("network delete blue --wait committed")
-            .contains("warning: VMs have interfaces on network blue")
+            .contains("warning: network/blue: VMs lose this network: db, web")
     );
 });
 
 test!(a_terminal_gets_a_confirmation_prompt, |setup| {
     let _pools = xapi_pools(&mut setup).await;
     let (code, shown) = on_a_terminal(&setup, "network delete blue --wait committed", "\n");
-    assert!(code == 2 && shown.contains("db (unplugged)"), "{code}: {shown}");
-    assert!(shown.contains("Delete network blue? [y/N]") && shown.contains("nothing was changed"), "{shown}");
+    assert!(code == 2 && shown.contains("db, web"), "{code}: {shown}");
+    assert!(shown.contains("Apply this change? [y/N]") && shown.contains("nothing was changed"), "{shown}");
     let (code, shown) = on_a_terminal(&setup, "network delete blue --wait committed --yes", "");
     assert!(code == 0 && !shown.contains("[y/N]"), "{code}: {shown}");
     setup.exits(4, "network show blue");
+});
+
+test!(each_command_that_disconnects_a_vm_of_a_plain_host_asks_first, |setup| {
+    plain_host(&mut setup, &[("web", "")]).await;
+    setup.ok("pool add p2");
+    let before = setup.ok("export");
+    for words in [
+        "network delete blue",
+        "network update blue --pool p2:storage --remove-pool p1",
+        "network update blue --encrypted on --mtu 1400",
+        "host remove p1/a",
+        "host remove p1/a --force",
+    ] {
+        let (code, shown) = on_a_terminal(&setup, words, "\n");
+        assert!(code == 2 && shown.contains(": web on p1/a") && shown.contains("[y/N]"), "{words}: {shown}");
+    }
+    assert_eq!(setup.ok("export"), before);
+    assert_eq!(on_a_terminal(&setup, "network delete red", "\n").0, 0, "it has no VMs");
 });
 
 test!(a_yes_deletes, |setup| {

@@ -57,6 +57,11 @@ impl Failure {
         self.reason == reason.as_str()
     }
 
+    /// Whether a replica of an older version does not have the call.
+    pub fn is_unknown_call(&self) -> bool {
+        self.class == Class::Internal && self.reason.is_empty()
+    }
+
     /// Appends advice to the message.
     #[must_use]
     pub fn with_hint(self, hint: impl fmt::Display) -> Self {

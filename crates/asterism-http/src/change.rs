@@ -2,15 +2,12 @@
 
 use std::time::Duration;
 
-use asterism_api::{Class, Client, Failure, Reason, client::Unary, convert::request_id_to_proto, v1};
+use asterism_api::{Class, Client, Reason, client::Unary, convert::request_id_to_proto, v1};
 use asterism_client::{
     input::{RequestIdArg, Stage},
     output::document::Document,
     view::{config_changes::ResourceChangeView, plan::PlannedChoiceView},
-    wait::{
-        self,
-        moves::{self, Goal, Outcome},
-    },
+    wait,
 };
 use asterism_model::RequestId;
 use axum::{
@@ -73,11 +70,7 @@ pub struct Writer {
     pub client: Client,
     pub is_dry_run: bool,
     pub given_id: Option<RequestId>,
-    /// Whether `verified` also requires that the tunnels stay up with new keys.
-    pub rotates_keys: bool,
-    stage: Stage,
-    timeout: Duration,
-    include_unreachable: bool,
+    wait: wait::Wait,
     stopped: watch::Receiver<bool>,
 }
 
@@ -96,10 +89,11 @@ impl Input for Writer {
             client,
             is_dry_run: DryRun::extract(request)?.0,
             given_id: GivenRequestId::extract(request)?.0.map(|id| id.0),
-            rotates_keys: false,
-            stage: Wait::extract(request)?.0.unwrap_or(Stage::Programmed),
-            timeout: WaitTimeout::extract(request)?.0.unwrap_or(DEFAULT_WAIT),
-            include_unreachable: WaitUnreachable::extract(request)?.0,
+            wait: wait::Wait {
+                stage: Wait::extract(request)?.0.unwrap_or(Stage::Programmed),
+                timeout: WaitTimeout::extract(request)?.0.unwrap_or(DEFAULT_WAIT),
+                include_unreachable: WaitUnreachable::extract(request)?.0,
+            },
             stopped,
         })
     }
@@ -133,62 +127,25 @@ impl Writer {
         })
     }
 
-    /// Waits for the goal and then for the requested stage. The change is committed, so a failure gives
-    /// status 202 and a warning.
-    pub async fn finish(mut self, revision: u64, goal: Option<Goal>, mut change: Change) -> Change {
-        change.revision = Some(revision);
-        change.stage = Some(Stage::Committed.as_str());
-        if self.stage == Stage::Committed {
-            return change;
-        }
-        let (mut stopped, timeout) = (self.stopped.clone(), self.timeout);
-        let mut step = "no replica reported the progress".to_owned();
+    /// Waits for the requested stage. The change is committed, so a failure gives status 202 and a warning.
+    pub async fn finish(mut self, revision: u64, goals: Vec<v1::Goal>, mut change: Change) -> Change {
         let reached = tokio::select! {
-            reached = self.reach(revision, goal, &mut change, &mut step) => reached,
-            () = tokio::time::sleep(timeout) => Err(format!("not {} within {timeout:?}: {step}", self.stage.as_str())),
-            _ = stopped.wait_for(|stopped| *stopped) => Err("this server is shutting down".to_owned()),
+            biased;
+            reached = self.wait.until(&mut self.client, revision, goals, |_| ()) => reached,
+            _ = self.stopped.wait_for(|stopped| *stopped) => Err("this server is shutting down".to_owned()),
         };
-        if let Err(why) = reached {
-            change.status = StatusCode::ACCEPTED;
-            change.warnings.push(why);
+        change.revision = Some(revision);
+        change.stage = Some(reached.as_ref().map_or(Stage::Committed, |it| it.stage).as_str());
+        match reached {
+            Ok(reached) => {
+                change.warnings.extend([reached.remarks, reached.unreachable].concat());
+                change.text.extend(reached.interruption.map(|text| format!("; {text}")));
+            }
+            Err(why) => {
+                change.status = StatusCode::ACCEPTED;
+                change.warnings.push(why);
+            }
         }
         change
-    }
-
-    async fn reach(
-        &mut self,
-        revision: u64,
-        goal: Option<Goal>,
-        change: &mut Change,
-        step: &mut String,
-    ) -> Result<(), String> {
-        if let Some(goal) = goal {
-            match moves::until(&mut self.client, &goal, self.timeout, |now| *step = now).await? {
-                Outcome::Complete => {}
-                Outcome::Partial(what) => change.warnings.push(what),
-                Outcome::NothingToDo(why) => {
-                    change.warnings.push(why);
-                    return Ok(());
-                }
-            }
-        }
-        if self.rotates_keys && self.stage == Stage::Verified {
-            let cost =
-                wait::key_rotation::until_rotated(&mut self.client, self.timeout, |now| *step = now).await?;
-            change.text += &format!("; {cost}");
-        }
-        let (stage, include_unreachable) = (self.stage.to_proto().into(), self.include_unreachable);
-        let text = |failure: Failure| failure.message;
-        let request = v1::AwaitRequest { revision, stage, include_unreachable };
-        let mut stream = self.client.follow(request).await.map_err(text)?;
-        while let Some(progress) = stream.next().await.map_err(text)? {
-            if progress.is_reached {
-                change.stage = Some(self.stage.as_str());
-                change.warnings.extend(wait::unreachable_hosts(&progress));
-                break;
-            }
-            *step = wait::line(&progress);
-        }
-        Ok(())
     }
 }

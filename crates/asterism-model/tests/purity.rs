@@ -43,6 +43,7 @@ const OURS: &[(&str, &[&str])] = &[
         "asterismd",
         &[
             "asterism-api",
+            "asterism-client",
             "asterism-file",
             "asterism-http",
             "asterism-model",

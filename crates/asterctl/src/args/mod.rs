@@ -19,7 +19,7 @@ pub use force::ForceArgs;
 pub use member::MemberArg;
 pub use transport::{TransportArg, TransportChangeArg, transport_changes, transports};
 
-use crate::output::OutputArgs;
+use crate::{change::confirm::can_ask, output::OutputArgs};
 
 /// Options of commands that read the state.
 #[derive(Debug, Clone, Args)]
@@ -44,11 +44,30 @@ impl ConsistencyArgs {
     }
 }
 
+/// Options of commands that change the controllers.
+#[derive(Debug, Clone, Args)]
+pub struct AdminArgs {
+    #[command(flatten)]
+    pub output: OutputArgs,
+
+    /// Check the change, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
 /// Options of commands that change the state.
 #[derive(Debug, Clone, Args)]
 pub struct WriteArgs {
     #[command(flatten)]
     pub output: OutputArgs,
+
+    /// Show the effect of the change on VMs, and change nothing
+    #[arg(long, conflicts_with = "request_id")]
+    pub dry_run: bool,
+
+    /// Don't ask for confirmation; the warnings are still printed
+    #[arg(long)]
+    pub yes: bool,
 
     // The default is `programmed`, because the next command, such as starting a VM, expects the network to
     // exist. `committed` would race with that command, and `verified` would fail for one unplugged cable.
@@ -82,6 +101,11 @@ pub struct WriteArgs {
 }
 
 impl WriteArgs {
+    /// Whether the operator may be asked for confirmation.
+    pub fn may_ask(&self) -> bool {
+        !self.yes && can_ask()
+    }
+
     /// The success message of a change that continues after its commit. The wording depends on `--wait`.
     pub fn done(&self, subject: &str, completed: &str, started: &str) -> String {
         let done = if self.wait == Stage::Committed { started } else { completed };

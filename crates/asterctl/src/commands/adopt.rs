@@ -33,6 +33,8 @@ Examples:
   asterctl adopt --pool xcp --name 7f5c3b1e-0000-4000-8000-000000000001=blue --yes
   asterctl adopt --pool xcp --plugin-is-off xcp --yes
   asterctl network update blue --resilience dual              # afterwards")]
+#[command(mut_arg("dry_run", |arg| arg.help("Change nothing (default)").conflicts_with("yes")))]
+#[command(mut_arg("yes", |arg| arg.help("Take the networks over")))]
 pub struct Adopt {
     /// Pool to search; a network over several pools needs all of them
     #[arg(long = "pool", value_name = "POOL", required = true)]
@@ -49,14 +51,6 @@ pub struct Adopt {
     /// Confirm that the plugin is unloaded in this pool, and skip the test
     #[arg(long, value_name = "POOL")]
     plugin_is_off: Vec<Name>,
-
-    /// Change nothing (default)
-    #[arg(long, conflicts_with = "yes")]
-    dry_run: bool,
-
-    /// Take the networks over
-    #[arg(long)]
-    yes: bool,
 
     #[command(flatten)]
     pub write: WriteArgs,
@@ -79,7 +73,7 @@ impl FromStr for NameArg {
 
 impl Adopt {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        if !self.yes {
+        if !self.write.yes {
             let view = AdoptionView::from(context.client.call(self.request(None)).await?);
             output::data(&output::item(self.write.output.output, None, &view)?)?;
             return match view.is_adoptable() {
@@ -94,7 +88,7 @@ impl Adopt {
         let view = AdoptionView::from(answer);
         let names: Vec<&str> = view.networks.iter().map(|network| network.name.as_str()).collect();
         let done = format!("{} adopted: {}", counted(names.len(), "network"), names.join(", "));
-        context.reach(&self.write, &receipt, None, done).await
+        context.reach(&self.write, &receipt, Vec::new(), done).await
     }
 
     /// Builds the request. Only a request that commits needs a `request_id`.
@@ -108,7 +102,7 @@ impl Adopt {
             networks: self.networks.clone(),
             names,
             plugin_is_off: text(&self.plugin_is_off),
-            commit: self.yes,
+            commit: self.write.yes,
         }
     }
 }

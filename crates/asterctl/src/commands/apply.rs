@@ -12,13 +12,11 @@ use clap::{Args, builder::NonEmptyStringValueParser};
 
 use crate::{
     args::{Stage, WriteArgs},
-    confirm::{can_ask, confirm},
+    change::{confirm::confirm, goals, show_dry_run},
     context::Context,
-    exit::Problem,
     files::{Files, default_variable},
     output,
     view::config_changes::ConfigChangesView,
-    wait::moves::{Goal, Outcome},
 };
 
 /// Bring pools, hosts, networks and settings to the state that YAML or JSON files describe.
@@ -37,10 +35,6 @@ pub struct Apply {
     #[arg(short, long = "file", value_name = "FILE|DIR|-", required = true, num_args = 1..)]
     files: Vec<PathBuf>,
 
-    /// Show the changes and their effect on VMs, and change nothing
-    #[arg(long, conflicts_with = "request_id")]
-    dry_run: bool,
-
     /// Remove the pools, hosts and networks that the files don't define
     #[arg(long)]
     prune: bool,
@@ -56,10 +50,6 @@ pub struct Apply {
     /// Replace the lost cluster that the files were exported from; its hosts then refuse that cluster
     #[arg(long)]
     take_over: bool,
-
-    /// Don't ask for confirmation before a removal or a take-over
-    #[arg(long)]
-    yes: bool,
 
     #[command(flatten)]
     write: WriteArgs,
@@ -80,26 +70,29 @@ impl Apply {
                 .iter()
                 .map(|it| (Resource::Cluster.to_string(), it.clone()))
                 .collect(),
-            dry_run: self.dry_run,
+            dry_run: self.write.dry_run,
             prune: self.prune,
             allow_mass_removal: self.allow_mass_removal,
             take_over: self.take_over,
             ..Default::default()
         };
         let answer = self.send(context, request).await.map_err(|error| explain(error, &files))?;
-        for warning in &answer.warnings {
-            output::notice(&format!("warning: {warning}"));
+        if self.write.dry_run {
+            let is_change = !answer.changes.is_empty();
+            return show_dry_run(&self.write.output, answer, is_change);
         }
+        output::warnings(&answer.warnings);
         let receipt = answer.receipt.unwrap_or_default();
+        let goals =
+            goals::with_removals(goals::of_configuration(&files.configuration, self.prune), &answer.changes);
+        let reached = context
+            .wait(&self.write, receipt.revision, goals)
+            .await
+            .inspect(|it| output::warnings(&it.remarks));
         // The changes are printed even if the wait fails, since they are committed.
-        let (stage, result) = if self.dry_run {
-            (None, if answer.changes.is_empty() { Ok(()) } else { Err(Problem::ChangesPending.into()) })
-        } else {
-            let waited = self.wait(context, &receipt, &answer.changes, &files).await;
-            (Some(if waited.is_ok() { self.write.wait } else { Stage::Committed }), waited)
-        };
-        let view = ConfigChangesView::new(answer, stage.map(Stage::as_str));
-        result.and(output::data(&output::item(self.write.output.output, Some(receipt.index), &view)?))
+        let stage = reached.as_ref().map_or(Stage::Committed, |it| it.stage);
+        let view = ConfigChangesView::new(answer, Some(stage.as_str()));
+        reached.and(output::data(&output::item(self.write.output.output, Some(receipt.index), &view)?))
     }
 
     async fn send(
@@ -107,72 +100,29 @@ impl Apply {
         context: &mut Context,
         mut request: v1::ApplyConfigurationRequest,
     ) -> Result<v1::AppliedConfiguration> {
-        if self.dry_run {
+        if self.write.dry_run {
             return Ok(context.client.call(request).await?);
         }
-        if !self.yes && can_ask() && self.write.request_id.is_none() {
+        if self.write.may_ask() && self.write.request_id.is_none() {
             let preview = v1::ApplyConfigurationRequest { dry_run: true, ..request.clone() };
             let preview = context.client.call(preview).await?;
             // Otherwise a concurrent change could lead to a removal that nobody confirmed.
             request.preconditions.insert(Resource::Cluster.to_string(), preview.based_on.clone());
-            if preview.changes.iter().any(needs_confirmation) {
-                let view = ConfigChangesView::new(preview, None);
-                let warnings: String = view.warnings.iter().map(|it| format!("warning: {it}\n")).collect();
-                confirm(false, &(view.difference() + &warnings + &view.summary()), "Apply these changes?")?;
+            if preview.disconnects || preview.changes.iter().any(needs_confirmation) {
+                confirm(preview)?;
             }
         }
         context
             .commit_as(&self.write, |id| v1::ApplyConfigurationRequest { request_id: Some(id), ..request })
             .await
     }
-
-    async fn wait(
-        &self,
-        context: &mut Context,
-        receipt: &v1::Receipt,
-        changes: &[v1::ResourceChange],
-        files: &Files,
-    ) -> Result<()> {
-        let mut goals: Vec<Goal> = changes.iter().filter_map(goal).collect();
-        if changes.is_empty() && self.write.wait != Stage::Committed {
-            goals = open_conversions(context, files).await?;
-        }
-        for outcome in context.wait(&self.write, receipt, goals).await? {
-            if let Outcome::Partial(what) = outcome {
-                output::notice(&format!("warning: {what}"));
-            }
-        }
-        Ok(())
-    }
 }
 
-/// The unfinished conversions of the files' networks. A repeated run keeps waiting for them.
-async fn open_conversions(context: &mut Context, files: &Files) -> Result<Vec<Goal>> {
-    let mut networks = context.client.call(v1::ListNetworksRequest::default()).await?.networks;
-    networks.retain(|network| network.conversion.is_some());
-    let wanted = files.configuration.networks.iter();
-    let open = wanted.filter(|wanted| networks.iter().any(|it| it.name == wanted.name.as_str()));
-    Ok(open.map(|it| Goal::Converted { network: it.name.clone(), shape: it.shape.into() }).collect())
-}
-
+/// Files name no removal, so each one is confirmed even without VMs, as is a take-over.
 fn needs_confirmation(change: &v1::ResourceChange) -> bool {
     change.action() == Action::Remove
         || change.resource.parse() == Ok(Resource::Cluster)
         || change.impacts.iter().any(|impact| impact.disconnects)
-}
-
-/// The goal of a change that takes several plans.
-fn goal(change: &v1::ResourceChange) -> Option<Goal> {
-    let drains = change.fields.iter().any(|it| it.field == "standing" && it.after() == "disabled");
-    match (change.resource.parse().ok()?, change.action()) {
-        (Resource::Host(host), Action::Update) if drains => Some(Goal::Drained { host }),
-        (Resource::Network(network), Action::Update) => {
-            let shape = change.fields.iter().find(|it| it.field == "shape")?;
-            Some(Goal::converted(network, shape.after.as_deref()))
-        }
-        (Resource::Pool(pool), Action::Remove) => Some(Goal::Removed { pool }),
-        _ => None,
-    }
 }
 
 /// Adds the position in the files, and advice about options, to an error from the cluster.

@@ -19,6 +19,12 @@ pub struct OutputArgs {
     pub output: Format,
 }
 
+impl Default for OutputArgs {
+    fn default() -> Self {
+        Self { output: Format::Table }
+    }
+}
+
 /// The output formats of `network show`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum NetworkFormat {
@@ -85,4 +91,8 @@ pub fn about_file(path: &Path, text: &str) -> Result<()> {
 /// Prints a message to stderr. Write errors are ignored, since they can't be reported.
 pub fn notice(line: &str) {
     let _ = writeln!(io::stderr().lock(), "{line}");
+}
+
+pub fn warnings(warnings: &[String]) {
+    warnings.iter().for_each(|warning| notice(&format!("warning: {warning}")));
 }

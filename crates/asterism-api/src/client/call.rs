@@ -93,7 +93,6 @@ unary! {
     GetSettingsRequest => get_settings -> GetSettingsResponse, ReadOnly;
     ExportConfigurationRequest => export_configuration -> ExportedConfiguration, ReadOnly;
     GetPlanRequest => get_plan -> Plan, ReadOnly;
-    PreviewWriteRequest => preview_write -> WritePreview, ReadOnly;
     ExplainRequest => explain -> Explanation, ReadOnly;
     ListAuditRequest => list_audit -> ListAuditResponse, ReadOnly;
     VerifyRequest => verify -> Verification, ReadOnly;
@@ -131,6 +130,29 @@ asks_a_pool! {
     ChangeXapiAccessRequest => change_xapi_access -> XapiReceipt, |request| of_write(request.request_id);
     CheckPoolRequest => check_pool -> PoolCheck, |_| Retry::ReadOnly;
     MapVifsRequest => map_vifs -> VifMap, |_| Retry::ReadOnly;
+}
+
+impl Unary for v1::PreviewWriteRequest {
+    type Answer = v1::WritePreview;
+
+    fn retry(&self) -> Retry {
+        Retry::ReadOnly
+    }
+
+    fn work(&self) -> Duration {
+        if matches!(self.change, Some(v1::preview_write_request::Change::Write(_))) {
+            Duration::ZERO
+        } else {
+            POOL
+        }
+    }
+
+    async fn send(
+        mut admin: AdminClient<Channel>,
+        request: Request<Self>,
+    ) -> Result<Response<Self::Answer>, Status> {
+        admin.preview_write(request).await
+    }
 }
 
 impl Unary for v1::AdoptRequest {

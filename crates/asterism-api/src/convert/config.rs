@@ -3,8 +3,8 @@
 use asterism_model::{
     NetworkState, Refusal, XapiTrust,
     config::{
-        Action, Change, Configuration, FieldChange, Identity, Precondition, Prune, Request, Scope,
-        TrustConfig, XapiConfig,
+        Action, Change, Configuration, FieldChange, Identity, Precondition, Prune, Request, TrustConfig,
+        XapiConfig,
     },
 };
 
@@ -94,23 +94,24 @@ pub fn access_from_config(
     }))
 }
 
-/// `vms` lists the VMs in a scope.
-pub fn resource_change(change: Change, mut vms: impl FnMut(&Scope) -> Vec<String>) -> v1::ResourceChange {
+/// `impacts` are those of the change, with their VMs.
+pub fn resource_change(change: Change, impacts: Vec<v1::VmImpact>) -> v1::ResourceChange {
     let action = match change.action {
         Action::Create => resource_change::Action::Create,
         Action::Update => resource_change::Action::Update,
         Action::Remove => resource_change::Action::Remove,
     };
     let fields = change.fields.into_iter();
-    let impacts = change.impacts.into_iter();
     v1::ResourceChange {
         resource: change.resource.to_string(),
         action: action.into(),
         fields: fields
             .map(|FieldChange { field, before, after }| v1::FieldChange { field, before, after })
             .collect(),
-        impacts: impacts
-            .map(|it| v1::VmImpact { vms: vms(&it.scope), text: it.text, disconnects: it.disconnects })
-            .collect(),
+        impacts,
+        withdrawal: change.withdrawal.map(|(network, pools)| v1::Withdrawal {
+            network_id: network.0,
+            pools: pools.iter().map(ToString::to_string).collect(),
+        }),
     }
 }

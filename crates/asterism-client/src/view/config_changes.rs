@@ -9,6 +9,8 @@ use super::View;
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct ConfigChangesView {
+    /// Whether anything changed or would change, also outside of the configuration.
+    pub changed: bool,
     /// Whether the changes were committed; false for a dry run, and if there are none.
     pub is_committed: bool,
     pub revision: u64,
@@ -53,8 +55,10 @@ impl ConfigChangesView {
     /// `stage` is `None` for a dry run.
     pub fn new(answer: v1::AppliedConfiguration, stage: Option<&'static str>) -> Self {
         let v1::AppliedConfiguration { receipt, changes, based_on, warnings, is_committed, .. } = answer;
+        let changed = is_committed || !changes.is_empty();
         let changes = changes.into_iter().map(ResourceChangeView::from).collect();
         Self {
+            changed,
             is_committed,
             revision: receipt.unwrap_or_default().revision,
             stage,
@@ -74,6 +78,7 @@ impl ConfigChangesView {
         let [created, changed, removed] = ["create", "update", "remove"]
             .map(|action| self.changes.iter().filter(|change| change.action == action).count());
         match (self.changes.is_empty(), self.is_committed) {
+            (true, false) if self.changed => "the change is possible, and disconnects no VM".into(),
             (true, false) => "no changes".into(),
             (true, true) => "already applied".into(),
             (false, false) => format!("{created} to create, {changed} to change, {removed} to remove"),

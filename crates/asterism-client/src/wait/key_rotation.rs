@@ -8,7 +8,7 @@ use std::{
 };
 
 use asterism_api::{Class, Client, Failure, v1};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
 /// Shorter than the detection time of BFD.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -17,22 +17,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const QUIET: Duration = Duration::from_secs(10);
 
 /// Waits until the tunnels of encrypted networks stay up. Returns a description of the longest interruption.
-///
-/// # Errors
-/// Why they did not. The rotation is already committed.
-pub async fn until_rotated(
-    client: &mut Client,
-    timeout: Duration,
-    show: impl FnMut(String),
-) -> Result<String, String> {
+pub async fn until_rotated(client: &mut Client, show: impl FnMut(String)) -> Result<String, Failure> {
     let mut watch = Watch::default();
-    let outcome = timeout_at(Instant::now() + timeout, watch.follow(client, show)).await;
-    let why = match outcome {
-        Ok(Ok(())) => return Ok(watch.interruption_text()),
-        Ok(Err(failure)) => format!("the outcome is unknown: {failure}"),
-        Err(_) => format!("not verified within {timeout:?}: {}", watch.progress_text()),
-    };
-    Err(format!("committed, but {why}"))
+    watch.follow(client, show).await?;
+    Ok(watch.interruption_text())
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

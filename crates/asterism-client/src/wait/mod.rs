@@ -1,18 +1,170 @@
-//! The progress of a committed change.
+//! Waits until a committed change has reached a stage. Commands, files and HTTP all wait here.
 
-pub mod key_rotation;
-pub mod moves;
+pub mod goals;
+mod key_rotation;
 mod pool_cleanup;
+mod status;
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, mem, pin::pin, time::Duration};
 
-use asterism_api::v1;
+use asterism_api::{Class, Client, Failure, v1};
+use tokio::time::{sleep, timeout};
 
-/// The maximum number of hosts named in a progress line.
+pub use self::status::Listings;
+use crate::input::Stage;
+
+/// The maximum number of hosts or goals named in a progress line.
 const NAMED: usize = 4;
+/// How often the current step is shown again, and an older leader is polled.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Clone, Copy)]
+pub struct Wait {
+    pub stage: Stage,
+    pub timeout: Duration,
+    pub include_unreachable: bool,
+}
+
+/// How a wait has ended.
+#[derive(Debug)]
+pub struct Reached {
+    /// Lower than the requested stage if a network has no hosts.
+    pub stage: Stage,
+    /// What is left to do, and was not waited for.
+    pub remarks: Vec<String>,
+    /// One sentence for each host that does not answer.
+    pub unreachable: Vec<String>,
+    /// The longest interruption of a key rotation.
+    pub interruption: Option<String>,
+}
+
+impl Wait {
+    /// Calls `show` with the current step.
+    ///
+    /// # Errors
+    /// Why the stage was not reached. The change is committed, and continues if it can.
+    pub async fn until(
+        self,
+        client: &mut Client,
+        revision: u64,
+        goals: Vec<v1::Goal>,
+        mut show: impl FnMut(&str),
+    ) -> Result<Reached, String> {
+        let rotates_keys = self.stage == Stage::Verified && goals.contains(&goals::of_key_rotation());
+        let (stage, include_unreachable) = (self.stage.to_proto().into(), self.include_unreachable);
+        let request = v1::AwaitRequest { revision, stage, include_unreachable, goals };
+        let (mut step, mut interruption) = ("no replica reported the progress".to_owned(), None);
+        let mut show = |now: String| {
+            show(&now);
+            step = now;
+        };
+        let waiting = async {
+            if self.stage == Stage::Committed {
+                return Ok(v1::Progress::default());
+            }
+            if rotates_keys {
+                interruption = Some(key_rotation::until_rotated(client, &mut show).await?);
+            }
+            loop {
+                match follow(client, request.clone(), &mut show).await {
+                    // An election may be running.
+                    Err(failure) if matches!(failure.class, Class::Unavailable | Class::OutcomeUnknown) => {
+                        show(failure.message)
+                    }
+                    ended => return ended,
+                }
+                sleep(INTERVAL).await;
+            }
+        };
+        let missed = format!("not {}", self.stage.as_str());
+        let ended = timeout(self.timeout, waiting)
+            .await
+            .map_err(|_| format!("{missed} within {:?}: {step}", self.timeout))?;
+        let mut progress = ended.map_err(|failure| format!("{missed}: {failure}"))?;
+        let v1::GoalProgress { failed, deferred, empty, .. } = progress.goals.take().unwrap_or_default();
+        if !failed.is_empty() {
+            return Err(format!("{missed}: {}", first_of(&failed)));
+        }
+        Ok(Reached {
+            stage: if empty.is_empty() { self.stage } else { Stage::Committed },
+            remarks: [deferred, empty].concat(),
+            unreachable: unreachable_hosts(&progress).collect(),
+            interruption,
+        })
+    }
+}
+
+/// Returns the last progress: the stage is reached, or a goal has failed.
+async fn follow(
+    client: &mut Client,
+    mut request: v1::AwaitRequest,
+    show: &mut impl FnMut(String),
+) -> Result<v1::Progress, Failure> {
+    let progress = stream(client, &request, show).await?;
+    if progress.goals.is_some() || request.goals.is_empty() {
+        return Ok(progress);
+    }
+    // An older replica has dropped the goals.
+    let goals = poll(client, &mem::take(&mut request.goals), show).await?;
+    let progress = if goals.failed.is_empty() { stream(client, &request, show).await? } else { progress };
+    Ok(v1::Progress { goals: Some(goals), ..progress })
+}
+
+async fn stream(
+    client: &mut Client,
+    request: &v1::AwaitRequest,
+    show: &mut impl FnMut(String),
+) -> Result<v1::Progress, Failure> {
+    let mut stream = client.follow(request.clone()).await?;
+    let mut last = None;
+    loop {
+        // The future outlives each timeout, since it may be reconnecting to another replica.
+        let mut next = pin!(stream.next());
+        let progress = loop {
+            last.iter().map(line).for_each(&mut *show);
+            if let Ok(progress) = timeout(INTERVAL, &mut next).await {
+                break progress?
+                    .ok_or_else(|| Failure::local(Class::Unavailable, "the progress has ended early"))?;
+            }
+        };
+        let is_futile = progress.goals.as_ref().map_or(!request.goals.is_empty(), |it| !it.failed.is_empty());
+        if progress.is_reached || is_futile {
+            return Ok(progress);
+        }
+        last = Some(progress);
+    }
+}
+
+async fn poll(
+    client: &mut Client,
+    goals: &[v1::Goal],
+    show: &mut impl FnMut(String),
+) -> Result<v1::GoalProgress, Failure> {
+    loop {
+        let listings = Listings {
+            pools: client.call(v1::ListPoolsRequest::default()).await?.pools,
+            hosts: client.call(v1::ListHostsRequest::default()).await?.hosts,
+            networks: client.call(v1::ListNetworksRequest::default()).await?.networks,
+            topologies: client.call(v1::GetTopologyRequest::default()).await?.topologies,
+        };
+        let progress = listings.progress(goals);
+        if progress.pending.is_empty() || !progress.failed.is_empty() {
+            return Ok(progress);
+        }
+        show(first_of(&progress.pending));
+        sleep(INTERVAL).await;
+    }
+}
+
+fn first_of(sentences: &[String]) -> String {
+    match sentences.split_at_checked(NAMED) {
+        Some((first, rest @ [_, ..])) => format!("{}; and {} more", first.join("; "), rest.len()),
+        Some(_) | None => sentences.join("; "),
+    }
+}
 
 /// One warning for each host that does not answer.
-pub fn unreachable_hosts(progress: &v1::Progress) -> impl Iterator<Item = String> {
+fn unreachable_hosts(progress: &v1::Progress) -> impl Iterator<Item = String> {
     progress.waiting_for.iter().filter(|host| host.is_unreachable).map(|host| {
         let detail = in_brackets(&host.detail);
         format!("host {} does not answer and is brought up to date when it returns{detail}", host.host)
@@ -20,7 +172,10 @@ pub fn unreachable_hosts(progress: &v1::Progress) -> impl Iterator<Item = String
 }
 
 /// The progress in one line.
-pub fn line(progress: &v1::Progress) -> String {
+fn line(progress: &v1::Progress) -> String {
+    if let Some(goals) = progress.goals.as_ref().filter(|goals| !goals.pending.is_empty()) {
+        return first_of(&goals.pending);
+    }
     let mut line = format!("{} of {} hosts", progress.hosts_reached, progress.hosts);
     if !progress.planner.is_empty() {
         let _ = write!(line, "; planner: {}", progress.planner);

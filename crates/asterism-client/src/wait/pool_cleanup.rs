@@ -1,59 +1,44 @@
-//! Waits until XCP-ng pools have removed the objects of networks that no longer span them.
+//! Judges whether XCP-ng pools have removed the objects of networks that no longer span them.
 //!
 //! A removal that is blocked by VMs or by a host that is down may take days. It is reported, not waited for.
 
-use asterism_api::{Class, Client, Failure, v1};
-use asterism_model::Name;
+use asterism_api::v1;
 
-use super::moves::{GoalStatus, Outcome};
+use super::status::GoalStatus;
 
-/// The progress of removing a network from these pools.
-pub fn of_network<'a>(network: u32, pools: impl Iterator<Item = &'a v1::Pool>) -> GoalStatus {
-    let mut kept = Vec::new();
-    for pool in pools {
-        let Some(status) = pool.xapi.as_ref().and_then(|xapi| xapi.status.as_ref()) else { continue };
-        let name = &pool.name;
-        match status.session() {
-            v1::Session::Lost => kept.push(format!("pool {name} removes it when its XAPI answers")),
-            v1::Session::Connecting => {
-                return GoalStatus::InProgress(format!("pool {name} is being connected"));
-            }
-            v1::Session::Connected | v1::Session::Unspecified => {
-                let mut leftovers = status.leftovers.iter().filter(|left| left.network_id == network);
-                match leftovers.next() {
-                    None => {}
-                    Some(left) if left.kept_by.is_empty() => {
-                        return GoalStatus::InProgress(format!(
-                            "pool {name} is removing network {}",
-                            left.network
-                        ));
-                    }
-                    Some(left) => kept.push(format!("pool {name} keeps it while {}", left.kept_by)),
+/// The progress of removing the selected networks from the pools that stay.
+pub fn of_leftovers(pools: &[v1::Pool], is_selected: impl Fn(&v1::PoolLeftover) -> bool) -> Vec<GoalStatus> {
+    let mut all = Vec::new();
+    for v1::Pool { name, xapi, .. } in pools {
+        let status = xapi.iter().filter(|xapi| !xapi.is_leaving).flat_map(|xapi| &xapi.status);
+        for left in status.flat_map(|status| &status.leftovers).filter(|left| is_selected(left)) {
+            all.push(match (&left.network, left.kept_by.as_str()) {
+                (network, "") => GoalStatus::InProgress(format!("pool {name} is removing network {network}")),
+                (network, why) => {
+                    GoalStatus::Deferred(format!("pool {name} keeps network {network} while {why}"))
                 }
-            }
+            });
         }
     }
-    ended(kept)
+    all
 }
 
-/// The progress of removing a pool from the cluster.
-pub async fn of_pool(client: &mut Client, pool: &Name) -> Result<GoalStatus, Failure> {
-    // The pool may disappear between the two requests.
-    match poll_removal(client, pool).await {
-        Err(failure) if failure.class == Class::NotFound => Ok(GoalStatus::Reached),
-        result => result,
+/// Whether a pool that a network leaves can report what remains of it.
+pub fn of_session(pool: &v1::Pool, network: &str) -> GoalStatus {
+    let name = &pool.name;
+    match pool.xapi.as_ref().and_then(|xapi| xapi.status.as_ref()).map(v1::PoolStatus::session) {
+        Some(v1::Session::Lost) => {
+            GoalStatus::Deferred(format!("pool {name} removes network {network} when its XAPI answers"))
+        }
+        Some(v1::Session::Connecting) => GoalStatus::InProgress(format!("pool {name} is being connected")),
+        Some(v1::Session::Connected | v1::Session::Unspecified) | None => GoalStatus::Reached,
     }
 }
 
-async fn poll_removal(client: &mut Client, pool: &Name) -> Result<GoalStatus, Failure> {
-    let request = v1::ListPoolsRequest { pool: Some(pool.to_string()), ..Default::default() };
-    let pools = client.call(request).await?.pools;
-    // A pool that is not leaving has been added again since.
-    let Some(xapi) = pools.first().and_then(|pool| pool.xapi.as_ref()).filter(|xapi| xapi.is_leaving) else {
-        return Ok(GoalStatus::Reached);
-    };
-    let request = v1::ListHostsRequest { pool: Some(pool.to_string()), ..Default::default() };
-    Ok(leaving(pool.as_str(), xapi, &client.call(request).await?.hosts))
+/// The progress of removing a pool from the cluster. One that is not leaving has been added again since.
+pub fn of_pool(pool: &v1::Pool, hosts: &[v1::Host]) -> GoalStatus {
+    let xapi = pool.xapi.as_ref().filter(|xapi| xapi.is_leaving);
+    xapi.map_or(GoalStatus::Reached, |xapi| leaving(&pool.name, xapi, hosts))
 }
 
 /// What a leaving pool is waiting for.
@@ -70,8 +55,10 @@ fn leaving(pool: &str, xapi: &v1::XapiPool, hosts: &[v1::Host]) -> GoalStatus {
     if kept.is_empty() {
         let session =
             |host: &v1::Host| host.status.as_ref().map_or(v1::Session::Connecting, |it| it.session());
-        let (silent, others): (Vec<_>, Vec<_>) =
-            hosts.iter().partition(|host| session(host) == v1::Session::Lost);
+        let (silent, others): (Vec<_>, Vec<_>) = hosts
+            .iter()
+            .filter(|host| host.name.split('/').next() == Some(pool))
+            .partition(|host| session(host) == v1::Session::Lost);
         if !others.is_empty() || silent.is_empty() {
             return GoalStatus::InProgress(format!("the hosts of pool {pool} are leaving"));
         }
@@ -80,15 +67,7 @@ fn leaving(pool: &str, xapi: &v1::XapiPool, hosts: &[v1::Host]) -> GoalStatus {
     kept.push(format!(
         "until then it is listed as leaving; `asterctl pool remove {pool} --force` forgets it at once"
     ));
-    ended(kept)
-}
-
-fn ended(kept: Vec<String>) -> GoalStatus {
-    if kept.is_empty() {
-        GoalStatus::Reached
-    } else {
-        GoalStatus::ReachedBut(Outcome::Partial(kept.join("; ")))
-    }
+    GoalStatus::Deferred(kept.join("; "))
 }
 
 #[cfg(test)]
@@ -106,25 +85,23 @@ mod tests {
         });
         let status =
             v1::PoolStatus { session: session.into(), leftovers: leftovers.collect(), ..Default::default() };
-        let xapi = v1::XapiPool { status: Some(status), is_leaving: true, ..Default::default() };
+        let xapi = v1::XapiPool { status: Some(status), ..Default::default() };
         v1::Pool { name: "x1".into(), xapi: Some(xapi), ..Default::default() }
     }
 
     #[test]
     fn a_deleted_network_is_waited_for_while_its_pool_takes_it_away() {
-        let progress = |pool: v1::Pool| of_network(7, [&v1::Pool::default(), &pool].into_iter());
-        assert_eq!(progress(pool(v1::Session::Connected, &[(8, "")])), GoalStatus::Reached);
-        let GoalStatus::InProgress(what) = progress(pool(v1::Session::Connected, &[(7, "")])) else {
-            panic!()
-        };
-        assert_eq!(what, "pool x1 is removing network n7");
-        for (session, text) in [
-            (v1::Session::Connected, "pool x1 keeps it while VM web has an interface on it"),
-            (v1::Session::Lost, "pool x1 removes it when its XAPI answers"),
-        ] {
-            let progress = progress(pool(session, &[(7, "VM web has an interface on it")]));
-            assert_eq!(progress, GoalStatus::ReachedBut(Outcome::Partial(text.into())));
-        }
+        let progress = |left| of_leftovers(&[pool(v1::Session::Connected, &[left])], |it| it.network_id == 7);
+        assert_eq!(progress((8, "")), []);
+        assert_eq!(progress((7, "")), [GoalStatus::InProgress("pool x1 is removing network n7".into())]);
+        assert_eq!(
+            progress((7, "a VM runs")),
+            [GoalStatus::Deferred("pool x1 keeps network n7 while a VM runs".into())]
+        );
+        assert_eq!(
+            of_session(&pool(v1::Session::Lost, &[]), "n7"),
+            GoalStatus::Deferred("pool x1 removes network n7 when its XAPI answers".into())
+        );
     }
 
     #[test]
@@ -138,8 +115,8 @@ mod tests {
             let pool = pool(v1::Session::Connected, leftovers);
             match leaving("x1", &pool.xapi.unwrap(), &[host(session)]) {
                 GoalStatus::InProgress(what) => format!("under way: {what}"),
-                GoalStatus::ReachedBut(Outcome::Partial(what)) => what,
-                other @ (GoalStatus::Reached | GoalStatus::ReachedBut(_) | GoalStatus::Cancelled(_)) => {
+                GoalStatus::Deferred(what) => what,
+                other @ (GoalStatus::Reached | GoalStatus::Empty(_) | GoalStatus::Cancelled(_)) => {
                     panic!("{other:?}")
                 }
             }

@@ -2,8 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use asterism_api::{Client, convert::operation_to_proto, v1};
-use asterism_client::{view::adoption::AdoptionView, wait::moves::Goal};
+use asterism_api::{
+    Client,
+    convert::operation_to_proto,
+    v1::{self, preview_write_request::Change as Previewed},
+};
+use asterism_client::{view::adoption::AdoptionView, wait::goals};
 use asterism_model::{HostRef, Name, Operation};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -50,8 +54,7 @@ pub async fn move_center(
 ) -> Result<Change> {
     let host: HostRef = body.to.parse().map_err(|error| Problem::invalid("to", error))?;
     let text = format!("the star-center of {} in network {network} moves to {host}", host.pool);
-    let goal = Goal::Center { network: network.clone(), host: host.clone() };
-    write(writer, Operation::MoveCenter { network, host }, Some(goal), text).await
+    write(writer, Operation::MoveCenter { network, host }, text).await
 }
 
 pub async fn move_pool_center(
@@ -61,13 +64,12 @@ pub async fn move_pool_center(
 ) -> Result<Change> {
     let pool: Name = body.to.parse().map_err(|error| Problem::invalid("to", error))?;
     let text = format!("the pool-center of network {network} moves to {pool}");
-    let goal = Goal::PoolCenter { network: network.clone(), pool: pool.clone() };
-    write(writer, Operation::MovePoolCenter { network, pool }, Some(goal), text).await
+    write(writer, Operation::MovePoolCenter { network, pool }, text).await
 }
 
 pub async fn release(writer: Writer, NetworkPath(network): NetworkPath) -> Result<Change> {
     let text = format!("network {network} returns to Xen Orchestra");
-    write(writer, Operation::ReleaseNetwork { network }, None, text).await
+    write(writer, Operation::ReleaseNetwork { network }, text).await
 }
 
 pub async fn check_adoption(
@@ -84,29 +86,45 @@ pub async fn adopt(mut writer: Writer, Json(body): Json<AdoptionRequest>) -> Res
     let answer = writer.send(|id| body.into_proto(id)).await?;
     let names: Vec<&str> = answer.networks.iter().map(|network| network.name.as_str()).collect();
     let change = described(format!("adopted: {}", names.join(", ")));
-    Ok(writer.finish(answer.receipt.unwrap_or_default().revision, None, change).await)
+    Ok(writer.finish(answer.receipt.unwrap_or_default().revision, Vec::new(), change).await)
 }
 
 pub async fn rotate_keys(mut writer: Writer) -> Result<Change> {
+    let text = "encrypted networks get new keys".to_owned();
     if writer.is_dry_run {
-        return Err(Problem::invalid("dry_run", "not available for a key rotation"));
+        return preview(&mut writer, Previewed::RotateKeys(Default::default()), text).await;
     }
-    writer.rotates_keys = true;
     let receipt = writer.send(|request_id| v1::RotateKeysRequest { request_id }).await?;
-    Ok(writer.finish(receipt.revision, None, described("encrypted networks get new keys".into())).await)
+    Ok(writer.finish(receipt.revision, vec![goals::of_key_rotation()], described(text)).await)
 }
 
-async fn write(mut writer: Writer, operation: Operation, goal: Option<Goal>, text: String) -> Result<Change> {
-    let request = |request_id| v1::WriteRequest { request_id, operation: operation_to_proto(&operation) };
+async fn write(mut writer: Writer, operation: Operation, text: String) -> Result<Change> {
+    let operation = operation_to_proto(&operation);
+    let request = |request_id| v1::WriteRequest { request_id, operation: operation.clone() };
+    // Opening the session checks the caller's role.
+    writer.request_id().await?;
+    let previewed = preview(&mut writer, Previewed::Write(request(None)), text.clone()).await;
     if writer.is_dry_run {
-        let preview = writer.client.call(v1::PreviewWriteRequest { write: Some(request(None)) }).await?;
-        return Ok(Change {
-            choices: preview.choices.into_iter().map(Into::into).collect(),
-            ..described(text)
-        });
+        return previewed;
     }
+    // The write itself reports a refusal, so that the audit trail has it.
+    let change = Change { choices: Vec::new(), ..previewed.unwrap_or_else(|_| described(text)) };
     let receipt = writer.send(request).await?;
-    Ok(writer.finish(receipt.revision, goal, described(text)).await)
+    Ok(writer.finish(receipt.revision, operation.iter().map(goals::of_operation).collect(), change).await)
+}
+
+async fn preview(writer: &mut Writer, change: Previewed, text: String) -> Result<Change> {
+    let v1::WritePreview { choices, effect, is_change } =
+        writer.client.call(v1::PreviewWriteRequest { change: Some(change) }).await?;
+    let changed = is_change || effect.is_none();
+    let v1::AppliedConfiguration { changes, warnings, .. } = effect.unwrap_or_default();
+    Ok(Change {
+        changed,
+        changes: changes.into_iter().map(Into::into).collect(),
+        choices: choices.into_iter().map(Into::into).collect(),
+        warnings,
+        ..described(text)
+    })
 }
 
 fn described(text: String) -> Change {

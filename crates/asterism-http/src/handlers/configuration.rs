@@ -9,7 +9,7 @@ use asterism_api::{
     Class, Client, Failure, Reason,
     v1::{self, resource_change::Action},
 };
-use asterism_client::{view::config_changes::ConfigChangesView, wait::moves::Goal};
+use asterism_client::{view::config_changes::ConfigChangesView, wait::goals};
 use asterism_model::config::{Configuration, Resource};
 use axum::http::StatusCode;
 use serde_json::{Value, json};
@@ -94,7 +94,7 @@ pub async fn undrain(writer: Writer, host: HostPath, conditions: Conditions) -> 
 pub async fn version(client: &mut Client, object: &impl Object, consistency: i32) -> Result<Option<String>> {
     match export(client, consistency).await {
         // During a rolling upgrade, the leader may not have this call yet.
-        Err(failure) if failure.class == Class::Internal && failure.reason.is_empty() => Ok(None),
+        Err(failure) if failure.is_unknown_call() => Ok(None),
         all => Ok(all?.version(&object.resource())),
     }
 }
@@ -113,22 +113,27 @@ async fn change<O: Object>(
 ) -> Result<Change> {
     // Opening the session checks the caller's role, which takes precedence over preconditions.
     writer.request_id().await?;
-    let goal = goal(&mut writer.client, &resource, &edit).await?;
+    let goal = match &edit {
+        Edit::Replace(body) => goals::of_entry(&resource, body, true),
+        Edit::Merge(patch) => goals::of_entry(&resource, patch, false),
+        Edit::Remove { .. } => goals::of_removal(&resource),
+    };
     let mut answer = commit::<O>(&mut writer, &resource, &conditions, &edit).await?;
+    let goals = goals::with_removals(vec![goal], &answer.changes);
     let is_created = answer.is_committed && answer.changes.iter().any(|it| it.action() == Action::Create);
     let choices = answer.choices.drain(..).map(Into::into).collect();
     let view = ConfigChangesView::new(answer, None);
     let change = Change {
         status: if is_created { StatusCode::CREATED } else { StatusCode::OK },
         location: is_created.then(|| location(&resource)),
-        changed: view.is_committed || !view.changes.is_empty(),
+        changed: view.changed,
         text: view.summary(),
         changes: view.changes,
         choices,
         warnings: view.warnings,
         ..Change::default()
     };
-    Ok(if writer.is_dry_run { change } else { writer.finish(view.revision, goal, change).await })
+    Ok(if writer.is_dry_run { change } else { writer.finish(view.revision, goals, change).await })
 }
 
 async fn commit<O: Object>(
@@ -204,36 +209,6 @@ async fn earlier_answer(writer: &mut Writer) -> Result<Option<v1::AppliedConfigu
         Err(problem) if problem.is(Reason::ConfigurationChanged) => Ok(None),
         answer => Ok(Some(answer?).filter(|answer| answer.is_committed)),
     }
-}
-
-/// What the change waits for before it waits for the hosts.
-async fn goal(client: &mut Client, resource: &Resource, edit: &Edit) -> Result<Option<Goal>> {
-    Ok(match (resource.clone(), edit) {
-        (Resource::Network(name), Edit::Remove { .. }) => {
-            match client
-                .call(v1::ListNetworksRequest { network: Some(name.to_string()), ..Default::default() })
-                .await
-            {
-                Err(failure) if failure.class == Class::NotFound => None,
-                answer => answer?
-                    .networks
-                    .pop()
-                    .map(|it| Goal::LetGo { network: it.id, pools: it.pools.into_keys().collect() }),
-            }
-        }
-        (Resource::Network(network), Edit::Merge(patch)) if patch.get("shape").is_none() => {
-            Some(Goal::Populated { network })
-        }
-        (Resource::Network(network), Edit::Replace(body) | Edit::Merge(body)) => {
-            Some(Goal::converted(network, body["shape"].as_str()))
-        }
-        (Resource::Pool(pool), Edit::Remove { .. }) => Some(Goal::Removed { pool }),
-        (Resource::Pool(pool), _) => Some(Goal::Read { pool }),
-        (Resource::Host(host), Edit::Replace(body) | Edit::Merge(body)) => {
-            (body["standing"] == "disabled").then_some(Goal::Drained { host })
-        }
-        (Resource::Host(_) | Resource::Settings | Resource::Cluster, _) => None,
-    })
 }
 
 fn location(resource: &Resource) -> String {

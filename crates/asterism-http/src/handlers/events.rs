@@ -161,7 +161,7 @@ pub async fn progress(
     TargetStage(stage): TargetStage,
 ) -> Result<Json<Progress>> {
     let stage = stage.unwrap_or(Stage::Verified).to_proto().into();
-    let mut stream = client.follow(v1::AwaitRequest { revision, stage, include_unreachable: false }).await?;
+    let mut stream = client.follow(v1::AwaitRequest { revision, stage, ..Default::default() }).await?;
     let v1::Progress { stage, is_reached, hosts, hosts_reached, planner, waiting_for, .. } =
         only(stream.next().await?)?;
     let host =

@@ -62,6 +62,15 @@ impl NetworkState {
         }
     }
 
+    /// The state that an operation would lead to.
+    ///
+    /// # Errors
+    /// The state refuses it.
+    pub fn after(&self, operation: &Operation) -> Result<Self, Refusal> {
+        let mut next = self.clone();
+        next.dispatch(operation).map(|_| next)
+    }
+
     fn admit(&self, request: RequestId) -> Result<Option<Reply>, Refusal> {
         let unknown = Refusal::UnknownSession { session: request.session };
         Ok(self.sessions.get(&request.session).ok_or(unknown)?.admit(request)?.cloned())

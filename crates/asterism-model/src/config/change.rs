@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{Configuration, Impact, Resource, impact::impacts};
-use crate::Shape;
+use super::{Configuration, Impact, Resource, impact};
+use crate::{Name, NetworkId, NetworkState, PrivateNetwork, Shape};
 
 /// The change of one resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +15,8 @@ pub struct Change {
     /// Empty for a removal.
     pub fields: Vec<FieldChange>,
     pub impacts: Vec<Impact>,
+    /// The network, and the pools that it leaves.
+    pub withdrawal: Option<(NetworkId, Vec<Name>)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,15 +34,54 @@ pub struct FieldChange {
     pub after: Option<String>,
 }
 
+/// How these resources differ between two states, and how that affects VMs.
+pub fn changes<'a>(
+    state: &NetworkState,
+    next: &NetworkState,
+    resources: impl IntoIterator<Item = &'a Resource>,
+) -> Vec<Change> {
+    let [before, after] = [state, next].map(Configuration::of);
+    let change = |resource: &Resource| {
+        let mut change = Change::between(resource, before.get(resource), after.get(resource));
+        match resource {
+            Resource::Network(name) => {
+                let new = next.network_named(name);
+                if let Some(old) = state.network_named(name) {
+                    change.impacts = impact::of_network(state, old, new);
+                    change.withdrawal = withdrawal(state, old, new);
+                }
+            }
+            Resource::Host(name) => {
+                let [old, new] = [&before, &after].map(|all| all.hosts.iter().find(|it| it.name == *name));
+                change.impacts.extend(old.and_then(|old| impact::of_host(old, new)));
+            }
+            // A pool can only be removed when no network spans it.
+            Resource::Cluster | Resource::Settings | Resource::Pool(_) => {}
+        }
+        change
+    };
+    resources.into_iter().map(change).collect()
+}
+
 impl Change {
-    pub(super) fn between(before: &Configuration, after: &Configuration, resource: &Resource) -> Self {
-        let (action, fields) = match (before.get(resource), after.get(resource)) {
+    pub(super) fn between(resource: &Resource, before: Option<Value>, after: Option<Value>) -> Self {
+        let (action, fields) = match (before, after) {
             (_, None) => (Action::Remove, Vec::new()),
             (None, Some(new)) => (Action::Create, changed_fields(&Value::Null, &new)),
             (Some(old), Some(new)) => (Action::Update, changed_fields(&with_shape(old), &with_shape(new))),
         };
-        Self { resource: resource.clone(), action, fields, impacts: impacts(before, after, resource) }
+        Self { resource: resource.clone(), action, fields, impacts: Vec::new(), withdrawal: None }
     }
+}
+
+fn withdrawal(
+    state: &NetworkState,
+    old: &PrivateNetwork,
+    new: Option<&PrivateNetwork>,
+) -> Option<(NetworkId, Vec<Name>)> {
+    let left = old.pools.keys().filter(|pool| new.is_none_or(|new| !new.pools.contains_key(pool)));
+    let left: Vec<Name> = left.map(|pool| state.pool_name(*pool)).collect();
+    (!left.is_empty()).then_some((old.id, left))
 }
 
 /// Files omit the default shape, but a conversion shows both shapes.

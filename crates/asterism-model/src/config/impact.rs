@@ -1,7 +1,9 @@
 //! How a change of the configuration affects VMs. The leader adds which VMs these are.
 
-use super::{Configuration, HostConfig, NetworkConfig, Resource};
-use crate::{HostRef, Name};
+use std::collections::BTreeSet;
+
+use super::HostConfig;
+use crate::{Host, HostId, HostRef, Listing, NetworkId, NetworkState, PoolId, PrivateNetwork};
 
 const REBUILT: &str = "traffic pauses while tunnels are rebuilt";
 
@@ -19,31 +21,26 @@ pub struct Impact {
 pub enum Scope {
     /// The VMs on a network, in one pool or in all.
     Network {
-        network: Name,
-        pool: Option<Name>,
+        network: NetworkId,
+        pool: Option<PoolId>,
+    },
+    /// The VMs that run on these hosts of a network.
+    Hosts {
+        network: NetworkId,
+        hosts: BTreeSet<HostId>,
     },
     Host(HostRef),
 }
 
-pub(super) fn impacts(before: &Configuration, after: &Configuration, resource: &Resource) -> Vec<Impact> {
-    match resource {
-        Resource::Network(name) => {
-            let [old, new] = [before, after].map(|all| all.networks.iter().find(|it| it.name == *name));
-            old.map(|old| of_network(old, new)).unwrap_or_default()
-        }
-        Resource::Host(name) => {
-            let [old, new] = [before, after].map(|all| all.hosts.iter().find(|it| it.name == *name));
-            old.and_then(|old| of_host(old, new)).into_iter().collect()
-        }
-        // A pool can only be removed when no network spans it.
-        Resource::Cluster | Resource::Settings | Resource::Pool(_) => Vec::new(),
-    }
-}
-
-fn of_network(old: &NetworkConfig, new: Option<&NetworkConfig>) -> Vec<Impact> {
-    let impact = |pool: Option<&Name>, text: &str, disconnects| Impact {
-        scope: Scope::Network { network: old.name.clone(), pool: pool.cloned() },
-        text: pool.map_or_else(|| text.to_owned(), |pool| format!("in pool {pool}, {text}")),
+pub(super) fn of_network(
+    state: &NetworkState,
+    old: &PrivateNetwork,
+    new: Option<&PrivateNetwork>,
+) -> Vec<Impact> {
+    let impact = |pool: Option<&PoolId>, text: &str, disconnects| Impact {
+        scope: Scope::Network { network: old.id, pool: pool.copied() },
+        text: pool
+            .map_or_else(|| text.to_owned(), |pool| format!("in pool {}, {text}", state.pool_name(*pool))),
         disconnects,
     };
     let lost = |pool| impact(pool, "VMs lose this network", true);
@@ -58,8 +55,8 @@ fn of_network(old: &NetworkConfig, new: Option<&NetworkConfig>) -> Vec<Impact> {
             Some(_) => {}
         }
     }
-    if let Some(mtu) = new.mtu.filter(|_| new.mtu < old.mtu) {
-        impacts.push(impact(None, &format!("VMs need an MTU of at most {mtu}"), false));
+    if new.mtu < old.mtu {
+        impacts.push(impact(None, &format!("VMs need an MTU of at most {}", new.mtu), false));
     }
     if old.shape != new.shape {
         impacts.push(impact(None, "traffic pauses briefly twice during the conversion", false));
@@ -67,13 +64,30 @@ fn of_network(old: &NetworkConfig, new: Option<&NetworkConfig>) -> Vec<Impact> {
     if old.is_encrypted && !new.is_encrypted {
         impacts.push(impact(None, "traffic is no longer encrypted", false));
     } else if new.is_encrypted && (!old.is_encrypted || old.authentication != new.authentication) {
-        let text = "traffic pauses until IPsec is up, and hosts that can't encrypt leave the network";
-        impacts.push(impact(None, text, false));
+        impacts.push(impact(None, "traffic pauses until IPsec is up", false));
     }
+    impacts.extend(left_out(state, old, new));
     impacts
 }
 
-fn of_host(old: &HostConfig, new: Option<&HostConfig>) -> Option<Impact> {
+/// The hosts that leave a network because they can't encrypt, or lack its new transport.
+fn left_out(state: &NetworkState, old: &PrivateNetwork, new: &PrivateNetwork) -> Option<Impact> {
+    // A static host without the transport is refused, so it gets the transport in the same change.
+    let leaves = |host: &&Host| {
+        new.left_out(host).is_some() && (host.xapi.is_some() || new.obstacle_on(host).is_some())
+    };
+    let hosts: BTreeSet<HostId> = state.participants_of(old).filter(leaves).map(|host| host.id).collect();
+    let names: Listing<String> = hosts.iter().map(|host| state.host_label(*host)).collect();
+    let why = if new.is_encrypted { "can't encrypt on its transport" } else { "lack its transport" };
+    let text = format!("VMs lose this network on hosts that {why} ({names})");
+    (!hosts.is_empty()).then_some(Impact {
+        scope: Scope::Hosts { network: old.id, hosts },
+        text,
+        disconnects: true,
+    })
+}
+
+pub(super) fn of_host(old: &HostConfig, new: Option<&HostConfig>) -> Option<Impact> {
     let scope = Scope::Host(old.name.clone());
     let Some(new) = new else {
         return Some(Impact {

@@ -16,7 +16,7 @@ mod steps;
 mod types;
 
 pub use batch::{Batch, Precondition, Step};
-pub use change::{Action, Change, FieldChange};
+pub use change::{Action, Change, FieldChange, changes};
 pub use identity::{AdoptionIdentity, Identity, NetworkIdentity};
 pub use impact::{Impact, Scope};
 pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};

@@ -179,19 +179,12 @@ fn changes(state: &NetworkState, next: &NetworkState, request: &Request, batch: 
         let [before, after] = [state, next].map(
             |state| json!({"cluster_id": state.cluster().map(|it| it.id), "timeline": state.timeline()}),
         );
-        let fields = changed_fields(&before, &after);
-        changes.push(Change {
-            resource: Resource::Cluster,
-            action: Action::Update,
-            fields,
-            impacts: Vec::new(),
-        });
+        changes.push(Change::between(&Resource::Cluster, Some(before), Some(after)));
     }
-    let [before, after] = [state, next].map(Configuration::of);
-    let resources: BTreeSet<&Resource> = batch.steps.iter().map(|step| &step.resource).collect();
-    for resource in resources.into_iter().filter(|resource| **resource != Resource::Cluster) {
-        let mut change = Change::between(&before, &after, resource);
-        if let (Resource::Pool(pool), Action::Update) = (resource, change.action)
+    let mut resources: BTreeSet<&Resource> = batch.steps.iter().map(|step| &step.resource).collect();
+    resources.remove(&Resource::Cluster);
+    for mut change in super::changes(state, next, resources) {
+        if let (Resource::Pool(pool), Action::Update) = (&change.resource, change.action)
             && request.accesses.get(pool).is_some_and(|tested| tested.has_new_password)
         {
             let [old, new] = ["(old)", "(new)"].map(|text| json!({"xapi.password": text}));

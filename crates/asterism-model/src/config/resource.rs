@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{HostRef, Name};
+use crate::{HostRef, Name, Operation};
 
 /// Written `cluster`, `settings`, `pool/p1`, `host/p1/a` or `network/blue`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -16,6 +16,32 @@ pub enum Resource {
     Pool(Name),
     Host(HostRef),
     Network(Name),
+}
+
+impl Resource {
+    /// The resource whose configuration an operation changes.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "most operations are the controllers' own")]
+    pub fn changed_by(operation: &Operation) -> Option<Self> {
+        Some(match operation {
+            Operation::ChangeSettings(_) => Self::Settings,
+            Operation::AddPool { name: pool }
+            | Operation::AddXapiPool { name: pool, .. }
+            | Operation::ChangeXapiAccess { pool, .. }
+            | Operation::RemovePool { pool, .. } => Self::Pool(pool.clone()),
+            Operation::AddHost { pool, host } => {
+                Self::Host(HostRef { pool: pool.clone(), host: host.name.clone() })
+            }
+            Operation::UpdateHost { host, .. }
+            | Operation::EnableHost { host }
+            | Operation::DisableHost { host }
+            | Operation::RemoveHost { host, .. } => Self::Host(host.clone()),
+            Operation::CreateNetwork(spec) => Self::Network(spec.name.clone()),
+            Operation::UpdateNetwork { network, .. } | Operation::DeleteNetwork { network } => {
+                Self::Network(network.clone())
+            }
+            _ => return None,
+        })
+    }
 }
 
 impl fmt::Display for Resource {

@@ -1,6 +1,9 @@
 //! What operators can ask a running reconciler.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
 
@@ -26,6 +29,8 @@ pub struct LaneStatus {
     /// The revision whose target the host has, except for ports to hosts that do not answer; `None` while
     /// there is something to do.
     pub settled_at: Option<u64>,
+    /// The networks in which it waits for other hosts; `None` while it has something to compare or write.
+    pub waits_in: Option<BTreeSet<NetworkId>>,
     /// Tunnels that wait for other hosts, because they might close a loop.
     pub withheld: Peers,
     /// Tunnels that the host should no longer have, and keeps until they are not used any more.
@@ -82,6 +87,14 @@ impl Reconciler {
                 coming: lane.coming.clone(),
                 lags_since: lane.lags_since,
                 settled_at: self.has_all_it_can(lane).then_some(self.context.state.revision()),
+                waits_in: (lane.is_ready() && lane.agenda.is_empty()).then(|| {
+                    lane.leaving
+                        .keys()
+                        .chain(lane.steered.keys())
+                        .copied()
+                        .chain(self.lanes.waits(lane))
+                        .collect()
+                }),
                 withheld: lane.withheld.clone(),
                 leaving: lane.leaving.clone(),
                 readdressing: lane.readdressing.clone(),
@@ -138,9 +151,12 @@ impl Reconciler {
             | Phase::Looking { .. }
             | Phase::BackingOff { .. } => false,
         };
-        !self.outbox.proposals.awaits_topology()
-            && self.planning.is_current(&self.context.state)
-            && self.lanes.values().all(at_rest)
+        self.is_planned() && self.lanes.values().all(at_rest)
+    }
+
+    /// Whether the current state has been planned, and the plan is committed.
+    pub fn is_planned(&self) -> bool {
+        !self.outbox.proposals.awaits_topology() && self.planning.is_current(&self.context.state)
     }
 
     /// Whether the lane is settled, except for what waits for hosts that do not answer.

@@ -7,21 +7,22 @@ use asterism_model::{HostId, NetworkId, NetworkState};
 use super::{Kind, Problem, Severity, View, verify_within};
 use crate::{Finding, scope::Scope};
 
-/// The problems that block traffic in networks and hosts changed at or after `revision`. Hosts that don't
+/// The problems that block traffic in these networks and hosts. Hosts that don't
 /// answer are left out, since their state is unknown. A conversion of such a network counts until it ends,
 /// and a detour until the leader has steered it back.
-pub fn pending(state: &NetworkState, view: View<'_>, revision: u64) -> Vec<Problem> {
-    let networks = state.networks().values().filter(|network| network.revision >= revision);
-    let networks: BTreeSet<NetworkId> = networks.map(|network| network.id).collect();
-    let hosts = state.hosts().values().filter(|host| host.revision >= revision);
-    let hosts: BTreeSet<HostId> = hosts.map(|host| host.id).collect();
+pub fn pending(
+    state: &NetworkState,
+    view: View<'_>,
+    networks: &BTreeSet<NetworkId>,
+    hosts: &BTreeSet<HostId>,
+) -> Vec<Problem> {
     let spans_any = |network: &NetworkId, of: &BTreeSet<HostId>| {
         let network = state.networks().get(network);
         network.is_some_and(|network| {
             of.iter().filter_map(|id| state.hosts().get(id)).any(|it| network.spans(it))
         })
     };
-    let looked_at = state.networks().keys().filter(|id| networks.contains(id) || spans_any(id, &hosts));
+    let looked_at = state.networks().keys().filter(|id| networks.contains(id) || spans_any(id, hosts));
     let scope = Scope::Networks(looked_at.copied().collect());
     if scope.is_empty() {
         return Vec::new();

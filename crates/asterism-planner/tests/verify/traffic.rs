@@ -143,7 +143,11 @@ fn waits(world: &World, revision: u64) -> Vec<String> {
     let (evidence, lanes, timeouts) = (reconciler.evidence(), reconciler.lanes(), HealthTimeouts::default());
     let view =
         View { evidence: &evidence, timeouts: &timeouts, now: world.now, lanes: &lanes, findings: &[] };
-    pending(world.state(), view, revision).into_iter().map(|problem| problem.text).collect()
+    let networks = world.state().networks().values().filter(|it| it.revision >= revision).map(|it| it.id);
+    pending(world.state(), view, &networks.collect(), &[].into())
+        .into_iter()
+        .map(|problem| problem.text)
+        .collect()
 }
 
 #[test]

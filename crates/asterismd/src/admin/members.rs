@@ -34,6 +34,18 @@ pub struct Members {
     statuses: Statuses,
 }
 
+/// What carries out a request that has passed its checks.
+enum Step {
+    /// The request is already fulfilled.
+    None,
+    Propose(MemberChange),
+    Demote(NodeId),
+    Remove(NodeId),
+}
+
+/// The step, with warnings.
+type Checked = Result<(Step, Vec<String>), ApiError>;
+
 impl Members {
     pub fn new(cluster: Name, consensus: Consensus, proposer: Proposer, statuses: Statuses) -> Self {
         Self { cluster, consensus, proposer, statuses }
@@ -44,30 +56,54 @@ impl Members {
         caller: &Caller,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, ApiError> {
-        let change = request.change.ok_or_else(|| FieldError::new("change", "missing"))?;
-        let warnings = match change {
-            Change::Add(add) => self.add_member(caller, &add, None).await?,
-            Change::Replace(v1::ReplaceMember { node, by }) => {
-                let by = by.ok_or_else(|| FieldError::new("replace.by", "missing"))?;
-                self.add_member(caller, &by, Some(NodeId(node))).await?
+        let (step, warnings) = self.check(request).await?;
+        match step {
+            Step::None => {}
+            Step::Propose(change) => self.propose_change(caller, change).await?,
+            Step::Demote(node) => {
+                self.hand_over_before_leaving(node).await?;
+                self.consensus.replica.demote(node, DEADLINE).await.map_err(membership_failure)?;
             }
-            Change::Promote(node) => self.promote_member(caller, NodeId(node)).await?,
-            Change::Demote(node) => self.demote_member(NodeId(node), request.force).await?,
-            Change::Remove(node) => self.remove_member(caller, NodeId(node), request.force).await?,
-            Change::Drain(node) => self.drain_member(caller, NodeId(node)).await?,
-            Change::Undrain(node) => {
-                self.propose_change(caller, MemberChange::Undrain { node: NodeId(node) }).await?
+            Step::Remove(node) => {
+                self.hand_over_before_leaving(node).await?;
+                self.propose_change(caller, MemberChange::Retire { node }).await?;
+                self.wait_until_gone(node).await?;
             }
-        };
+        }
         Ok(v1::ChangeMembersResponse { cluster: self.cluster.to_string(), warnings })
     }
 
-    async fn add_member(
-        &self,
-        caller: &Caller,
-        add: &v1::AddMember,
-        replaces: Option<NodeId>,
-    ) -> Result<Vec<String>, ApiError> {
+    /// Whether the request would change anything, and its warnings.
+    pub async fn preview(&self, request: v1::ChangeMembersRequest) -> Result<(bool, Vec<String>), ApiError> {
+        let ((step, warnings), state) = (self.check(request).await?, self.consensus.state());
+        let is_change = match step {
+            Step::None => false,
+            Step::Propose(change) => {
+                state.after(&Operation::ChangeMembers(change))?.membership() != state.membership()
+            }
+            Step::Demote(_) | Step::Remove(_) => true,
+        };
+        Ok((is_change, warnings))
+    }
+
+    async fn check(&self, request: v1::ChangeMembersRequest) -> Checked {
+        match request.change.ok_or_else(|| FieldError::new("change", "missing"))? {
+            Change::Add(add) => self.check_addition(&add, None).await,
+            Change::Replace(v1::ReplaceMember { node, by }) => {
+                let by = by.ok_or_else(|| FieldError::new("replace.by", "missing"))?;
+                self.check_addition(&by, Some(NodeId(node))).await
+            }
+            Change::Promote(node) => self.check_promotion(NodeId(node)),
+            Change::Demote(node) => self.check_demotion(NodeId(node), request.force).await,
+            Change::Remove(node) => self.check_removal(NodeId(node), request.force).await,
+            Change::Drain(node) => self.check_drain(NodeId(node)),
+            Change::Undrain(node) => {
+                Ok((Step::Propose(MemberChange::Undrain { node: NodeId(node) }), Vec::new()))
+            }
+        }
+    }
+
+    async fn check_addition(&self, add: &v1::AddMember, replaces: Option<NodeId>) -> Checked {
         let node = NodeId(add.node);
         if node.0 == 0 {
             return Err(FieldError::new("node", "0 is not a node id; expected 1 or more").into());
@@ -82,7 +118,7 @@ impl Members {
             if replaces.is_none() && self.was_rebuilt(known, &add.address).await {
                 self.check_departure(node, false).await?;
                 let invitation = Invitation { address: add.address.clone(), role, replaces };
-                return self.propose_change(caller, MemberChange::Renew { node, invitation }).await;
+                return Ok((Step::Propose(MemberChange::Renew { node, invitation }), Vec::new()));
             }
             return self.is_there_already(known, add, replaces, &status);
         }
@@ -112,11 +148,8 @@ impl Members {
             return Err(refused(Reason::TooManyVoters, problem));
         }
         let invitation = Invitation { address: add.address.clone(), role, replaces };
-        let mut warnings = self.propose_change(caller, MemberChange::Invite { node, invitation }).await?;
-        if role == MemberRole::Voter {
-            warnings.extend(even(voters));
-        }
-        Ok(warnings)
+        let warning = even(voters).filter(|_| role == MemberRole::Voter);
+        Ok((Step::Propose(MemberChange::Invite { node, invitation }), warning.into_iter().collect()))
     }
 
     /// Whether a member is silent, and its node answers at another address with an empty data directory.
@@ -135,7 +168,7 @@ impl Members {
         add: &v1::AddMember,
         replaces: Option<NodeId>,
         status: &Status,
-    ) -> Result<Vec<String>, ApiError> {
+    ) -> Checked {
         let node = known.peer.node;
         if !HostPort::are_same(&known.peer.address, &add.address) {
             let problem = format!(
@@ -152,7 +185,7 @@ impl Members {
                     format!("node {node} is already a member, as is node {old}; remove node {old} instead");
                 Err(refused(Reason::MemberKnown, problem))
             }
-            Some(_) | None => Ok(vec![format!("node {node} is already a member")]),
+            Some(_) | None => Ok((Step::None, vec![format!("node {node} is already a member")])),
         }
     }
 
@@ -161,12 +194,14 @@ impl Members {
         view.state.membership().invited().get(&node).is_some_and(|invited| invited.replaces == Some(old))
     }
 
-    async fn promote_member(&self, caller: &Caller, node: NodeId) -> Result<Vec<String>, ApiError> {
+    fn check_promotion(&self, node: NodeId) -> Checked {
         let status = self.consensus.status();
         let view = self.consensus.replica.read_stale();
         let invited = view.state.membership().invited().get(&node);
         let address = match (find(&status, node), invited) {
-            (Some(member), _) if member.voter => return Ok(vec![format!("node {node} is already a voter")]),
+            (Some(member), _) if member.voter => {
+                return Ok((Step::None, vec![format!("node {node} is already a voter")]));
+            }
             (_, Some(invited)) => invited.address.clone(),
             (Some(member), None) => member.peer.address.clone(),
             (None, None) => return Err(unknown(&status, node)),
@@ -178,50 +213,34 @@ impl Members {
         }
         let replaces = invited.and_then(|invited| invited.replaces);
         let invitation = Invitation { address, role: MemberRole::Voter, replaces };
-        let mut warnings = self.propose_change(caller, MemberChange::Invite { node, invitation }).await?;
-        warnings.extend(even(voters));
-        Ok(warnings)
+        Ok((Step::Propose(MemberChange::Invite { node, invitation }), even(voters).into_iter().collect()))
     }
 
-    async fn demote_member(&self, node: NodeId, force: bool) -> Result<Vec<String>, ApiError> {
+    async fn check_demotion(&self, node: NodeId, force: bool) -> Checked {
         let status = self.consensus.status();
         let member = find(&status, node).ok_or_else(|| unknown(&status, node))?;
         if !member.voter {
-            return Ok(vec![format!("node {node} is already a learner")]);
+            return Ok((Step::None, vec![format!("node {node} is already a learner")]));
         }
-        let warnings = self.check_departure(node, force).await?;
-        self.hand_over_before_leaving(node).await?;
-        self.consensus.replica.demote(node, DEADLINE).await.map_err(membership_failure)?;
-        Ok(warnings)
+        Ok((Step::Demote(node), self.check_departure(node, force).await?))
     }
 
-    async fn remove_member(
-        &self,
-        caller: &Caller,
-        node: NodeId,
-        force: bool,
-    ) -> Result<Vec<String>, ApiError> {
+    async fn check_removal(&self, node: NodeId, force: bool) -> Checked {
         let status = self.consensus.status();
         let view = self.consensus.replica.read_stale();
         let membership = view.state.membership();
         let is_invited = membership.invited().contains_key(&node);
         let Some(member) = find(&status, node) else {
             if membership.retired().contains(&node) {
-                return Ok(vec![format!("node {node} is already removed")]);
+                return Ok((Step::None, vec![format!("node {node} is already removed")]));
             }
             if is_invited {
-                return self.propose_change(caller, MemberChange::Retire { node }).await;
+                return Ok((Step::Propose(MemberChange::Retire { node }), Vec::new()));
             }
             return Err(unknown(&status, node));
         };
-        let mut warnings = Vec::new();
-        if member.voter {
-            warnings = self.check_departure(node, force).await?;
-            self.hand_over_before_leaving(node).await?;
-        }
-        self.propose_change(caller, MemberChange::Retire { node }).await?;
-        self.wait_until_gone(node).await?;
-        Ok(warnings)
+        let warnings = if member.voter { self.check_departure(node, force).await? } else { Vec::new() };
+        Ok((Step::Remove(node), warnings))
     }
 
     /// This replica's own [`crate::members`] task may do the removal first.
@@ -241,7 +260,7 @@ impl Members {
         }
     }
 
-    async fn drain_member(&self, caller: &Caller, node: NodeId) -> Result<Vec<String>, ApiError> {
+    fn check_drain(&self, node: NodeId) -> Checked {
         let status = self.consensus.status();
         require_voter(&status, node)?;
         let voters = status.members.iter().filter(|member| member.voter);
@@ -260,7 +279,7 @@ impl Members {
             );
             return Err(refused(Reason::AllDrained, problem));
         }
-        self.propose_change(caller, MemberChange::Drain { node }).await
+        Ok((Step::Propose(MemberChange::Drain { node }), Vec::new()))
     }
 
     pub async fn transfer_leadership(
@@ -279,6 +298,17 @@ impl Members {
             }
         };
         Ok(v1::TransferLeadershipResponse { leader: taken.node.0, address: taken.address })
+    }
+
+    /// Whether another node would lead. Only the transfer itself shows whether that node catches up in time.
+    pub async fn preview_transfer(&self, to: Option<u64>) -> Result<bool, ApiError> {
+        let status = self.consensus.status();
+        let Some(to) = to.map(NodeId) else {
+            let has_other = status.members.iter().filter(|member| member.voter).count() > 1;
+            return has_other.then_some(true).ok_or_else(|| transfer_failure(TransferError::NoTarget));
+        };
+        self.check_clock(&require_voter(&status, to)?.peer).await?;
+        Ok(to != self.consensus.node)
     }
 
     /// A node with a wrong clock would transfer leadership back at once. The transfer itself reports a node
@@ -323,11 +353,11 @@ impl Members {
         }
     }
 
-    async fn propose_change(&self, caller: &Caller, change: MemberChange) -> Result<Vec<String>, ApiError> {
+    async fn propose_change(&self, caller: &Caller, change: MemberChange) -> Result<(), ApiError> {
         tracing::info!(?change, by = %caller, "member change requested");
         let operation = Operation::ChangeMembers(change);
         match self.proposer.propose(caller.clone(), operation, None).await?.reply {
-            Reply::Applied { .. } => Ok(Vec::new()),
+            Reply::Applied { .. } => Ok(()),
             Reply::Refused(refusal) => Err(refusal.into()),
         }
     }
@@ -337,10 +367,10 @@ fn find(status: &Status, node: NodeId) -> Option<&MemberStatus> {
     status.members.iter().find(|member| member.peer.node == node)
 }
 
-fn require_voter(status: &Status, node: NodeId) -> Result<(), ApiError> {
+fn require_voter(status: &Status, node: NodeId) -> Result<&MemberStatus, ApiError> {
     let member = find(status, node).ok_or_else(|| unknown(status, node))?;
     if member.voter {
-        return Ok(());
+        return Ok(member);
     }
     Err(refused(Reason::NotAVoter, format!("node {node} is a learner; expected a voter")))
 }

@@ -13,6 +13,7 @@ mod members;
 mod pool_status;
 mod pool_vms;
 mod pools;
+mod preview;
 mod progress;
 mod propose;
 mod read;
@@ -21,7 +22,6 @@ mod rotation;
 mod router;
 mod service;
 mod snapshot;
-mod unanswered;
 mod upgrade;
 mod whatif;
 mod write;
@@ -95,7 +95,14 @@ impl AdminService {
         let delays = Delays { timeouts, session: config.sessions.liveness.until_given_up() };
 
         let reader = Reader::new(node, clock.clone(), timeouts, view.clone());
-        let progress = ProgressTracker::new(replica.clone(), clock, timeouts, view.clone(), stopped.clone());
+        let progress = ProgressTracker::new(
+            replica.clone(),
+            reader.clone(),
+            clock,
+            timeouts,
+            view.clone(),
+            stopped.clone(),
+        );
         let (receipts, timer) =
             receipts(metrics.counters.clone(), progress.clone(), replica.clone(), view.clone());
         let proposer = Proposer::new(consensus.clone(), statuses.clone());

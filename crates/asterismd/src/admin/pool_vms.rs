@@ -2,7 +2,8 @@
 
 use asterism_api::v1;
 use asterism_model::{
-    NetworkState, ObservedPoolNetwork, ObservedVm, PoolId, PoolNetworkKey, PrivateNetwork, VmKind,
+    NetworkId, NetworkState, ObservedPool, ObservedPoolNetwork, ObservedVm, PoolId, PoolNetworkKey,
+    PrivateNetwork, VmKind,
 };
 
 use crate::leader::LeadingView;
@@ -14,18 +15,26 @@ pub(super) fn add(
     network: &PrivateNetwork,
     message: &mut v1::Network,
 ) {
-    let Some(cluster) = state.cluster() else { return };
-    let key = PoolNetworkKey { cluster: cluster.id, network: network.id }.to_string();
     for (pool, health) in &leading.pools {
         match &health.picture {
             Some(picture) => {
-                let shown = picture.networks.values().filter(|shown| shown.key == key);
+                let shown = objects(state, picture, network.id);
                 message.vms.extend(shown.flat_map(|shown| of_network(state, *pool, shown)));
             }
             None if network.pools.contains_key(pool) => message.silent_pools.push(state.pool_label(*pool)),
             None => {}
         }
     }
+}
+
+/// A network's objects in a pool. An import of VMs may have added a second one.
+pub(super) fn objects<'a>(
+    state: &NetworkState,
+    picture: &'a ObservedPool,
+    network: NetworkId,
+) -> impl Iterator<Item = &'a ObservedPoolNetwork> {
+    let key = state.cluster().map(|cluster| PoolNetworkKey { cluster: cluster.id, network }.to_string());
+    picture.networks.values().filter(move |shown| Some(&shown.key) == key.as_ref())
 }
 
 /// Ordered by name.

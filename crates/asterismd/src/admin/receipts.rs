@@ -7,19 +7,19 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use asterism_api::v1::{self, Stage};
+use asterism_api::v1::Stage;
 use asterism_raft::Replica;
 use tokio::{
     sync::{mpsc, watch},
     time::{Instant, sleep, timeout},
 };
 
-use super::progress::ProgressTracker;
+use super::progress::{ProgressTracker, pause_after};
 use crate::{counters::Counters, leader::LeaderWatch, traces::Trace};
 
 /// How many changes may wait for the task.
 const QUEUE: usize = 256;
-/// The pause between two checks. A view changes with each picture, and a check covers all tunnels.
+/// The shortest pause between two checks. A view changes with each picture.
 const PAUSE: Duration = Duration::from_millis(20);
 /// The interval for checks without a new view, since a host also becomes unreachable by time alone.
 const RECHECK: Duration = Duration::from_millis(500);
@@ -106,36 +106,41 @@ impl ReceiptTimer {
                 open.push_back(change);
             }
             view.mark_unchanged();
-            self.check(&mut open);
-            sleep(PAUSE).await;
+            let took = self.check(&mut open).await;
+            sleep(PAUSE.max(pause_after(took))).await;
             // The next check shows whether it changed.
             let _ = timeout(RECHECK, view.changed()).await;
         }
     }
 
-    fn check(&self, open: &mut VecDeque<Change>) {
-        let shown = self.view.borrow().clone();
-        let Some(leading) = &shown.leading else {
+    /// Returns how long it took.
+    async fn check(&self, open: &mut VecDeque<Change>) -> Duration {
+        let mut revisions: Vec<u64> = open.iter().map(|change| change.revision).collect();
+        let measured = self.progress.measure(move |moment| {
+            revisions.retain(|revision| *revision <= moment.revision());
+            revisions.sort_unstable();
+            // A later revision covers less, so it has reached at least the stage of an earlier one.
+            [Stage::Programmed, Stage::Verified].map(|stage| {
+                let first = revisions.partition_point(|revision| moment.stage_since(*revision) < stage);
+                revisions.get(first).copied().unwrap_or(u64::MAX)..=moment.revision()
+            })
+        });
+        let Some(([programmed, verified], took)) = measured.await else {
             // A new leader measures its own changes.
             if !self.replica.watch_leadership().borrow().is_leader {
                 open.clear();
             }
-            return;
+            return Duration::ZERO;
         };
-        let request =
-            v1::AwaitRequest { revision: 0, stage: Stage::Verified.into(), include_unreachable: false };
-        let progress = self.progress.measure(leading, &request);
         let counters = &self.counters;
         open.retain_mut(|change| {
-            let is_seen = change.revision <= progress.revision;
-            let has_reached = |stage: Stage| is_seen && progress.stage >= stage.into();
             let seconds = change.since.elapsed().as_secs_f64();
-            if !change.is_programmed && has_reached(Stage::Programmed) {
+            if !change.is_programmed && programmed.contains(&change.revision) {
                 change.is_programmed = true;
                 counters.received("programmed", seconds);
                 change.trace.programmed();
             }
-            if has_reached(Stage::Verified) {
+            if verified.contains(&change.revision) {
                 counters.received("verified", seconds);
                 change.trace.reached("verified");
                 return false;
@@ -147,5 +152,6 @@ impl ReceiptTimer {
             }
             !is_overdue
         });
+        took
     }
 }

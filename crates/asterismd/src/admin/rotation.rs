@@ -38,6 +38,24 @@ impl KeyRotation {
 
     /// Called on the leader.
     pub async fn rotate(&self, caller: Caller) -> Result<v1::RotateSecretsResponse, ApiError> {
+        let (key_id, work) = self.plan().await?;
+        let resealed = u32::try_from(work.secrets.len()).unwrap_or(u32::MAX);
+        if work.is_change {
+            let operation = Operation::ResealSecrets { key_id: key_id.clone(), secrets: work.secrets };
+            if let Reply::Refused(refusal) = self.proposer.propose(caller, operation, None).await?.reply {
+                return Err(refusal.into());
+            }
+            info!(key = key_id, resealed, left = work.left, "secrets encrypted with the new cluster key");
+        }
+        Ok(v1::RotateSecretsResponse { key_id, resealed, left: work.left, lost: work.lost })
+    }
+
+    /// Whether a rotation would change anything, and the secrets that it can't decrypt.
+    pub async fn preview(&self) -> Result<(bool, Vec<String>), ApiError> {
+        self.plan().await.map(|(_, work)| (work.is_change, work.lost))
+    }
+
+    async fn plan(&self) -> Result<(String, Work), ApiError> {
         let keys = cluster_keys(&self.credentials)?;
         let key_id = keys.newest().id().to_owned();
         let lacking = lacking(&self.statuses.ask_members().await, &key_id);
@@ -52,15 +70,7 @@ impl KeyRotation {
         let state = self.consensus.read().await?.state;
         let work =
             reseal(&state, &keys).map_err(|error| ApiError::Internal(asterism_model::chain(&error)))?;
-        let resealed = u32::try_from(work.secrets.len()).unwrap_or(u32::MAX);
-        if resealed > 0 || state.secrets_key() != Some(key_id.as_str()) {
-            let operation = Operation::ResealSecrets { key_id: key_id.clone(), secrets: work.secrets };
-            if let Reply::Refused(refusal) = self.proposer.propose(caller, operation, None).await?.reply {
-                return Err(refusal.into());
-            }
-            info!(key = key_id, resealed, left = work.left, "secrets encrypted with the new cluster key");
-        }
-        Ok(v1::RotateSecretsResponse { key_id, resealed, left: work.left, lost: work.lost })
+        Ok((key_id, work))
     }
 }
 
@@ -71,6 +81,7 @@ pub(super) fn cluster_keys(credentials: &watch::Receiver<CredentialState>) -> Re
 
 /// What one call does, and what is left afterwards.
 struct Work {
+    is_change: bool,
     secrets: Vec<ResealedSecret>,
     left: u32,
     lost: Vec<String>,
@@ -78,12 +89,18 @@ struct Work {
 
 fn reseal(state: &NetworkState, keys: &Keyring) -> Result<Work, SecretError> {
     let newest = keys.newest();
-    let mut work = Work { secrets: Vec::new(), left: 0, lost: Vec::new() };
+    let mut work = Work {
+        is_change: state.secrets_key() != Some(newest.id()),
+        secrets: Vec::new(),
+        left: 0,
+        lost: Vec::new(),
+    };
     for (owner, before) in state.secrets().filter(|(_, secret)| secret.key != newest.id()) {
         match keys.open(owner, before) {
             Ok(_) if work.secrets.len() == BATCH => work.left += 1,
             Ok(secret) => {
                 let after = newest.reseal(owner, before, &secret)?;
+                work.is_change = true;
                 work.secrets.push(ResealedSecret { before: before.clone(), after });
             }
             Err(why) => work.lost.push(format!("{}: {why}", describe(state, owner))),

@@ -84,14 +84,20 @@ impl v1::Admin for AdminService {
     }
 
     async fn add_xapi_pool(&self, request: Request<v1::AddXapiPoolRequest>) -> Answer<v1::XapiReceipt> {
-        self.change(request, |caller, request| self.pools.add_pool(caller, request)).await
+        self.change(request, |caller, request| {
+            self.pools.write(caller, request.request_id, self.pools.addition(request))
+        })
+        .await
     }
 
     async fn change_xapi_access(
         &self,
         request: Request<v1::ChangeXapiAccessRequest>,
     ) -> Answer<v1::XapiReceipt> {
-        self.change(request, |caller, request| self.pools.change_pool_access(caller, request)).await
+        self.change(request, |caller, request| {
+            self.pools.write(caller, request.request_id, self.pools.access_change(request))
+        })
+        .await
     }
 
     async fn adopt(&self, request: Request<v1::AdoptRequest>) -> Answer<v1::Adoption> {
@@ -159,11 +165,7 @@ impl v1::Admin for AdminService {
     }
 
     async fn preview_write(&self, request: Request<v1::PreviewWriteRequest>) -> Answer<v1::WritePreview> {
-        self.read(request, LINEARIZABLE, |view, request| {
-            let operation = convert::operation_from_request(&request.write.clone().unwrap_or_default())?;
-            Ok(v1::WritePreview { choices: self.reader.preview(view, operation)? })
-        })
-        .await
+        self.change(request, |caller, request| self.preview(caller, request)).await
     }
 
     async fn get_plan(&self, request: Request<v1::GetPlanRequest>) -> Answer<v1::Plan> {
@@ -240,7 +242,7 @@ impl v1::Admin for AdminService {
     type AwaitStream = Streamed<v1::Progress>;
 
     async fn r#await(&self, request: Request<v1::AwaitRequest>) -> Answer<Self::AwaitStream> {
-        let local = |request| async move { Ok(self.progress.stream(request)) };
+        let local = |request| async move { self.progress.stream(request) };
         self.router.stream(request, Selector::default(), local).await
     }
 }

@@ -41,6 +41,12 @@ impl Upgrades {
         })
     }
 
+    /// Whether [`Self::finalize`] would raise the level.
+    pub async fn preview(&self) -> Result<bool, ApiError> {
+        self.require_newest().await?;
+        Ok(self.consensus.state().level() < FeatureLevel::HIGHEST)
+    }
+
     /// A new cluster has no older version to return to, so it starts with all features. Nobody requested
     /// this, so it is not in the audit trail.
     ///

@@ -5,13 +5,13 @@ use std::{
     sync::Arc,
 };
 
-use asterism_model::{HostId, ObservedPool, PoolId, StateVersion, XapiUuid};
+use asterism_model::{HostId, NetworkId, ObservedPool, PoolId, StateVersion, XapiUuid};
 use asterism_ovsdb::traffic::TrafficMeter;
 use asterism_planner::{
     Budget, Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
     pools::{Blocked, Obstacle, PoolLane, PoolSession},
     verify,
-    vms::Directory,
+    vms::{Directory, VmPort, ports},
 };
 use tokio::sync::watch;
 
@@ -50,6 +50,8 @@ pub struct LeadingView {
     pub pools: BTreeMap<PoolId, PoolHealth>,
     /// Whether there is nothing to plan, and nothing to do on any host that answers.
     pub is_at_rest: bool,
+    /// Whether there is nothing to plan.
+    pub is_planned: bool,
     pub vms: VmHistory,
     pub traffic: BTreeMap<HostId, TrafficMeter>,
 }
@@ -109,6 +111,7 @@ impl LeaderView {
                 suspects_loss: reconciler.suspects_loss(),
                 pools: health.collect(),
                 is_at_rest: reconciler.is_at_rest(),
+                is_planned: reconciler.is_planned(),
                 vms: VmHistory::default(),
                 traffic: hosts.traffic(),
             }),
@@ -124,6 +127,14 @@ impl LeadingView {
 
     pub fn vm_directory(&self) -> Directory<'_> {
         Directory::of(self.pools.values().filter_map(|health| health.picture.as_deref()))
+    }
+
+    pub fn vm_ports(&self) -> BTreeMap<NetworkId, Vec<VmPort<'_>>> {
+        let mut by_network: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for port in self.lanes.iter().flat_map(ports) {
+            by_network.entry(port.network).or_default().push(port);
+        }
+        by_network
     }
 
     pub fn lane(&self, host: HostId) -> Option<&LaneStatus> {

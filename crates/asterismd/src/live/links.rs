@@ -1,6 +1,6 @@
 //! A network's links, with what the hosts show at both ends.
 
-use std::collections::BTreeMap;
+use std::{cell::LazyCell, collections::BTreeMap};
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState, PrivateNetwork, target::tunnel_peer};
 use asterism_planner::{links::Fabric, participants::Participants};
@@ -46,9 +46,17 @@ pub fn links<'a>(
     leading: Option<&'a LeadingView>,
     network: &PrivateNetwork,
 ) -> Vec<Link<'a>> {
-    let members = Participants::of(state);
-    let Some(fabric) = Fabric::of(&members, network) else { return Vec::new() };
-    let hosts = || state.participants_of(network).map(|host| host.id);
+    links_among(&Participants::of(state), leading, network)
+}
+
+/// Like [`links`], with an index that serves many networks.
+pub fn links_among<'a>(
+    members: &Participants<'_>,
+    leading: Option<&'a LeadingView>,
+    network: &PrivateNetwork,
+) -> Vec<Link<'a>> {
+    let Some(fabric) = Fabric::of(members, network) else { return Vec::new() };
+    let hosts = || members.of_network(network).map(|host| host.id);
     let seen: BTreeMap<_, _> =
         hosts().filter_map(|host| Some((host, ends(leading?, network.id, host)?))).collect();
     let end = |host: HostId, peer: HostId| seen.get(&host)?.get(&peer).copied();
@@ -59,7 +67,8 @@ pub fn links<'a>(
         links.extend(uplinks.into_iter().enumerate().map(|(place, to)| link(from, to, kind(place))));
     }
     let kind = if fabric.topology().is_mesh() { LinkKind::Direct } else { LinkKind::Probe };
-    let labels: BTreeMap<HostId, String> = hosts().map(|host| (host, state.host_label(host))).collect();
+    let labels =
+        LazyCell::new(|| BTreeMap::from_iter(hosts().map(|host| (host, members.state().host_label(host)))));
     for mut pair in fabric.direct_links() {
         pair.sort_by_key(|host| labels.get(host));
         links.push(link(pair[0], pair[1], kind));
@@ -69,9 +78,8 @@ pub fn links<'a>(
 
 /// A host's ends of a network's tunnels, by peer; `None` if the host does not answer.
 pub fn ends(view: &LeadingView, network: NetworkId, host: HostId) -> Option<BTreeMap<HostId, End<'_>>> {
-    let lane = view.lane(host).filter(|lane| lane.evidence.answers())?;
-    let bridges = lane.picture.as_deref()?.bridges.values().filter(|bridge| bridge.network == Some(network));
-    let ports = bridges.flat_map(|bridge| bridge.ports.values());
+    let picture = view.evidence.pictures.get(&host).filter(|_| view.evidence.answers(host))?;
+    let ports = picture.ports_of(network).map(|(_, port)| port);
     let ends = ports.flat_map(|port| port.interfaces.values().map(move |interface| End { port, interface }));
     Some(ends.filter_map(|end| Some((tunnel_peer(network, &end.interface.name)?, end))).collect())
 }

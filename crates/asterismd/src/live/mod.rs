@@ -17,7 +17,7 @@ use asterism_planner::{
 };
 
 use crate::{clock::Clock, leader::LeadingView};
-pub use links::{Link, LinkKind, ends, links};
+pub use links::{Link, LinkKind, ends, links, links_among};
 pub use traffic::Meters;
 
 /// The reason that waiting clients get in read-only mode.

@@ -66,6 +66,7 @@ impl Stage {
             lost_changes: [].into(),
             pools: [].into(),
             is_at_rest: true,
+            is_planned: true,
             suspects_loss: false,
             vms: Default::default(),
             traffic: [].into(),

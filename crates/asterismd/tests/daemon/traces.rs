@@ -97,8 +97,12 @@ async fn a_change_is_one_trace_from_the_request_to_the_rows_of_each_host() {
 async fn write(cluster: &mut Cluster, operation: Operation) {
     let request = v1::WriteRequest { operation: Some(operation), request_id: None };
     let revision = cluster.call(request).await.unwrap().revision;
-    let request =
-        v1::AwaitRequest { revision, stage: v1::Stage::Programmed.into(), include_unreachable: true };
+    let request = v1::AwaitRequest {
+        revision,
+        stage: v1::Stage::Programmed.into(),
+        include_unreachable: true,
+        goals: Vec::new(),
+    };
     let mut progress = cluster.client.follow(request).await.unwrap();
     while !progress.next().await.unwrap().expect("it ends when it is reached").is_reached {}
 }

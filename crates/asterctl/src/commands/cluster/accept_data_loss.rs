@@ -30,6 +30,10 @@ pub struct AcceptDataLoss {
     #[arg(long)]
     yes: bool,
 
+    /// Change nothing (default)
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+
     #[command(flatten)]
     output: OutputArgs,
 }
@@ -37,24 +41,31 @@ pub struct AcceptDataLoss {
 impl AcceptDataLoss {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if !self.yes {
-            return Err(preview(&context.client.cluster_status().await?));
+            return self.preview(&context.client.cluster_status().await?);
         }
         let receipt = context.client.call(v1::AcceptDataLossRequest {}).await?;
         let done = "the loss is accepted; a new timeline begins".to_owned();
         let view = ReceiptView::new(&receipt, "committed", done);
         output::data(&output::item(self.output.output, Some(receipt.index), &view)?)
     }
-}
 
-/// What the command would do. It fails, since nothing is accepted.
-fn preview(status: &v1::ClusterStatus) -> anyhow::Error {
-    let lost: Vec<String> = lost_changes::all(status).map(lost_changes::describe).collect();
-    match (lost.is_empty(), lost_changes::unknown(status)) {
-        (false, _) => usage(format!(
-            "{}; nothing was changed: use --yes to continue without the lost changes",
-            lost.join("; ")
-        )),
-        (true, Some(why)) => Problem::Unavailable(format!("{why}; try again in a moment")).into(),
-        (true, None) => usage("no host has changes that this cluster lacks: nothing was lost"),
+    /// Says what the command would do. Without `--dry-run` it fails, since nothing is accepted.
+    fn preview(&self, status: &v1::ClusterStatus) -> Result<()> {
+        let lost: Vec<String> = lost_changes::all(status).map(lost_changes::describe).collect();
+        let text = match (lost.is_empty(), lost_changes::unknown(status)) {
+            (false, _) => format!(
+                "{}; nothing was changed: use --yes to continue without the lost changes",
+                lost.join("; ")
+            ),
+            (true, Some(why)) => {
+                return Err(Problem::Unavailable(format!("{why}; try again in a moment")).into());
+            }
+            (true, None) => "no host has changes that this cluster lacks: nothing was lost".into(),
+        };
+        if !self.dry_run {
+            return Err(usage(text));
+        }
+        output::notice(&text);
+        if lost.is_empty() { Ok(()) } else { Err(Problem::ChangesPending.into()) }
     }
 }

@@ -3,7 +3,7 @@
 use asterism_model::{HostRef, Operation};
 use clap::Args;
 
-use crate::{args::WriteArgs, wait::moves::Goal};
+use crate::args::WriteArgs;
 
 /// Move traffic away from a host, for maintenance.
 ///
@@ -29,10 +29,6 @@ pub struct Drain {
 impl Drain {
     pub fn operation(&self) -> Operation {
         Operation::DisableHost { host: self.host.clone() }
-    }
-
-    pub fn goal(&self) -> Goal {
-        Goal::Drained { host: self.host.clone() }
     }
 
     pub fn done(&self) -> String {

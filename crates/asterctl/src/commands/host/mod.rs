@@ -35,10 +35,7 @@ impl Verb {
             Self::Update(verb) => context.write(&verb.write, &verb.operation()?, verb.done()).await,
             Self::Remove(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::Undrain(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
-            Self::Drain(verb) => {
-                let (operation, goal) = (verb.operation(), Some(verb.goal()));
-                context.write_and_reach(&verb.write, &operation, goal, verb.done()).await
-            }
+            Self::Drain(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::List(verb) => verb.run(context).await,
             Self::Show(verb) => verb.run(context).await,
         }

@@ -4,11 +4,7 @@ use anyhow::Result;
 use asterism_api::v1;
 use clap::Args;
 
-use crate::{
-    context::Context,
-    output::{self, OutputArgs},
-    view::member::LeaderView,
-};
+use crate::{args::AdminArgs, change::Change, context::Context, output, view::member::LeaderView};
 
 /// Transfer leadership to another replica.
 ///
@@ -25,13 +21,21 @@ pub struct Transfer {
     to: Option<u64>,
 
     #[command(flatten)]
-    output: OutputArgs,
+    admin: AdminArgs,
 }
 
 impl Transfer {
     pub async fn run(self, context: &mut Context) -> Result<()> {
+        if self.admin.dry_run {
+            return context
+                .dry_run(
+                    &self.admin.output,
+                    Change::TransferLeadership(v1::TransferLeadershipRequest { to: self.to }),
+                )
+                .await;
+        }
         let answer = context.client.call(v1::TransferLeadershipRequest { to: self.to }).await?;
         let view = LeaderView { node: answer.leader, address: answer.address, term: None, epoch: None };
-        output::data(&output::item(self.output.output, None, &view)?)
+        output::data(&output::item(self.admin.output.output, None, &view)?)
     }
 }

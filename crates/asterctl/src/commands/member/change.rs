@@ -5,7 +5,7 @@ use asterism_api::v1::{self, change_members_request::Change};
 use clap::Args;
 
 use super::{Goal, WaitArgs, request};
-use crate::{args::ForceArgs, output::OutputArgs};
+use crate::args::{AdminArgs, ForceArgs};
 
 /// Make a learner a voter as soon as it is up to date
 #[derive(Debug, Args)]
@@ -22,7 +22,7 @@ pub struct Promote {
     pub wait: WaitArgs,
 
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub admin: AdminArgs,
 }
 
 impl Promote {
@@ -54,7 +54,7 @@ pub struct Demote {
     force: ForceArgs,
 
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub admin: AdminArgs,
 }
 
 impl Demote {
@@ -86,7 +86,7 @@ pub struct Drain {
     pub wait: WaitArgs,
 
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub admin: AdminArgs,
 }
 
 impl Drain {
@@ -114,7 +114,7 @@ pub struct Undrain {
     node: u64,
 
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub admin: AdminArgs,
 }
 
 impl Undrain {

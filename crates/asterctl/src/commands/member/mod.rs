@@ -14,6 +14,7 @@ use clap::{Args, Subcommand};
 use tokio::time::{Instant, sleep};
 
 use crate::{
+    args::AdminArgs,
     context::Context,
     exit::Problem,
     output::{self, OutputArgs},
@@ -38,15 +39,15 @@ impl Verb {
             Self::List(verb) => verb.run(context).await,
             Self::Add(verb) => verb.run(context).await,
             Self::Promote(verb) => {
-                verb.wait.change(context, &verb.output, verb.request(), verb.goal(), verb.done()).await
+                verb.wait.change(context, &verb.admin, verb.request(), verb.goal(), verb.done()).await
             }
-            Self::Demote(verb) => change(context, &verb.output, verb.request()?, verb.done()).await,
-            Self::Remove(verb) => change(context, &verb.output, verb.request()?, verb.done()).await,
+            Self::Demote(verb) => change(context, &verb.admin, verb.request()?, verb.done()).await,
+            Self::Remove(verb) => change(context, &verb.admin, verb.request()?, verb.done()).await,
             Self::Replace(verb) => verb.run(context).await,
             Self::Drain(verb) => {
-                verb.wait.change(context, &verb.output, verb.request(), verb.goal(), verb.done()).await
+                verb.wait.change(context, &verb.admin, verb.request(), verb.goal(), verb.done()).await
             }
-            Self::Undrain(verb) => change(context, &verb.output, verb.request(), verb.done()).await,
+            Self::Undrain(verb) => change(context, &verb.admin, verb.request(), verb.done()).await,
         }
     }
 }
@@ -54,12 +55,23 @@ impl Verb {
 /// Makes a change that is complete when the leader responds.
 async fn change(
     context: &mut Context,
-    output: &OutputArgs,
+    admin: &AdminArgs,
     request: v1::ChangeMembersRequest,
     done: String,
 ) -> Result<()> {
+    if admin.dry_run {
+        return dry_run(context, &admin.output, request).await;
+    }
     let answer = context.client.call(request).await?;
-    show(output, answer, done)
+    show(&admin.output, answer, done)
+}
+
+async fn dry_run(
+    context: &mut Context,
+    output: &OutputArgs,
+    request: v1::ChangeMembersRequest,
+) -> Result<()> {
+    context.dry_run(output, crate::change::Change::ChangeMembers(request)).await
 }
 
 fn show(output: &OutputArgs, answer: v1::ChangeMembersResponse, done: String) -> Result<()> {
@@ -102,14 +114,17 @@ impl WaitArgs {
     async fn change(
         self,
         context: &mut Context,
-        output: &OutputArgs,
+        admin: &AdminArgs,
         request: v1::ChangeMembersRequest,
         goal: Goal,
         done: String,
     ) -> Result<()> {
+        if admin.dry_run {
+            return dry_run(context, &admin.output, request).await;
+        }
         let answer = context.client.call(request).await?;
         self.until(context, goal).await?;
-        show(output, answer, done)
+        show(&admin.output, answer, done)
     }
 
     /// Waits for the goal. Returns at once without `--wait`.

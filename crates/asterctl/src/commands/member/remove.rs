@@ -5,7 +5,7 @@ use asterism_api::v1::{self, change_members_request::Change};
 use clap::Args;
 
 use super::request;
-use crate::{args::ForceArgs, output::OutputArgs};
+use crate::args::{AdminArgs, ForceArgs};
 
 /// Remove a node from the cluster permanently; its id can't be reused.
 ///
@@ -25,7 +25,7 @@ pub struct Remove {
     force: ForceArgs,
 
     #[command(flatten)]
-    pub output: OutputArgs,
+    pub admin: AdminArgs,
 }
 
 impl Remove {

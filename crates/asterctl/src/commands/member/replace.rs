@@ -4,7 +4,7 @@ use anyhow::Result;
 use asterism_api::v1::{self, change_members_request::Change};
 use clap::Args;
 
-use super::{Goal, WaitArgs, add::invitation, request, warn};
+use super::{Goal, WaitArgs, add::invitation, dry_run, request, warn};
 use crate::{args::MemberArg, context::Context, output, view::member::node_config};
 
 /// Replace a node, working or failed, by a new one.
@@ -28,10 +28,17 @@ pub struct Replace {
 
     #[command(flatten)]
     wait: WaitArgs,
+
+    /// Check the change, and change nothing
+    #[arg(long)]
+    dry_run: bool,
 }
 
 impl Replace {
     pub async fn run(self, context: &mut Context) -> Result<()> {
+        if self.dry_run {
+            return dry_run(context, &Default::default(), self.request()).await;
+        }
         let answer = context.client.call(self.request()).await?;
         warn(&answer);
         output::data(&node_config(self.new.node, &self.new.address, &answer.cluster))?;

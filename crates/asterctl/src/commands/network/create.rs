@@ -15,7 +15,6 @@ use crate::{
     args::{AttachmentArg, WriteArgs, attachments},
     context::Context,
     remarks,
-    wait::moves::Goal,
 };
 
 /// Create a private network over one or more pools.
@@ -87,9 +86,7 @@ impl Create {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let operation = Operation::CreateNetwork(self.message()?);
         self.shape.check_support(&mut context.client).await?;
-        let receipt = context.commit_network(&self.write, operation).await?;
-        let goal = Goal::Populated { network: self.network.clone() };
-        context.reach(&self.write, &receipt, Some(goal), format!("network {} created", self.network)).await?;
+        context.write_message(&self.write, operation, format!("network {} created", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;
         Ok(())
     }

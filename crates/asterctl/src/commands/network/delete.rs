@@ -1,16 +1,9 @@
 //! `asterctl network delete`
 
-use anyhow::Result;
-use asterism_api::v1;
 use asterism_model::{Name, Operation};
 use clap::Args;
 
-use super::vms::{ConfirmArgs, look_at};
-use crate::{
-    args::{Stage, WriteArgs},
-    context::Context,
-    wait::moves::Goal,
-};
+use crate::args::WriteArgs;
 
 /// Delete a network.
 ///
@@ -28,32 +21,15 @@ pub struct Delete {
     network: Name,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
-
-    #[command(flatten)]
     pub write: WriteArgs,
 }
 
 impl Delete {
-    pub async fn run(self, context: &mut Context) -> Result<()> {
-        let found = look_at(&mut context.client, &self.network).await;
-        if let Some(found) = &found {
-            self.confirm.confirm(found, |_| true, &format!("Delete network {}?", self.network))?;
-        }
-        let goal = found.filter(|_| self.write.wait != Stage::Committed).map(goal);
-        context.write_and_reach(&self.write, &self.operation(), goal, self.done()).await
-    }
-
     pub fn operation(&self) -> Operation {
         Operation::DeleteNetwork { network: self.network.clone() }
     }
 
-    fn done(&self) -> String {
+    pub fn done(&self) -> String {
         format!("network {} deleted", self.network)
     }
-}
-
-/// The network's id and pools must be read before the deletion.
-fn goal(network: v1::Network) -> Goal {
-    Goal::LetGo { network: network.id, pools: network.pools.into_keys().collect() }
 }

@@ -9,7 +9,6 @@ mod rotate_keys;
 mod shape;
 mod show;
 mod update;
-mod vms;
 
 use anyhow::Result;
 use asterism_model::{Authentication, Detection, Encapsulation, Resilience};
@@ -36,15 +35,9 @@ impl Verb {
         match self {
             Self::Create(verb) => verb.run(context).await,
             Self::Update(verb) => verb.run(context).await,
-            Self::Delete(verb) => verb.run(context).await,
-            Self::MoveCenter(verb) => {
-                let (operation, goal) = (verb.operation()?, Some(verb.goal()?));
-                context.write_and_reach(&verb.write, &operation, goal, verb.done()?).await
-            }
-            Self::MovePoolCenter(verb) => {
-                let (operation, goal) = (verb.operation(), Some(verb.goal()));
-                context.write_and_reach(&verb.write, &operation, goal, verb.done()).await
-            }
+            Self::Delete(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
+            Self::MoveCenter(verb) => context.write(&verb.write, &verb.operation()?, verb.done()?).await,
+            Self::MovePoolCenter(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::RotateKeys(verb) => verb.run(context).await,
             Self::List(verb) => verb.run(context).await,
             Self::Show(verb) => verb.run(context).await,

@@ -4,7 +4,7 @@ use anyhow::Result;
 use asterism_model::{HostRef, Name, Operation};
 use clap::Args;
 
-use crate::{args::WriteArgs, exit::usage, wait::moves::Goal};
+use crate::{args::WriteArgs, exit::usage};
 
 /// Move the star-center of a pool to another host.
 ///
@@ -58,10 +58,6 @@ impl MoveCenter {
 
     pub fn operation(&self) -> Result<Operation> {
         Ok(Operation::MoveCenter { network: self.network.clone(), host: self.host()? })
-    }
-
-    pub fn goal(&self) -> Result<Goal> {
-        Ok(Goal::Center { network: self.network.clone(), host: self.host()? })
     }
 
     pub fn done(&self) -> Result<String> {

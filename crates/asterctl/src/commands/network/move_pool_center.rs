@@ -3,7 +3,7 @@
 use asterism_model::{Name, Operation};
 use clap::Args;
 
-use crate::{args::WriteArgs, wait::moves::Goal};
+use crate::args::WriteArgs;
 
 /// Move the pool-center to another pool.
 ///
@@ -31,10 +31,6 @@ pub struct MovePoolCenter {
 impl MovePoolCenter {
     pub fn operation(&self) -> Operation {
         Operation::MovePoolCenter { network: self.network.clone(), pool: self.to.clone() }
-    }
-
-    pub fn goal(&self) -> Goal {
-        Goal::PoolCenter { network: self.network.clone(), pool: self.to.clone() }
     }
 
     pub fn done(&self) -> String {

@@ -5,9 +5,9 @@ use asterism_api::v1;
 use clap::Args;
 
 use crate::{
-    args::{Stage, WriteArgs},
+    args::WriteArgs,
+    change::{Change, goals},
     context::Context,
-    wait::until_rotated,
 };
 
 /// Replace the IPsec keys of all encrypted networks.
@@ -28,13 +28,12 @@ pub struct RotateKeys {
 
 impl RotateKeys {
     pub async fn run(self, context: &mut Context) -> Result<()> {
+        if self.write.dry_run {
+            return context.dry_run(&self.write.output, Change::RotateKeys(Default::default())).await;
+        }
         let request = |id| v1::RotateKeysRequest { request_id: Some(id) };
         let receipt = context.commit_as(&self.write, request).await?;
-        let mut done = "encrypted networks have new keys".to_owned();
-        if self.write.wait == Stage::Verified {
-            let cost = until_rotated(&mut context.client, self.write.wait_timeout).await?;
-            done.push_str(&format!("; {cost}"));
-        }
-        context.reach(&self.write, &receipt, None, done).await
+        let done = "encrypted networks have new keys".to_owned();
+        context.reach(&self.write, &receipt, vec![goals::of_key_rotation()], done).await
     }
 }

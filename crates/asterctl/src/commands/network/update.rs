@@ -4,23 +4,18 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use asterism_api::{
-    Client, convert,
+    convert,
     v1::{self, write_request::Operation},
 };
 use asterism_model::{HostRef, Name, NetworkChange};
 use clap::{Args, ValueEnum};
 
-use super::{
-    AuthenticationArg, DetectionArg, ResilienceArg,
-    shape::ShapeArg,
-    vms::{ConfirmArgs, look_at},
-};
+use super::{AuthenticationArg, DetectionArg, ResilienceArg, shape::ShapeArg};
 use crate::{
-    args::{AttachmentArg, Stage, WriteArgs, attachments},
+    args::{AttachmentArg, WriteArgs, attachments},
     context::Context,
     exit::usage,
     remarks,
-    wait::moves::Goal,
 };
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -97,23 +92,16 @@ pub struct Update {
     no_prefer_hosts: Vec<Name>,
 
     #[command(flatten)]
-    confirm: ConfirmArgs,
-
-    #[command(flatten)]
     write: WriteArgs,
 }
 
 impl Update {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let operation = Operation::UpdateNetwork(self.message()?);
-        let mut goals = Vec::new();
         if let Some(shape) = self.shape {
             shape.check_support(&mut context.client).await?;
-            goals.push(Goal::Converted { network: self.network.clone(), shape: shape.to() });
         }
-        goals.extend(self.goal(&mut context.client).await?);
-        let receipt = context.commit_network(&self.write, operation).await?;
-        context.reach(&self.write, &receipt, goals, format!("network {} updated", self.network)).await?;
+        context.write_message(&self.write, operation, format!("network {} updated", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;
         Ok(())
     }
@@ -144,27 +132,6 @@ impl Update {
             xapi_networks: attached.xapi_networks,
             ..convert::change_to_proto(&self.network, &change)
         })
-    }
-
-    /// Asks for confirmation if VMs would lose the network. The goal is the network's removal from the pools
-    /// of `--remove-pool`.
-    ///
-    /// # Errors
-    /// The operator declines.
-    async fn goal(&self, client: &mut Client) -> Result<Option<Goal>> {
-        if self.remove_pools.is_empty() {
-            return Ok(None);
-        }
-        let Some(found) = look_at(client, &self.network).await else { return Ok(None) };
-        let is_removed = |pool: &str| self.remove_pools.iter().any(|removed| removed.as_str() == pool);
-        self.confirm.confirm(
-            &found,
-            is_removed,
-            &format!("Disconnect these VMs from network {}?", self.network),
-        )?;
-        let pools = self.remove_pools.iter().map(Name::to_string).collect();
-        let is_awaited = self.write.wait != Stage::Committed;
-        Ok(is_awaited.then_some(Goal::LetGo { network: found.id, pools }))
     }
 
     fn preferences(&self) -> Result<BTreeMap<Name, Option<Name>>> {

@@ -2,16 +2,16 @@
 
 use anyhow::Result;
 use asterism_api::v1;
-use asterism_model::{Name, Operation};
+use asterism_model::{Name, Operation, config::Resource};
 use clap::Args;
 
 use super::first_use_notice;
 use crate::{
     args::{AccessArgs, WriteArgs},
+    change::{Change, goals},
     context::Context,
     exit::usage,
     output, remarks,
-    wait::moves::Goal,
 };
 
 /// Add a pool of hosts.
@@ -51,6 +51,9 @@ impl Add {
             name: self.pool.to_string(),
             access: Some(self.access.to_proto()?),
         };
+        if self.write.dry_run {
+            return context.dry_run(&self.write.output, Change::AddXapiPool(request)).await;
+        }
         let answer = context
             .commit_as(&self.write, |id| v1::AddXapiPoolRequest { request_id: Some(id), ..request })
             .await?;
@@ -63,8 +66,8 @@ impl Add {
             let hosts: Vec<&str> = survey.hosts.iter().map(|host| host.name.as_str()).collect();
             done = format!("{done}: `{}` with {}", survey.label, hosts.join(", "));
         }
-        let goal = Goal::Read { pool: self.pool.clone() };
-        context.reach(&self.write, &receipt, Some(goal), done).await
+        let goal = goals::of_resource(&Resource::Pool(self.pool));
+        context.reach(&self.write, &receipt, vec![goal], done).await
     }
 
     /// The operation that adds a static pool.

@@ -33,10 +33,7 @@ impl Verb {
             Self::Add(verb) => verb.run(context).await,
             Self::Update(verb) => verb.run(context).await,
             Self::Check(verb) => verb.run(context).await,
-            Self::Remove(verb) => {
-                let (operation, goal) = (verb.operation(), Some(verb.goal()));
-                context.write_and_reach(&verb.write, &operation, goal, verb.done()).await
-            }
+            Self::Remove(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::VifMap(verb) => verb.run(context).await,
             Self::List(verb) => verb.run(context).await,
             Self::Show(verb) => verb.run(context).await,

@@ -3,7 +3,7 @@
 use asterism_model::{Name, Operation};
 use clap::Args;
 
-use crate::{args::WriteArgs, wait::moves::Goal};
+use crate::args::WriteArgs;
 
 /// Remove a pool that carries no network.
 ///
@@ -30,10 +30,6 @@ pub struct Remove {
 impl Remove {
     pub fn operation(&self) -> Operation {
         Operation::RemovePool { pool: self.pool.clone(), force: self.force }
-    }
-
-    pub fn goal(&self) -> Goal {
-        Goal::Removed { pool: self.pool.clone() }
     }
 
     pub fn done(&self) -> String {

@@ -2,12 +2,13 @@
 
 use anyhow::Result;
 use asterism_api::v1;
-use asterism_model::Name;
+use asterism_model::{Name, config::Resource};
 use clap::Args;
 
 use super::first_use_notice;
 use crate::{
     args::{AccessArgs, WriteArgs},
+    change::{Change, goals},
     context::Context,
     exit::usage,
     output,
@@ -51,6 +52,9 @@ impl Update {
             pool: self.pool.to_string(),
             access: Some(access),
         };
+        if self.write.dry_run {
+            return context.dry_run(&self.write.output, Change::ChangeXapiAccess(request)).await;
+        }
         let answer = context
             .commit_as(&self.write, |id| v1::ChangeXapiAccessRequest { request_id: Some(id), ..request })
             .await?;
@@ -59,6 +63,7 @@ impl Update {
             output::notice(&trusted);
         }
         let receipt = answer.receipt.unwrap_or_default();
-        context.reach(&self.write, &receipt, None, format!("pool {} updated", self.pool)).await
+        let goal = goals::of_resource(&Resource::Pool(self.pool.clone()));
+        context.reach(&self.write, &receipt, vec![goal], format!("pool {} updated", self.pool)).await
     }
 }

@@ -5,10 +5,7 @@ use asterism_api::v1;
 use clap::Args;
 
 use crate::{
-    context::Context,
-    exit::Problem,
-    output::{self, OutputArgs},
-    view::secrets::RotatedView,
+    args::AdminArgs, change::Change, context::Context, exit::Problem, output, view::secrets::RotatedView,
 };
 
 /// Encrypt all stored secrets with the newest key.
@@ -25,11 +22,14 @@ Examples:
   asterctl secrets status")]
 pub struct Rotate {
     #[command(flatten)]
-    output: OutputArgs,
+    admin: AdminArgs,
 }
 
 impl Rotate {
     pub async fn run(self, context: &mut Context) -> Result<()> {
+        if self.admin.dry_run {
+            return context.dry_run(&self.admin.output, Change::RotateSecrets(Default::default())).await;
+        }
         let mut resealed = 0;
         let answer = loop {
             let answer = context.client.call(v1::RotateSecretsRequest {}).await?;
@@ -41,7 +41,7 @@ impl Rotate {
         };
         let lost = answer.lost.len();
         output::data(&output::item(
-            self.output.output,
+            self.admin.output.output,
             None,
             &RotatedView { key_id: answer.key_id, resealed, lost: answer.lost },
         )?)?;

@@ -9,7 +9,7 @@ use clap::Args;
 use super::read;
 use crate::{
     context::Context,
-    exit::usage,
+    exit::{Problem, usage},
     output::{self, OutputArgs},
     view::{receipt::ReceiptView, snapshot::SnapshotView},
 };
@@ -33,6 +33,10 @@ pub struct Restore {
     #[arg(long)]
     yes: bool,
 
+    /// Change nothing (default)
+    #[arg(long, conflicts_with = "yes")]
+    dry_run: bool,
+
     #[command(flatten)]
     output: OutputArgs,
 }
@@ -43,6 +47,9 @@ impl Restore {
         if !self.yes {
             let view = SnapshotView::new(&self.file, bytes.len(), &backup);
             output::data(&output::item(self.output.output, Some(backup.head.index), &view)?)?;
+            if self.dry_run {
+                return Err(Problem::ChangesPending.into());
+            }
             return Err(usage("nothing was changed; use --yes to replace the cluster's state with this one"));
         }
         let receipt = context.client.call(RestoreSnapshot(Arc::from(bytes))).await?;

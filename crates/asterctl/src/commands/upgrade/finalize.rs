@@ -1,14 +1,11 @@
 //! `asterctl upgrade finalize`
 
 use anyhow::Result;
-use asterism_api::{Class, v1};
+use asterism_api::v1;
 use clap::Args;
 
 use crate::{
-    context::Context,
-    exit::Problem,
-    output::{self, OutputArgs},
-    view::upgrade::FinalizedView,
+    args::AdminArgs, change::Change, context::Context, exit::Problem, output, view::upgrade::FinalizedView,
 };
 
 /// Enable the features of the new version once every replica runs it.
@@ -21,20 +18,23 @@ Examples:
   asterctl upgrade finalize")]
 pub struct Finalize {
     #[command(flatten)]
-    output: OutputArgs,
+    admin: AdminArgs,
 }
 
 impl Finalize {
     pub async fn run(self, context: &mut Context) -> Result<()> {
+        if self.admin.dry_run {
+            return context.dry_run(&self.admin.output, Change::FinalizeUpgrade(Default::default())).await;
+        }
         let answer = match context.client.call(v1::FinalizeUpgradeRequest {}).await {
             // This is how a replica without this call responds.
-            Err(failure) if failure.class == Class::Internal && failure.reason.is_empty() => {
+            Err(failure) if failure.is_unknown_call() => {
                 let problem = "the leader or the contacted replica runs a version without this command: install the \
                     new version on every replica first; `asterctl upgrade status` shows which replicas lack it";
                 return Err(anyhow::Error::from(failure).context(Problem::Unavailable(problem.to_owned())));
             }
             answer => answer?,
         };
-        output::data(&output::item(self.output.output, None, &FinalizedView::from(answer))?)
+        output::data(&output::item(self.admin.output.output, None, &FinalizedView::from(answer))?)
     }
 }

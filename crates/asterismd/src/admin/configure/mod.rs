@@ -1,6 +1,5 @@
 //! Applies a declarative configuration: prepares what needs I/O, plans, and commits one batch.
 
-mod affected_vms;
 mod xapi;
 
 use asterism_api::{ApiError, convert, v1};
@@ -11,7 +10,6 @@ use asterism_model::{
 use asterism_raft::View;
 use tokio::sync::watch;
 
-use self::affected_vms::AffectedVms;
 use super::{read::Reader, write::Writer};
 use crate::{busy::aside, consensus::Consensus, credentials::CredentialState, pools::PoolAccess};
 
@@ -55,37 +53,21 @@ impl Configurator {
         // A failed precondition takes precedence over errors from pools.
         aside(|| Configuration::of(&view.state).require(&request.preconditions))?;
         self.prepare_pools(&view, &mut request, &message.passwords).await?;
-        let Plan { batch, outcome, based_on, mut warnings } = aside(|| self.plan(&view, request))?;
-
-        let mut vms = AffectedVms::new(&self.reader, &view);
-        let describe = |change| convert::resource_change(change, |scope| vms.list(scope));
-        let changes = aside(|| outcome.map(|changes| changes.into_iter().map(describe).collect()));
-        warnings.extend(vms.warning());
+        let Plan { batch, outcome, based_on, warnings } = aside(|| self.plan(&view, request))?;
+        let is_committed = !batch.is_empty() && !message.dry_run;
+        // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
+        let changes = if is_committed { outcome.unwrap_or_default() } else { outcome? };
+        let mut effect = aside(|| self.reader.effect(&view.state, changes))?;
+        effect.warnings.extend(warnings);
 
         let mut receipt = v1::Receipt { index: view.index, revision: view.state.revision(), effect: None };
-        let is_empty = batch.is_empty();
-        let is_committed = !is_empty && !message.dry_run;
-        let operation = Operation::Batch(Box::new(batch));
-        let mut choices = Vec::new();
-        let changes = if is_empty {
-            changes?
-        } else if message.dry_run {
-            view.state.check_open(&operation)?;
-            choices = aside(|| self.reader.preview(&view, operation))?;
-            changes?
-        } else {
-            // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
-            receipt = self.writer.commit(caller, operation, request_id).await?;
-            changes.unwrap_or_default()
-        };
-        Ok(v1::AppliedConfiguration {
-            receipt: Some(receipt),
-            changes,
-            based_on,
-            warnings,
-            is_committed,
-            choices,
-        })
+        if is_committed {
+            receipt = self.writer.commit(caller, Operation::Batch(batch.into()), request_id).await?;
+        } else if !batch.is_empty() {
+            let next = aside(|| view.state.after(&Operation::Batch(batch.into())))?;
+            effect.choices = aside(|| self.reader.choices(&view.state, &next));
+        }
+        Ok(v1::AppliedConfiguration { receipt: Some(receipt), based_on, is_committed, ..effect })
     }
 
     fn plan(&self, view: &View, mut request: Request) -> Result<Plan, ApiError> {

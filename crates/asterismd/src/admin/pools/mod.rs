@@ -45,17 +45,14 @@ impl XapiPools {
         Self { consensus, writer, view, pools, credentials }
     }
 
-    pub async fn add_pool(
+    /// Logs in to a new pool.
+    pub async fn addition(
         &self,
-        caller: Caller,
         request: v1::AddXapiPoolRequest,
-    ) -> Result<v1::XapiReceipt, ApiError> {
+    ) -> Result<(Operation, PoolSurvey), ApiError> {
         let name = convert::parse_name("name", &request.name)?;
         let asked = convert::access_from_proto(request.access.as_ref())?.whole()?;
         let view = self.consensus.read().await?;
-        if let Some(receipt) = answered(&view, request.request_id) {
-            return receipt;
-        }
         // Checked before any connection is made; `apply` checks it again.
         if view.state.pool_named(&name).is_some() {
             return Err(Refusal::PoolNameTaken { name }.into());
@@ -74,20 +71,17 @@ impl XapiPools {
             trust: trust_to_keep(asked.trust, seen.certificate.into_iter().chain(reported)),
         };
         let operation = Operation::AddXapiPool { name, uuid: seen.uuid, access: Box::new(access) };
-        self.write_pool(caller, operation, request.request_id, &seen).await
+        Ok((operation, seen))
     }
 
-    pub async fn change_pool_access(
+    /// Logs in to a pool with a changed access.
+    pub async fn access_change(
         &self,
-        caller: Caller,
         request: v1::ChangeXapiAccessRequest,
-    ) -> Result<v1::XapiReceipt, ApiError> {
+    ) -> Result<(Operation, PoolSurvey), ApiError> {
         let name = convert::parse_name("pool", &request.pool)?;
         let asked = convert::access_from_proto(request.access.as_ref())?;
         let view = self.consensus.read().await?;
-        if let Some(receipt) = answered(&view, request.request_id) {
-            return receipt;
-        }
         let (_, xapi) = find_xapi(&view, &name)?;
         let keys = cluster_keys(&self.credentials)?;
         let key = keys.current(view.state.secrets_key()).map_err(sealing)?;
@@ -110,7 +104,7 @@ impl XapiPools {
             trust: trust_to_keep(trust, seen.certificate.into_iter().chain(reported)),
         };
         let operation = Operation::ChangeXapiAccess { pool: name, access: Box::new(access) };
-        self.write_pool(caller, operation, request.request_id, &seen).await
+        Ok((operation, seen))
     }
 
     pub async fn preflight(&self, request: v1::CheckPoolRequest) -> Result<v1::PoolCheck, ApiError> {
@@ -171,30 +165,25 @@ impl XapiPools {
         })
     }
 
-    /// Like any other change, but its secrets are not logged.
-    async fn write_pool(
+    /// Commits a change after its login. A repeated request needs no login.
+    pub async fn write(
         &self,
         caller: Caller,
-        operation: Operation,
         request_id: Option<v1::RequestId>,
-        seen: &PoolSurvey,
+        login: impl Future<Output = Result<(Operation, PoolSurvey), ApiError>>,
     ) -> Result<v1::XapiReceipt, ApiError> {
-        let request_id = request_id.map(convert::request_id_from_proto);
+        let (view, request_id) =
+            (self.consensus.read().await?, request_id.map(convert::request_id_from_proto));
+        if let Some(reply) = request_id.and_then(|id| view.state.answered(id)) {
+            return Ok(v1::XapiReceipt {
+                receipt: Some(convert::receipt(view.index, reply.clone())?),
+                survey: None,
+            });
+        }
+        let (operation, seen) = login.await?;
         let receipt = self.writer.commit(caller, operation, request_id).await?;
-        Ok(v1::XapiReceipt { receipt: Some(receipt), survey: Some(survey_to_proto(seen)) })
+        Ok(v1::XapiReceipt { receipt: Some(receipt), survey: Some(survey_to_proto(&seen)) })
     }
-}
-
-/// The answer to a request that was already carried out. Its pool may not answer any more, and does not have
-/// to.
-fn answered(view: &View, request_id: Option<v1::RequestId>) -> Option<Result<v1::XapiReceipt, ApiError>> {
-    let reply = view.state.answered(convert::request_id_from_proto(request_id?))?;
-    let receipt = convert::receipt(view.index, reply.clone());
-    Some(
-        receipt
-            .map(|receipt| v1::XapiReceipt { receipt: Some(receipt), survey: None })
-            .map_err(ApiError::from),
-    )
 }
 
 fn find_xapi<'a>(view: &'a View, name: &asterism_model::Name) -> Result<(&'a Pool, &'a XapiPool), ApiError> {

@@ -1,6 +1,7 @@
 //! Answers reads from the replicated state and the leader's view of the hosts. Changes nothing.
 
 mod bfd;
+mod effect;
 mod explain;
 mod plan;
 mod verify;

@@ -2,13 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_api::{
-    ApiError, convert,
-    v1::{self, planned_choice::Subject},
-};
+use asterism_api::v1::{self, planned_choice::Subject};
 use asterism_model::{
-    Command, HostId, NetworkState, NextPool, Operation, PoolId, PrivateNetwork, Star, StarPlan, TopologyPlan,
-    Wiring,
+    HostId, NetworkState, NextPool, PoolId, PrivateNetwork, Star, StarPlan, TopologyPlan, Wiring,
 };
 use asterism_planner::{Targets, plan, to_plan};
 use asterism_raft::View;
@@ -50,20 +46,17 @@ impl Reader {
         }
     }
 
-    /// Applies an operation to a copy of the state, and plans once.
-    pub fn preview(&self, view: &View, operation: Operation) -> Result<Vec<v1::PlannedChoice>, ApiError> {
-        let mut state = NetworkState::clone(&view.state);
-        let command = Command { caller: None, request: None, at: state.clock(), operation };
-        convert::receipt(view.index, state.apply(&command))?;
+    /// The first choices after a change from `before` to `state`.
+    pub fn choices(&self, before: &NetworkState, state: &NetworkState) -> Vec<v1::PlannedChoice> {
         let evidence = self.view.borrow().leading.as_ref().map(|leading| leading.evidence.clone());
         let mut planned =
-            plan(&state, &evidence.unwrap_or_default(), &self.timeouts, self.clock.tick()).changes;
+            plan(state, &evidence.unwrap_or_default(), &self.timeouts, self.clock.tick()).changes;
         let networks = state.networks().values().filter_map(|network| {
             // An operation that starts a move changes the topology itself.
             let unplanned = || state.topologies().get(&network.id).cloned().map(to_plan);
-            Some(choices(&view.state, &state, network, &planned.remove(&network.id).or_else(unplanned)?))
+            Some(choices(before, state, network, &planned.remove(&network.id).or_else(unplanned)?))
         });
-        Ok(networks.flatten().collect())
+        networks.flatten().collect()
     }
 }
 

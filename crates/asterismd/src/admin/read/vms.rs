@@ -106,13 +106,7 @@ impl<'a> Inventory<'a> {
     }
 
     fn on(&self, network: NetworkId) -> impl Iterator<Item = VmPort<'a>> {
-        let by_network = self.by_network.get_or_init(|| {
-            let mut by_network: BTreeMap<NetworkId, Vec<VmPort<'a>>> = BTreeMap::new();
-            for port in self.leading.lanes.iter().flat_map(ports) {
-                by_network.entry(port.network).or_default().push(port);
-            }
-            by_network
-        });
+        let by_network = self.by_network.get_or_init(|| self.leading.vm_ports());
         by_network.get(&network).into_iter().flatten().copied()
     }
 

@@ -37,19 +37,28 @@ impl Writer {
         Self { consensus, proposer, reader, view, pools, receipts, traces }
     }
 
-    pub async fn write(
-        &self,
-        caller: Caller,
-        mut request: v1::WriteRequest,
-    ) -> Result<v1::Receipt, ApiError> {
+    pub async fn write(&self, caller: Caller, request: v1::WriteRequest) -> Result<v1::Receipt, ApiError> {
         let request_id = request.request_id.map(convert::request_id_from_proto);
+        // A retry gets its first answer, even if a label has changed or its pool is down by now.
+        let operation = match self.prepare(request).await {
+            Ok(operation) => operation,
+            Err(error) => {
+                let view = self.consensus.replica.read_stale();
+                let reply = request_id.and_then(|id| view.state.answered(id)).ok_or(error)?;
+                return Ok(convert::receipt(view.index, reply.clone())?);
+            }
+        };
+        if let Some(secret) = self.first_tunnel_secret(&operation)? {
+            self.commit(caller.clone(), secret, None).await?;
+        }
+        self.commit(caller, operation, request_id).await
+    }
+
+    /// Resolves and checks what the replicated state does not know.
+    pub async fn prepare(&self, mut request: v1::WriteRequest) -> Result<Operation, ApiError> {
         let unresolved = labels::take(&mut request)?;
         if !unresolved.is_empty() {
             let view = self.consensus.read().await?;
-            // A retry gets its first answer, even if the label has changed or the pool is down by now.
-            if let Some(reply) = request_id.and_then(|id| view.state.answered(id)) {
-                return Ok(convert::receipt(view.index, reply.clone())?);
-            }
             for attachment in unresolved {
                 let pools = aside(|| self.reader.pools(&view, &attachment.query()))?.pools;
                 attachment.resolve(&pools)?;
@@ -57,8 +66,7 @@ impl Writer {
         }
         let operation = convert::operation_from_request(&request)?;
         self.require_free_key(&operation)?;
-        self.provide_tunnel_secret(&caller, &operation).await?;
-        self.commit(caller, operation, request_id).await
+        Ok(operation)
     }
 
     /// If two tunnels have the same key and the same ends, the switch gives the frames of both to one of
@@ -118,7 +126,7 @@ impl Writer {
 
     /// Refuses changes while there is a loss. They might be given up together with this state, and might get
     /// ids that lost networks have on hosts.
-    fn require_no_lost_changes(&self) -> Result<(), ApiError> {
+    pub fn require_no_lost_changes(&self) -> Result<(), ApiError> {
         let Some(lost) = live::losses::on_hosts(&self.consensus.state(), &self.view.borrow()) else {
             return Ok(());
         };

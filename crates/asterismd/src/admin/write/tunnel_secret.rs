@@ -2,22 +2,16 @@
 //! rotated.
 
 use asterism_api::{ApiError, Reason, convert, v1};
-use asterism_model::{Caller, Operation, RequestId, SealedSecret};
+use asterism_model::{Caller, Operation, SealedSecret};
 
 use super::Writer;
 use crate::tunnel_keys;
 
 impl Writer {
-    /// Creates the secret if an operation needs it and there is none.
-    pub(super) async fn provide_tunnel_secret(
-        &self,
-        caller: &Caller,
-        operation: &Operation,
-    ) -> Result<(), ApiError> {
-        if !asks_for_encryption(operation) || self.consensus.state().tunnel_secret().is_some() {
-            return Ok(());
-        }
-        self.commit_new_secret(caller.clone(), None, true).await.map(drop)
+    /// The operation that creates the secret, if `operation` needs it and there is none.
+    pub fn first_tunnel_secret(&self, operation: &Operation) -> Result<Option<Operation>, ApiError> {
+        let is_needed = asks_for_encryption(operation) && self.consensus.state().tunnel_secret().is_none();
+        is_needed.then(|| self.new_tunnel_keys(true)).transpose()
     }
 
     pub async fn rotate_tunnel_keys(
@@ -25,17 +19,16 @@ impl Writer {
         caller: Caller,
         request: v1::RotateKeysRequest,
     ) -> Result<v1::Receipt, ApiError> {
-        self.commit_new_secret(caller, request.request_id.map(convert::request_id_from_proto), false).await
+        self.commit(
+            caller,
+            self.new_tunnel_keys(false)?,
+            request.request_id.map(convert::request_id_from_proto),
+        )
+        .await
     }
 
-    async fn commit_new_secret(
-        &self,
-        caller: Caller,
-        request_id: Option<RequestId>,
-        is_first: bool,
-    ) -> Result<v1::Receipt, ApiError> {
-        let operation = Operation::TurnTunnelKeys { secret: self.new_tunnel_secret()?, is_first };
-        self.commit(caller, operation, request_id).await
+    pub fn new_tunnel_keys(&self, is_first: bool) -> Result<Operation, ApiError> {
+        Ok(Operation::TurnTunnelKeys { secret: self.new_tunnel_secret()?, is_first })
     }
 
     pub fn new_tunnel_secret(&self) -> Result<SealedSecret, ApiError> {

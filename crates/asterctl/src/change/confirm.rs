@@ -1,21 +1,21 @@
-//! Confirmation prompts. Without a terminal, the command prints a warning and continues.
+//! Confirmation prompts.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
 use anyhow::{Context as _, Result};
+use asterism_api::v1;
 
-use crate::{exit::usage, output};
+use crate::{exit::usage, output, view::config_changes::ConfigChangesView};
 
-/// Prints the consequence of a change, and asks for confirmation unless `yes` is set.
+/// Prints the effect of a change, and asks for confirmation.
 ///
 /// # Errors
 /// The answer is no.
-pub fn confirm(yes: bool, consequence: &str, question: &str) -> Result<()> {
-    if yes || !can_ask() {
-        output::notice(&format!("warning: {consequence}"));
-        return Ok(());
-    }
-    output::notice(consequence);
+pub fn confirm(effect: v1::AppliedConfiguration) -> Result<()> {
+    let view = ConfigChangesView::new(effect, None);
+    view.difference().lines().for_each(output::notice);
+    output::warnings(&view.warnings);
+    let question = if view.changes.len() > 1 { "Apply these changes?" } else { "Apply this change?" };
     write!(io::stderr(), "{question} [y/N] ").context("asking on stderr")?;
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).context("reading the answer")?;

@@ -1,0 +1,178 @@
+//! The steps of every change: preview, confirm, commit, wait.
+
+pub mod confirm;
+mod progress_line;
+
+use anyhow::{Context as _, Result};
+pub use asterism_api::v1::preview_write_request::Change;
+use asterism_api::{
+    Class, Failure, Reason,
+    client::Unary,
+    convert::{operation_to_proto, request_id_to_proto},
+    v1,
+};
+pub use asterism_client::wait::goals;
+use asterism_client::wait::{Reached, Wait};
+use asterism_model::{Operation, RequestId};
+
+use self::{confirm::confirm, progress_line::ProgressLine};
+use crate::{
+    args::{RequestIdArg, WriteArgs},
+    context::{Context, interruptible},
+    exit::{Problem, usage},
+    output::{self, OutputArgs},
+    view::{config_changes::ConfigChangesView, receipt::ReceiptView},
+};
+
+const NO_PREVIEW: &str = "a replica of an older version can't show the effect of this change";
+
+impl Context {
+    /// Takes a change through all steps, and prints the receipt. `done` describes the change.
+    pub async fn write(&mut self, args: &WriteArgs, operation: &Operation, done: String) -> Result<()> {
+        let message = operation_to_proto(operation).context("operators can't request this operation")?;
+        self.write_message(args, message, done).await
+    }
+
+    /// Like [`Self::write`], for an operation in its wire form, which may name XAPI networks by label.
+    pub async fn write_message(
+        &mut self,
+        args: &WriteArgs,
+        operation: v1::write_request::Operation,
+        done: String,
+    ) -> Result<()> {
+        let change = Change::Write(v1::WriteRequest { request_id: None, operation: Some(operation.clone()) });
+        if args.dry_run {
+            return self.dry_run(&args.output, change).await.map_err(explain);
+        }
+        let request_id = self.request_id(args).await?;
+        let goal = goals::of_operation(&operation);
+        let effect = match self.preview(change).await {
+            Ok(Some(preview)) => preview.effect.unwrap_or_default(),
+            Ok(None) if goals::is_removal(&goal) => v1::AppliedConfiguration {
+                disconnects: true,
+                warnings: vec![NO_PREVIEW.into()],
+                ..Default::default()
+            },
+            Err(failure) if failure.class == Class::Unavailable && args.request_id.is_none() => {
+                return Err(failure.into());
+            }
+            // The write itself reports a refusal, so that the audit trail has it.
+            Ok(None) | Err(_) => Default::default(),
+        };
+        let goals = goals::with_removals(vec![goal], &effect.changes);
+        if effect.disconnects && args.may_ask() {
+            confirm(effect)?;
+        } else {
+            output::warnings(&effect.warnings);
+        }
+        let receipt =
+            settled(request_id, self.client.write_message(request_id, operation)).await.map_err(explain)?;
+        self.reach(args, &receipt, goals, done).await
+    }
+
+    /// Prints the effect of a change.
+    ///
+    /// # Errors
+    /// The change would be refused, or [`Problem::ChangesPending`].
+    pub async fn dry_run(&mut self, output: &OutputArgs, change: Change) -> Result<()> {
+        let preview = self.preview(change).await?.ok_or_else(|| Problem::Unavailable(NO_PREVIEW.into()))?;
+        show_dry_run(output, preview.effect.unwrap_or_default(), preview.is_change)
+    }
+
+    /// `None` if a replica is too old for it.
+    async fn preview(&mut self, change: Change) -> Result<Option<v1::WritePreview>, Failure> {
+        match self.client.call(v1::PreviewWriteRequest { change: Some(change) }).await {
+            // It lacks the call, or has dropped the change.
+            Err(failure)
+                if failure.is_unknown_call() || ["operation", "change"].contains(&&*failure.field) =>
+            {
+                Ok(None)
+            }
+            answer => Ok(Some(answer?).filter(|preview| preview.effect.is_some())),
+        }
+    }
+
+    /// Waits for a committed change, and prints the receipt.
+    pub async fn reach(
+        &mut self,
+        args: &WriteArgs,
+        receipt: &v1::Receipt,
+        goals: Vec<v1::Goal>,
+        mut done: String,
+    ) -> Result<()> {
+        let Reached { stage, remarks, interruption, .. } = self.wait(args, receipt.revision, goals).await?;
+        done.extend(interruption.iter().chain(&remarks).map(|remark| format!("; {remark}")));
+        let view = ReceiptView::new(receipt, stage.as_str(), done);
+        output::data(&output::item(args.output.output, Some(receipt.index), &view)?)
+    }
+
+    /// Waits for a committed change, shows its progress, and warns about unreachable hosts.
+    pub async fn wait(&mut self, args: &WriteArgs, revision: u64, goals: Vec<v1::Goal>) -> Result<Reached> {
+        let wait =
+            Wait { stage: args.wait, timeout: args.wait_timeout, include_unreachable: args.wait_unreachable };
+        let committed = format!("committed as revision {revision}");
+        let waiting = async {
+            let mut line = ProgressLine::new();
+            let reached = wait.until(&mut self.client, revision, goals, |step| line.show(step)).await;
+            Ok(reached.map_err(|why| Problem::NotReached(format!("{committed}, but {why}")))?)
+        };
+        let goes_on = "the controllers continue to apply it; `asterctl verify` shows the progress";
+        let reached = interruptible(waiting, || format!("the change is {committed}, and {goes_on}")).await?;
+        output::warnings(&reached.unreachable);
+        Ok(reached)
+    }
+
+    /// Commits a change that has its own gRPC method.
+    pub async fn commit_as<R: Unary>(
+        &mut self,
+        args: &WriteArgs,
+        request: impl FnOnce(v1::RequestId) -> R,
+    ) -> Result<R::Answer> {
+        let request_id = self.request_id(args).await?;
+        let request = request(request_id_to_proto(request_id));
+        let answer = self.client.call_as(request_id, request);
+        settled(request_id, answer).await
+    }
+
+    async fn request_id(&mut self, args: &WriteArgs) -> Result<RequestId> {
+        match args.request_id {
+            Some(RequestIdArg(given)) => Ok(given),
+            None => Ok(self.client.next_request_id().await?),
+        }
+    }
+}
+
+/// # Errors
+/// [`Problem::ChangesPending`], if anything would change.
+pub fn show_dry_run(output: &OutputArgs, effect: v1::AppliedConfiguration, is_change: bool) -> Result<()> {
+    output::warnings(&effect.warnings);
+    let index = effect.receipt.map(|receipt| receipt.index);
+    let view = ConfigChangesView { changed: is_change, ..ConfigChangesView::new(effect, None) };
+    let printed = output::data(&output::item(output.output, index, &view)?);
+    if is_change { Err(Problem::ChangesPending.into()) } else { printed }
+}
+
+fn explain(error: anyhow::Error) -> anyhow::Error {
+    match error.downcast_ref::<Failure>().filter(|failure| failure.is(Reason::PoolIsStatic)) {
+        Some(failure) => usage(format!("{failure}; expected --pool POOL:TRANSPORT, without `network=`")),
+        None => error,
+    }
+}
+
+/// Adds advice to the result of a change whose outcome is unknown.
+async fn settled<T>(request_id: RequestId, change: impl Future<Output = Result<T, Failure>>) -> Result<T> {
+    let how = format!("run it again with --request-id {} to learn the outcome", RequestIdArg(request_id));
+    let change = async {
+        change.await.map_err(|failure| match failure.class {
+            // After the session has expired, a retry with the same id can't reveal the outcome.
+            Class::OutcomeUnknown if !failure.is(Reason::UnknownSession) => failure.with_hint(&how).into(),
+            Class::OutcomeUnknown
+            | Class::Refused
+            | Class::NotFound
+            | Class::Unavailable
+            | Class::NotPermitted
+            | Class::Internal => failure.into(),
+        })
+    };
+    interruptible(change, || format!("the change may have been made; {how}")).await
+}

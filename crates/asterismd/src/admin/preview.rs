@@ -1,0 +1,69 @@
+//! Dry runs: the checks of a change, and its effect on a copy of the state.
+
+use asterism_api::{
+    ApiError, FieldError,
+    v1::{self, preview_write_request::Change},
+};
+use asterism_model::{
+    AccessRole, Caller, Operation,
+    config::{self, Configuration, Resource},
+};
+use asterism_raft::View;
+
+use super::AdminService;
+use crate::busy::aside;
+
+impl AdminService {
+    pub(super) async fn preview(
+        &self,
+        caller: Caller,
+        request: v1::PreviewWriteRequest,
+    ) -> Result<v1::WritePreview, ApiError> {
+        let view = self.consensus.read().await?;
+        let of_operation = |operation| aside(|| self.preview_operation(&view, &operation));
+        // Changes of the controllers affect no VM.
+        let (is_change, warnings) = match request
+            .change
+            .ok_or_else(|| FieldError::new("change", "missing"))?
+        {
+            Change::Write(write) => return of_operation(self.writer.prepare(write).await?),
+            Change::AddXapiPool(pool) => return of_operation(self.pools.addition(pool).await?.0),
+            Change::ChangeXapiAccess(pool) => return of_operation(self.pools.access_change(pool).await?.0),
+            Change::RotateKeys(_) => return of_operation(self.writer.new_tunnel_keys(false)?),
+            _ if caller.role < AccessRole::Admin => {
+                let problem =
+                    format!("this change needs the role admin; this certificate has {}", caller.role);
+                return Err(ApiError::NotPermitted(problem));
+            }
+            Change::ChangeMembers(change) => self.members.preview(change).await?,
+            Change::TransferLeadership(transfer) => {
+                (self.members.preview_transfer(transfer.to).await?, Vec::new())
+            }
+            Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
+            Change::RotateSecrets(_) => self.key_rotation.preview().await?,
+        };
+        let effect = aside(|| based_on(&view, v1::AppliedConfiguration { warnings, ..Default::default() }));
+        Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change })
+    }
+
+    fn preview_operation(&self, view: &View, operation: &Operation) -> Result<v1::WritePreview, ApiError> {
+        self.writer.require_no_lost_changes()?;
+        let state = &view.state;
+        let next = match self.writer.first_tunnel_secret(operation)? {
+            Some(secret) => state.after(&secret)?.after(operation)?,
+            None => state.after(operation)?,
+        };
+        let is_change = next.revision() != state.revision();
+        let changes = config::changes(state, &next, &Resource::changed_by(operation).filter(|_| is_change));
+        let effect = based_on(view, self.reader.effect(state, changes)?);
+        Ok(v1::WritePreview { choices: self.reader.choices(state, &next), effect: Some(effect), is_change })
+    }
+}
+
+fn based_on(view: &View, effect: v1::AppliedConfiguration) -> v1::AppliedConfiguration {
+    v1::AppliedConfiguration {
+        receipt: Some(v1::Receipt { index: view.index, revision: view.state.revision(), effect: None }),
+        based_on: Configuration::of(&view.state).version(&Resource::Cluster).unwrap_or_default(),
+        ..effect
+    }
+}

@@ -1,0 +1,110 @@
+//! The stage that each host has reached with a change.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use asterism_api::v1;
+use asterism_model::{HostId, NetworkId, NetworkState, target::is_carrier_network};
+use asterism_planner::{
+    LaneStatus, SessionEvidence,
+    participants::Participants,
+    pools::{Blocked, PoolSession},
+};
+
+use super::{
+    measure::Moment,
+    touched::{Touched, records},
+};
+use crate::{leader::LeadingView, live};
+
+/// How long a host may take until it counts as unreachable, if the first attempt has not even failed. A
+/// session to a host that answers is established within milliseconds.
+const CONNECTING: Duration = Duration::from_secs(5);
+
+impl Moment<'_> {
+    /// Ordered by name.
+    pub(super) fn hosts(&self, touched: &Touched, is_current: bool) -> Vec<v1::HostProgress> {
+        let (state, leading) = (&*self.view.state, self.leading);
+        let down = self.tunnels_not_up(touched);
+        let needs_ipsec = records(state, &touched.rows).any(|network| network.is_encrypted);
+        let is_touched = |id: &NetworkId| touched.rows.contains(id) || needs_ipsec && is_carrier_network(*id);
+        let progress = |lane: &LaneStatus| {
+            let mut awaited = lane.awaits_pool.keys().filter(|id| is_touched(id));
+            let is_written = is_current
+                && lane.waits_in.as_ref().is_some_and(|networks| !networks.iter().any(is_touched))
+                && !awaited.any(|network| is_served_by_pool(state, leading, lane.host, Some(*network)));
+            let (stage, detail) = match (is_written, down.contains(&lane.host)) {
+                (false, _) => (v1::Stage::Committed, live::waiting_for(state, lane)),
+                (true, true) if !lane.conflicts.is_empty() => {
+                    (v1::Stage::Programmed, lane.conflicts.join("; "))
+                }
+                (true, true) => (v1::Stage::Programmed, "BFD is not up on all of its tunnels".into()),
+                (true, false) => (v1::Stage::Verified, String::new()),
+            };
+            let (host, is_unreachable) = (state.host_label(lane.host), self.is_unreachable(lane));
+            v1::HostProgress { host, stage: stage.into(), is_unreachable, detail }
+        };
+        let hosts = state.hosts().values().filter(|host| touched.pools.contains(&host.pool));
+        let mut hosts: Vec<_> = hosts.filter_map(|host| leading.lane(host.id)).map(progress).collect();
+        hosts.sort_by(|a, b| a.host.cmp(&b.host));
+        hosts
+    }
+
+    fn is_unreachable(&self, lane: &LaneStatus) -> bool {
+        match lane.evidence.session {
+            SessionEvidence::Up { .. } => false,
+            SessionEvidence::Awaited { .. }
+                if is_served_by_pool(&self.view.state, self.leading, lane.host, None) =>
+            {
+                false
+            }
+            SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {
+                lane.last_error.is_some() || self.now.since(since) >= CONNECTING
+            }
+        }
+    }
+
+    /// Hosts with a touched tunnel that is not up at their end, except probes and tunnels to silent hosts.
+    fn tunnels_not_up(&self, touched: &Touched) -> BTreeSet<HostId> {
+        let (members, mut hosts) = (Participants::of(&self.view.state), BTreeSet::new());
+        let networks = if touched.hosts.is_empty() { &touched.tunnels } else { &touched.rows };
+        for network in records(&self.view.state, networks) {
+            for link in live::links_among(&members, Some(self.leading), network) {
+                let ends = [link.from, link.to];
+                let is_touched = touched.tunnels.contains(&network.id)
+                    || ends.iter().any(|end| touched.hosts.contains(end));
+                if is_touched
+                    && link.kind != live::LinkKind::Probe
+                    && ends.iter().all(|end| self.leading.evidence.answers(*end))
+                {
+                    let ends = ends.into_iter().zip(link.states());
+                    hosts.extend(ends.filter(|(_, state)| !live::is_up(*state)).map(|(host, _)| host));
+                }
+            }
+        }
+        hosts
+    }
+}
+
+/// Whether a host's pool is about to do what the host lacks: connect it to a network, or open its OVSDB with
+/// the pool's first network.
+fn is_served_by_pool(
+    state: &NetworkState,
+    leading: &LeadingView,
+    host: HostId,
+    network: Option<NetworkId>,
+) -> bool {
+    let Some(host) = state.hosts().get(&host) else { return false };
+    let Some(xapi) = host.xapi.as_ref().filter(|xapi| xapi.is_in_service() && xapi.is_live) else {
+        return false;
+    };
+    let carries_networks = state.networks().values().any(|network| network.spans(host));
+    let network = network.and_then(|network| state.networks().get(&network));
+    let lacking = network.map_or(Blocked::Silent, |network| Blocked::Network(network.name.to_string()));
+    // What the pool can't remove, such as a deleted network with VMs, prevents nothing.
+    let is_pool_well = leading.pools.get(&host.pool).is_some_and(|pool| {
+        matches!(pool.session, PoolSession::Up { .. })
+            && !pool.blocked.contains(&Blocked::Host(xapi.uuid))
+            && !pool.blocked.contains(&lacking)
+    });
+    carries_networks && is_pool_well
+}

@@ -1,0 +1,127 @@
+//! The effect of a change on VMs, for commands, files and HTTP alike.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_api::{ApiError, convert, v1};
+use asterism_model::{
+    Host, Listing, NetworkId, NetworkState, PoolId,
+    config::{Change, Impact, Scope},
+};
+use asterism_planner::vms::{Directory, VmPort, ports};
+
+use super::{Reader, require_leading};
+use crate::{admin::pool_vms, leader::LeadingView};
+
+impl Reader {
+    /// The changes with their VMs, and a warning for each group of VMs that loses a network.
+    pub fn effect(
+        &self,
+        state: &NetworkState,
+        changes: Vec<Change>,
+    ) -> Result<v1::AppliedConfiguration, ApiError> {
+        let shown = self.view.borrow().clone();
+        let mut effect = v1::AppliedConfiguration::default();
+        // Built at the first use, since most changes affect no VM.
+        let (mut index, mut all_silent) = (None, BTreeSet::new());
+        for mut change in changes {
+            let mut impacts = Vec::new();
+            for Impact { scope, text, disconnects } in change.impacts.drain(..) {
+                let leading = require_leading(&shown)?;
+                let Found { vms, silent } =
+                    index.get_or_insert_with(|| Index::of(state, leading)).find(&scope);
+                if disconnects && !vms.is_empty() {
+                    let warning =
+                        format!("{}: {text}: {}", change.resource, vms.iter().collect::<Listing<_>>());
+                    effect.warnings.push(warning.replace(char::is_control, " "));
+                }
+                effect.disconnects |= disconnects && !(vms.is_empty() && silent.is_empty());
+                all_silent.extend(silent);
+                impacts.push(v1::VmImpact { text, disconnects, vms: vms.into_iter().collect() });
+            }
+            effect.changes.push(convert::resource_change(change, impacts));
+        }
+        if !all_silent.is_empty() {
+            let silent: Listing<String> = all_silent.into_iter().collect();
+            effect
+                .warnings
+                .push(format!("VMs on hosts and pools that do not answer are not listed: {silent}"));
+        }
+        Ok(effect)
+    }
+}
+
+#[derive(Default)]
+struct Found {
+    vms: BTreeSet<String>,
+    /// The hosts and pools that may have more.
+    silent: Vec<String>,
+}
+
+struct Index<'a> {
+    state: &'a NetworkState,
+    leading: &'a LeadingView,
+    directory: Directory<'a>,
+    ports: BTreeMap<NetworkId, Vec<VmPort<'a>>>,
+}
+
+impl<'a> Index<'a> {
+    fn of(state: &'a NetworkState, leading: &'a LeadingView) -> Self {
+        Self { state, leading, directory: leading.vm_directory(), ports: leading.vm_ports() }
+    }
+
+    fn find(&self, scope: &Scope) -> Found {
+        match scope {
+            Scope::Host(name) => {
+                let Some(host) = self.state.host_named(name) else { return Found::default() };
+                let all = self.leading.lane(host.id).into_iter().flat_map(ports);
+                let served = all.filter(|port| self.state.networks().contains_key(&port.network));
+                let silent = (!self.leading.evidence.answers(host.id)).then(|| name.to_string());
+                Found {
+                    vms: served.map(|port| self.name(&port)).collect(),
+                    silent: silent.into_iter().collect(),
+                }
+            }
+            Scope::Hosts { network, hosts } => self.running(*network, |host| hosts.contains(&host.id)),
+            Scope::Network { network, pool } => {
+                self.in_pools(*network, |other| pool.is_none_or(|it| it == other))
+            }
+        }
+    }
+
+    fn running(&self, network: NetworkId, is_selected: impl Fn(&Host) -> bool) -> Found {
+        let Self { state, leading, .. } = self;
+        let ports = self.ports.get(&network).into_iter().flatten();
+        let ports = ports.filter(|port| state.hosts().get(&port.host).is_some_and(&is_selected));
+        let hosts = state.networks().get(&network).into_iter().flat_map(|it| state.participants_of(it));
+        let silent = hosts.filter(|host| is_selected(host) && !leading.evidence.answers(host.id));
+        Found {
+            vms: ports.map(|port| self.name(port)).collect(),
+            silent: silent.map(|host| state.host_label(host.id)).collect(),
+        }
+    }
+
+    /// XCP-ng pools report all their VMs, also halted ones and those of silent hosts.
+    fn in_pools(&self, network: NetworkId, is_selected: impl Fn(PoolId) -> bool) -> Found {
+        let mut found = self.running(network, |host| {
+            is_selected(host.pool) && (host.xapi.is_none() || self.leading.evidence.answers(host.id))
+        });
+        let is_spanned =
+            |pool| self.state.networks().get(&network).is_some_and(|it| it.pools.contains_key(pool));
+        for (pool, health) in self.leading.pools.iter().filter(|(pool, _)| is_selected(**pool)) {
+            let Some(picture) = &health.picture else {
+                found.silent.extend(is_spanned(pool).then(|| self.state.pool_label(*pool)));
+                continue;
+            };
+            let vms = pool_vms::objects(self.state, picture, network).flat_map(|object| &object.vms);
+            found.vms.extend(
+                vms.map(|(id, vm)| if vm.label.is_empty() { id.to_string() } else { vm.label.clone() }),
+            );
+        }
+        found
+    }
+
+    fn name(&self, VmPort { host, port, guest, .. }: &VmPort<'_>) -> String {
+        let name = self.directory.name(&guest.vm).filter(|name| !name.is_empty());
+        name.map_or_else(|| format!("{port} on {}", self.state.host_label(*host)), str::to_owned)
+    }
+}

@@ -95,6 +95,7 @@ impl FakePool {
                     vms: BTreeMap::new(),
                     is_new: false,
                     is_plugins: false,
+                    description: None,
                 };
                 self.shows.networks.insert(reference, network);
             }
@@ -110,6 +111,7 @@ impl FakePool {
                     vms: BTreeMap::new(),
                     is_new: false,
                     is_plugins: true,
+                    description: None,
                 };
                 self.shows.networks.insert(network.clone(), marked);
             }
@@ -119,8 +121,11 @@ impl FakePool {
             PoolCall::UnmarkNetwork { network } => {
                 self.shows.networks.remove(network).ok_or("HANDLE_INVALID")?;
             }
-            PoolCall::ChangeNetwork { network, label, mtu } => {
+            PoolCall::ChangeNetwork { network, label, description, mtu } => {
                 let network = self.shows.networks.get_mut(network).ok_or("HANDLE_INVALID")?;
+                if description.is_some() {
+                    network.description = description.clone().filter(|text| !text.is_empty());
+                }
                 (network.label, network.mtu) = (label.clone(), (*mtu).into());
             }
             PoolCall::DestroyNetwork { network } => {

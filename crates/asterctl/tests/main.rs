@@ -23,5 +23,6 @@ mod pki;
 mod pools;
 mod recovery;
 mod setup;
+mod undo;
 mod vms;
 mod ways;

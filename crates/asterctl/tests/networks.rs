@@ -52,7 +52,7 @@ test!(a_mesh_is_not_requested_from_a_cluster_that_may_ignore_the_shape, |setup| 
     create_blue(&mut setup);
     setup.relay.edit_answers("GetClusterStatus", |status: &mut v1::ClusterStatus| status.feature_level = 2);
     for words in ["network create red --pool p1:storage --shape mesh", "network update blue --shape mesh"] {
-        assert!(setup.exits(3, words).contains("--shape mesh needs feature level 3"));
+        assert!(setup.exits(3, words).contains("needs feature level 3"));
     }
     setup.ok("network create red --pool p1:storage --shape stars --wait committed");
 });

@@ -141,15 +141,14 @@ fn request(
     curl.args(
         "-s --noproxy * --cacert ca.pem --cert admin.pem --key admin.key -w %{stderr}%{http_code}".split(' '),
     );
+    curl.arg("--connect-to").arg(format!("::{}", setup.cluster.addresses[&1]));
     match command.split(' ').nth(1) {
         _ if fields.is_null() => curl.arg("-XDELETE"),
         Some("add" | "create") => curl.args(["-XPUT", "--json", &fields.to_string()]),
         _ => curl.args(["-XPATCH", "--json", &fields.to_string()]),
     };
-    let output = curl
-        .arg(format!("https://{}/v1/{object}?{}", setup.cluster.addresses[&1], query.join("&")))
-        .output()
-        .unwrap();
+    let output =
+        curl.arg(format!("https://controller.asterism/v1/{object}?{}", query.join("&"))).output().unwrap();
     let document = match &output.stderr[..] {
         b"200" | b"201" => serde_json::from_slice(&output.stdout).unwrap(),
         b"202" => json!({"stage": "not reached"}),

@@ -263,7 +263,9 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         | Refusal::HostNotEncrypting { .. }
         | Refusal::OtherHostPreferred { .. } => (Code::FailedPrecondition, "host"),
 
-        Refusal::UnknownNetwork { .. } => (Code::NotFound, "network"),
+        Refusal::NetworkNotDeleted { .. } => (Code::AlreadyExists, "network"),
+        Refusal::DescriptionInvalid { .. } => (Code::InvalidArgument, "description"),
+        Refusal::UnknownNetwork { .. } | Refusal::UnknownDeletedNetwork { .. } => (Code::NotFound, "network"),
         Refusal::NetworkNameTaken { .. } => (Code::AlreadyExists, "name"),
         Refusal::NoPools | Refusal::PoolSetAndRemoved { .. } => (Code::InvalidArgument, "pools"),
         Refusal::PoolNotInNetwork { .. } => (Code::FailedPrecondition, "pools"),

@@ -38,6 +38,10 @@ routes! {
     move_center: POST "/v1/networks/{network}/move-center" => actions::move_center;
     /// Move the pool-center
     move_pool_center: POST "/v1/networks/{network}/move-pool-center" => actions::move_pool_center;
+    /// Rename a network
+    rename_network: POST "/v1/networks/{network}/rename" => actions::rename;
+    /// Bring a deleted network back onto its bridges
+    restore_network: POST "/v1/networks/{network}/restore" => actions::restore;
     /// Return an adopted network to Xen Orchestra
     release_network: POST "/v1/networks/{network}/release" => actions::release;
     /// Show a network's centers and links

@@ -12,7 +12,8 @@ use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
     HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
     PoolReport, Refusal, ResealedSecret, Resilience, SealedSecret, SessionId, SettingsChange, Shape,
-    Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid, config::Batch,
+    Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid,
+    config::{Batch, NetworkIdentity},
     network::is_default,
 };
 
@@ -170,6 +171,17 @@ pub enum Operation {
     DeleteNetwork {
         network: Name,
     },
+    /// Creates a deleted network again under its id, so that it has the same bridges.
+    RestoreNetwork {
+        network: Name,
+        /// Absent: the last network of this name that was deleted.
+        #[serde(default, skip_serializing_if = "is_default")]
+        from: Option<Box<DeletedNetwork>>,
+    },
+    RenameNetwork {
+        network: Name,
+        to: Name,
+    },
     /// Several changes of the configuration: all of them, or none.
     Batch(Box<Batch>),
     /// Takes over networks that Xen Orchestra's plugin made: all of them, or none.
@@ -293,6 +305,8 @@ pub struct TransportChange {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkSpec {
     pub name: Name,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub description: String,
     pub encapsulation: Encapsulation,
     /// In bytes. The default is the largest MTU that fits all transports, at most 1500. Without hosts, it is
     /// the MTU that fits Ethernet over IPv6.
@@ -314,6 +328,13 @@ pub struct NetworkSpec {
     pub authentication: Authentication,
 }
 
+/// What brings a deleted network back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeletedNetwork {
+    pub spec: NetworkSpec,
+    pub identity: NetworkIdentity,
+}
+
 /// How a pool takes part in a network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolAttachmentSpec {
@@ -324,6 +345,8 @@ pub struct PoolAttachmentSpec {
 /// A change of a network; absent fields keep their values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NetworkChange {
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub description: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mtu: Option<u16>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

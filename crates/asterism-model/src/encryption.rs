@@ -84,12 +84,12 @@ impl fmt::Display for IpsecDaemon {
 /// How the hosts of an encrypted network authenticate each other (RFC 7296 §2.15).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum Authentication {
-    /// A pre-shared key for each pair of hosts. The controllers derive it and write it to the hosts'
-    /// databases.
+    /// Pre-shared keys, one for each pair of hosts, managed by the controllers.
     #[default]
     Keys,
-    /// Certificates that operators have installed on the hosts. The controllers see no secret.
+    /// Certificates that you have installed on the hosts (cluster-config/host).
     Certificates,
 }
 

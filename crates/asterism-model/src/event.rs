@@ -121,6 +121,9 @@ pub enum EventKind {
     PoolLeaving {
         pool: Name,
     },
+    PoolKept {
+        pool: Name,
+    },
     /// The pool's XAPI reported a change of a host.
     HostReported {
         pool: Name,
@@ -148,6 +151,13 @@ pub enum EventKind {
     },
     NetworkDeleted {
         network: Name,
+    },
+    NetworkRestored {
+        network: Name,
+    },
+    NetworkRenamed {
+        network: Name,
+        to: Name,
     },
     /// It was taken over from Xen Orchestra's plugin.
     NetworkAdopted {
@@ -335,6 +345,7 @@ impl fmt::Display for EventKind {
             Self::PoolAccessChanged { pool } => write!(f, "pool {pool}: access to its XAPI changed"),
             Self::PoolReported { pool, report } => write!(f, "pool {pool}: {report}"),
             Self::PoolLeaving { pool } => write!(f, "pool {pool} leaving"),
+            Self::PoolKept { pool } => write!(f, "pool {pool} kept"),
             Self::HostReported { pool, host, report } => write!(f, "host {pool}/{host} {report}"),
             Self::HostForgotten { pool, host } => write!(f, "host {pool}/{host} removed"),
             Self::NetworkCreated { network } => write!(f, "network {network} created"),
@@ -344,6 +355,8 @@ impl fmt::Display for EventKind {
             }
             Self::NetworkConverted { network, shape } => write!(f, "network {network} converted to {shape}"),
             Self::NetworkDeleted { network } => write!(f, "network {network} deleted"),
+            Self::NetworkRestored { network } => write!(f, "network {network} restored"),
+            Self::NetworkRenamed { network, to } => write!(f, "network {network} renamed to {to}"),
             Self::NetworkAdopted { network } => write!(f, "network {network} adopted"),
             Self::NetworkReleasing { network } => write!(f, "network {network} is being released"),
             Self::NetworkReleased { network } => write!(f, "network {network} released"),

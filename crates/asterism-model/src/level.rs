@@ -35,7 +35,9 @@ impl FeatureLevel {
     /// The level of versions without levels, and the default of a state.
     pub const FIRST: Self = Self(1);
     /// The highest that this program understands.
-    pub const HIGHEST: Self = Self(3);
+    pub const HIGHEST: Self = Self(4);
+    /// From this level on, the state remembers deleted networks, and leaving hosts and pools can be kept.
+    pub const UNDO: Self = Self(4);
     /// From this level on, tunnels ignore guests' BFD packets.
     pub const GUESTS_BFD: Self = Self(3);
     /// From this level on, GRE over IPv6 has its own tunnel type on the kernel datapath.
@@ -119,6 +121,9 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
     Feature { level: FeatureLevel(3), name: "applying a configuration", is_used_by: |operation| matches!(operation, Operation::Batch(_)) },
     Feature { level: FeatureLevel(3), name: "mesh networks", is_used_by: is_about_meshes },
+    Feature { level: FeatureLevel::UNDO, name: "undoing a removal", is_used_by: |operation| matches!(operation, Operation::RestoreNetwork { .. }) },
+    Feature { level: FeatureLevel(4), name: "renaming a network", is_used_by: |operation| matches!(operation, Operation::RenameNetwork { .. }) },
+    Feature { level: FeatureLevel(4), name: "describing a network", is_used_by: has_description },
     // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
     // remove them.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
@@ -137,6 +142,11 @@ fn is_about_encryption(operation: &Operation) -> bool {
         return change.is_encrypted.is_some() || change.authentication.is_some();
     }
     matches!(operation, Operation::RecordGuard { .. } | Operation::TurnTunnelKeys { .. })
+}
+
+fn has_description(operation: &Operation) -> bool {
+    matches!(operation, Operation::CreateNetwork(spec) if !spec.description.is_empty())
+        || matches!(operation, Operation::UpdateNetwork { change, .. } if change.description.is_some())
 }
 
 fn is_about_meshes(operation: &Operation) -> bool {
@@ -168,12 +178,16 @@ impl NetworkState {
         if let Operation::Batch(batch) = operation {
             batch.steps().iter().try_for_each(|step| self.check_open(&step.operation))?;
         }
-        let used = FEATURES.iter().filter(|feature| feature.level > self.level);
-        match used.into_iter().find(|feature| (feature.is_used_by)(operation)) {
+        match used_by(operation).find(|feature| feature.level > self.level) {
             Some(feature) => closed(feature.name, feature.level),
             None => Ok(()),
         }
     }
+}
+
+/// The features that an operation needs.
+pub fn used_by(operation: &Operation) -> impl Iterator<Item = &'static Feature> {
+    FEATURES.iter().filter(|feature| (feature.is_used_by)(operation))
 }
 
 /// The features that raising the level to the highest would enable.

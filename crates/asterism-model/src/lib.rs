@@ -62,7 +62,7 @@ pub use audit::{AuditEntry, AuditResult};
 pub use backoff::Backoff;
 pub use caller::{AccessRole, Caller};
 pub use command::{
-    Command, Effect, HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, Operation,
+    Command, DeletedNetwork, Effect, HostChange, HostRef, HostSpec, NetworkChange, NetworkSpec, Operation,
     PoolAttachmentSpec, Reply, RequestId, TransportChange,
 };
 pub use compact_str::CompactString;

@@ -16,6 +16,9 @@ pub struct PrivateNetwork {
     pub id: NetworkId,
     /// Unique in the cluster.
     pub name: Name,
+    /// Free text for people.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub description: String,
     pub encapsulation: Encapsulation,
     /// Largest IP packet in bytes that a VM may send: at most the smallest transport's MTU less the overhead.
     pub mtu: u16,
@@ -114,6 +117,7 @@ impl fmt::Display for Shape {
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum Encapsulation {
     #[default]
     Vxlan,
@@ -176,10 +180,11 @@ impl FromStr for Encapsulation {
 /// How much redundancy the network's tunnels have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum Resilience {
-    /// One uplink per host. A failed center needs an election.
+    /// Each host has one tunnel; a failed center is replaced by an election.
     Single,
-    /// Uplinks to the center and its standby. The switches fail over without a controller.
+    /// Each host has tunnels to a center and its standby; switches fail over by themselves.
     #[default]
     Dual,
 }
@@ -202,11 +207,12 @@ impl fmt::Display for Resilience {
 /// How fast the network's hosts notice that a tunnel is dead, as far as their budgets allow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum Detection {
-    /// BFD every 100 ms.
+    /// BFD every 100 ms: a failed tunnel is detected after 300 ms.
     #[default]
     Normal,
-    /// BFD every 15 ms.
+    /// BFD every 15 ms if the hosts' BFD budget allows it: a failed tunnel is detected after 45 ms.
     Fast,
 }
 

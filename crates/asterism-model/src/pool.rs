@@ -134,11 +134,12 @@ pub struct Transport {
 /// Which of Open vSwitch's datapaths a host's bridges run on (schema: `Bridge.datapath_type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum Datapath {
-    /// The kernel's.
+    /// Kernel module.
     #[default]
     System,
-    /// Userspace (DPDK hosts, and hosts without the kernel module).
+    /// Userspace, with or without DPDK.
     Netdev,
 }
 

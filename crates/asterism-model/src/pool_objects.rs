@@ -18,6 +18,8 @@ use crate::{
 
 /// The key in `network.other_config` that makes a network ours; its value is a [`PoolNetworkKey`].
 pub const POOL_NETWORK_KEY: &str = "asterism-network";
+/// Marks a network whose description Asterism has written, in `network.other_config`.
+pub const DESCRIBED_KEY: &str = "asterism-described";
 
 /// The prefix for the keys of Xen Orchestra's plugin in `network.other_config` while a network is adopted.
 /// The plugin creates tunnels for every network that has its original keys.
@@ -88,6 +90,8 @@ pub struct TargetPoolNetwork {
     pub adoption: Option<PoolAdoption>,
     /// `network.name_label`.
     pub label: String,
+    /// If it is empty, a description that users have given in the pool stays.
+    pub description: String,
     /// `network.bridge`: given at creation, so that no two controllers can make the same network twice.
     pub bridge: String,
     /// `network.MTU` in bytes.
@@ -175,6 +179,9 @@ pub struct ObservedPoolNetwork {
     /// The key's text. It may belong to another cluster, or be invalid.
     pub key: String,
     pub label: String,
+    /// `None` unless Asterism has written it.
+    #[serde(default)]
+    pub description: Option<String>,
     pub bridge: String,
     pub mtu: i64,
     /// By the access PIF's `host.uuid`.
@@ -321,10 +328,12 @@ pub enum PoolCall {
     UnmarkNetwork {
         network: ObjectRef,
     },
-    /// Writes label and MTU.
+    /// Writes label, description and MTU.
     ChangeNetwork {
         network: ObjectRef,
         label: String,
+        /// `None` if it is right.
+        description: Option<String>,
         mtu: u16,
     },
     DestroyNetwork {

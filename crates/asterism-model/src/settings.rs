@@ -35,11 +35,12 @@ impl Default for ClusterSettings {
 /// Whether the leader acts upon what it sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum Mode {
+    /// Configure hosts and elect centers.
     #[default]
     Active,
-    /// The leader reads the hosts and reports differences. It claims nothing, changes nothing and elects no
-    /// center. Networks keep working, with failover by the switches.
+    /// Only observe and report.
     ReadOnly,
 }
 

@@ -9,9 +9,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AuditEntry, ClusterId, ClusterSettings, Event, FeatureLevel, Host, HostId, HostRef, Membership, Name,
-    NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId, SealedSecret, SessionId, Topology,
-    network::is_default, session::Session, shared::Shared,
+    AuditEntry, ClusterId, ClusterSettings, DeletedNetwork, Event, FeatureLevel, Host, HostId, HostRef,
+    Membership, Name, NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId, SealedSecret,
+    SessionId, Topology, network::is_default, session::Session, shared::Shared,
 };
 
 /// Replicated time: milliseconds since the Unix epoch, as the leader's clock had them when it proposed.
@@ -70,6 +70,9 @@ pub struct NetworkState {
     pub(crate) last_audit: u64,
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) secrets_key: Option<String>,
+    /// The last deleted networks, oldest first.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) deleted: Shared<Vec<DeletedNetwork>>,
 }
 
 impl NetworkState {
@@ -133,7 +136,7 @@ impl NetworkState {
 
     /// Whether there is such a network, or was one.
     pub fn has_known(&self, network: NetworkId) -> bool {
-        network.0 <= self.last_network
+        (1..=self.last_network).contains(&network.0)
     }
 
     pub fn topologies(&self) -> &BTreeMap<NetworkId, Topology> {
@@ -161,6 +164,11 @@ impl NetworkState {
 
     pub fn network_named(&self, name: &Name) -> Option<&PrivateNetwork> {
         self.networks.values().find(|network| network.name == *name)
+    }
+
+    /// The deleted networks of this name that can be restored, newest first.
+    pub fn deleted_named(&self, name: &Name) -> impl Iterator<Item = &DeletedNetwork> {
+        self.deleted.iter().rev().filter(move |network| network.spec.name == *name)
     }
 
     /// The hosts of a pool in order of their ids, leaving ones included.

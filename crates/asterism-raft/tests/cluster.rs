@@ -366,5 +366,6 @@ fn create_network(name: &str) -> Operation {
         preferred_pool: None,
         is_encrypted: false,
         authentication: Default::default(),
+        description: String::new(),
     })
 }

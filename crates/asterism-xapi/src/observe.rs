@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{
     CertificateFingerprint, ObjectRef, ObservedAuthority, ObservedController, ObservedPool, ObservedPoolHost,
     ObservedPoolNetwork, ObservedTransport, ObservedTunnel, ObservedVm, TransportName, XapiUuid,
-    pool_objects::{AUTHORITY_FILE, POOL_NETWORK_KEY},
+    pool_objects::{AUTHORITY_FILE, DESCRIBED_KEY, POOL_NETWORK_KEY},
 };
 
 use crate::{
@@ -38,6 +38,10 @@ pub fn observe(records: &Records, authorities: &Authorities, guests: &Guests) ->
             uuid: network.uuid?,
             key: network.other_config.get(POOL_NETWORK_KEY)?.clone(),
             label: network.label.clone(),
+            description: network
+                .other_config
+                .contains_key(DESCRIBED_KEY)
+                .then(|| network.description.clone()),
             bridge: network.bridge.clone(),
             mtu: network.mtu,
             tunnels: tunnels.remove(reference).unwrap_or_default(),

@@ -33,5 +33,6 @@ mod silent;
 mod stage;
 mod steering;
 mod trace;
+mod undo;
 mod web;
 mod xapi;

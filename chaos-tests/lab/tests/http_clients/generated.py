@@ -115,6 +115,9 @@ class RoundTrip(Case):
         self.call("release_network", "blue", status=409)
         self.assertEqual(self.call("rotate_keys", wait="verified").stage, "verified")
         self.call("delete_network", "blue")
+        self.call("restore_network", "blue")
+        self.call("rename_network", "blue", body={"to": "azure"})
+        self.call("delete_network", "azure")
         for name in "h1", "h2":
             self.call("delete_host", "p2", name)
         until(lambda: not self.call("list_hosts", pool="p2").items)

@@ -241,6 +241,14 @@ impl World {
         let operator = &mut self.operators[number];
         let its = operator.known();
         let rng = &mut operator.rng;
+        let mut gone =
+            operator.networks.iter().filter(|(_, it)| matches!(it, Expectation::Gone)).map(|(name, _)| name);
+        if let Some(network) = gone.rfind(|name| state.deleted_named(name).next().is_some())
+            && its.len() < MOST_NETWORKS
+            && rng.chance(40)
+        {
+            return Operation::RestoreNetwork { network: network.clone(), from: None };
+        }
         if its.is_empty() || its.len() < MOST_NETWORKS && rng.chance(30) {
             operator.last_name += 1;
             let name = name(&format!("op{number}-n{}", operator.last_name));
@@ -363,6 +371,7 @@ fn create(rng: &mut Rng, name: Name, shape: Shape, pools: &[Name]) -> Operation 
         shape,
         is_encrypted: false,
         authentication: Default::default(),
+        description: String::new(),
     })
 }
 
@@ -388,8 +397,9 @@ fn change(rng: &mut Rng, host: &HostRef, pool: &Name) -> NetworkChange {
 
 /// Marks a network as unknown while its create or delete request is in flight.
 fn mark_unknown(networks: &mut BTreeMap<Name, Expectation>, operation: &Operation) {
-    if let Operation::CreateNetwork(NetworkSpec { name, .. }) | Operation::DeleteNetwork { network: name } =
-        operation
+    if let Operation::CreateNetwork(NetworkSpec { name, .. })
+    | Operation::RestoreNetwork { network: name, .. }
+    | Operation::DeleteNetwork { network: name } = operation
     {
         networks.insert(name.clone(), Expectation::Either);
     }
@@ -397,7 +407,9 @@ fn mark_unknown(networks: &mut BTreeMap<Name, Expectation>, operation: &Operatio
 
 fn expect_state(networks: &mut BTreeMap<Name, Expectation>, operation: &Operation, reply: &Reply) {
     let is_applied = matches!(reply, Reply::Applied { .. });
-    if let Operation::CreateNetwork(NetworkSpec { name, .. }) = operation {
+    if let Operation::CreateNetwork(NetworkSpec { name, .. })
+    | Operation::RestoreNetwork { network: name, .. } = operation
+    {
         // The name is unique, so a refusal means that the network does not exist, unless the session was
         // refused.
         let expectation = match (is_applied, is_about_session(reply)) {

@@ -161,6 +161,8 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
         "move" => Operation::MoveCenter { network: parse_as(first()), host: parse_as(words[1]) },
         "move-pool" => Operation::MovePoolCenter { network: parse_as(first()), pool: parse_as(words[1]) },
         "delete" => Operation::DeleteNetwork { network: parse_as(first()) },
+        "undelete" => Operation::RestoreNetwork { network: parse_as(first()), from: None },
+        "rename" => Operation::RenameNetwork { network: parse_as(first()), to: parse_as(words[1]) },
         "take" => adopted_network::adopt(first(), &words[1..]),
         "release" => Operation::ReleaseNetwork { network: parse_as(first()) },
         "forget-network" => adopted_network::forget(first(), &words[1..], state),
@@ -287,6 +289,7 @@ fn parse_network(name: &str, words: &[&str]) -> NetworkSpec {
         preferred_pool: option(words, "prefer").map(parse_as),
         is_encrypted: option(words, "encrypted") == Some("yes"),
         authentication: option(words, "by").map_or(Authentication::Keys, parse_authentication),
+        description: String::new(),
     }
 }
 
@@ -310,6 +313,7 @@ fn parse_change(words: &[&str]) -> NetworkChange {
         remove_pools: all_options(words, "remove").map(parse_as).collect(),
         prefer_hosts: prefer_hosts.collect(),
         prefer_pool: option(words, "prefer").map(parse_unless_dash),
+        description: None,
     }
 }
 

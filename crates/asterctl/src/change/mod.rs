@@ -6,14 +6,14 @@ mod progress_line;
 use anyhow::{Context as _, Result};
 pub use asterism_api::v1::preview_write_request::Change;
 use asterism_api::{
-    Class, Failure, Reason,
+    ApiError, Class, Failure, Reason,
     client::Unary,
-    convert::{operation_to_proto, request_id_to_proto},
+    convert::{operation_from_request, operation_to_proto, request_id_to_proto},
     v1,
 };
 pub use asterism_client::wait::goals;
 use asterism_client::wait::{Reached, Wait};
-use asterism_model::{Operation, RequestId};
+use asterism_model::{FeatureLevel, Operation, Refusal, RequestId, level};
 
 use self::{confirm::confirm, progress_line::ProgressLine};
 use crate::{
@@ -40,6 +40,7 @@ impl Context {
         operation: v1::write_request::Operation,
         done: String,
     ) -> Result<()> {
+        self.require_level(operation.clone()).await?;
         let change = Change::Write(v1::WriteRequest { request_id: None, operation: Some(operation.clone()) });
         if args.dry_run {
             return self.dry_run(&args.output, change).await.map_err(explain);
@@ -77,6 +78,18 @@ impl Context {
     pub async fn dry_run(&mut self, output: &OutputArgs, change: Change) -> Result<()> {
         let preview = self.preview(change).await?.ok_or_else(|| Problem::Unavailable(NO_PREVIEW.into()))?;
         show_dry_run(output, preview.effect.unwrap_or_default(), preview.is_change)
+    }
+
+    /// An older replica would drop the fields that it does not know, and make the rest of the change.
+    async fn require_level(&mut self, operation: v1::write_request::Operation) -> Result<()> {
+        let Some(feature) = newest_feature(operation) else { return Ok(()) };
+        let cluster = self.client.call(v1::GetClusterStatusRequest { local: true }).await?;
+        let level = cluster.feature_level.max(1).try_into().unwrap_or(FeatureLevel::HIGHEST);
+        if cluster.cluster_id.is_none() || level >= feature.level {
+            return Ok(());
+        }
+        let refusal = Refusal::FeatureClosed { feature: feature.name.into(), needed: feature.level, level };
+        Err(Failure::from(ApiError::from(refusal)).into())
     }
 
     /// `None` if a replica is too old for it.
@@ -150,6 +163,19 @@ pub fn show_dry_run(output: &OutputArgs, effect: v1::AppliedConfiguration, is_ch
     let view = ConfigChangesView { changed: is_change, ..ConfigChangesView::new(effect, None) };
     let printed = output::data(&output::item(output.output, index, &view)?);
     if is_change { Err(Problem::ChangesPending.into()) } else { printed }
+}
+
+fn newest_feature(mut operation: v1::write_request::Operation) -> Option<&'static level::Feature> {
+    use v1::write_request::Operation::{CreateNetwork, UpdateNetwork};
+    // Only the leader can resolve their labels, and they need no feature.
+    if let CreateNetwork(v1::CreateNetwork { pools, .. })
+    | UpdateNetwork(v1::UpdateNetwork { set_pools: pools, .. }) = &mut operation
+    {
+        pools.clear();
+    }
+    let operation =
+        operation_from_request(&v1::WriteRequest { request_id: None, operation: Some(operation) }).ok()?;
+    level::used_by(&operation).max_by_key(|feature| feature.level)
 }
 
 fn explain(error: anyhow::Error) -> anyhow::Error {

@@ -63,6 +63,7 @@ export function networkForm(config, status, isNew) {
       field("Encryption", encryption(config)),
       field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools])),
     ),
+    field("Description", input(config, "description", { maxlength: 255 })),
     config.shape === "mesh" && note("A mesh does not use resilience, detection and preferred centers."),
   ];
 }

@@ -17,6 +17,7 @@ const DEFAULTS = {
   pools: {},
 };
 const FLAGS = {
+  description: "--description",
   encapsulation: "--encapsulation",
   requested_vni: "--vni",
   mtu: "--mtu",
@@ -94,6 +95,7 @@ function flags(before, after, encrypted) {
     Object.entries(FLAGS)
       .filter(([name]) => after[name] && differs(name))
       .map(([name, flag]) => [flag, after[name]]),
+    before.description && !after.description ? ["--description", ""] : [],
     before.preferred_pool && !after.preferred_pool ? "--no-prefer-pool" : [],
     ["--wait", "verified"],
   ].flat(2);

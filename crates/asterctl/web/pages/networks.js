@@ -81,6 +81,7 @@ function settingsCard(network) {
   return card(
     "Settings",
     facts({
+      Description: network.description,
       Encapsulation: network.encapsulation,
       VNI: network.vni,
       MTU: network.mtu,

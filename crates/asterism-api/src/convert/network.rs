@@ -13,6 +13,7 @@ use crate::{ApiError, v1};
 pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec, FieldError> {
     Ok(NetworkSpec {
         name: parse("name", &message.name)?,
+        description: message.description.clone(),
         encapsulation: known::<v1::Encapsulation>("encapsulation", message.encapsulation)?
             .unwrap_or_default(),
         mtu: message.mtu.map(|mtu| bytes_of_packet("mtu", mtu)).transpose()?,
@@ -31,6 +32,7 @@ pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec
 pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
     v1::CreateNetwork {
         name: spec.name.to_string(),
+        description: spec.description.clone(),
         encapsulation: v1::Encapsulation::from(spec.encapsulation).into(),
         mtu: spec.mtu.map(u32::from),
         vni: spec.vni.map(Vni::get),
@@ -48,6 +50,7 @@ pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
 pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<NetworkChange, FieldError> {
     let remove_pools = message.remove_pools.iter().enumerate();
     Ok(NetworkChange {
+        description: message.description.clone(),
         mtu: message.mtu.map(|mtu| bytes_of_packet("mtu", mtu)).transpose()?,
         resilience: known::<v1::Resilience>("resilience", message.resilience)?,
         detection: known::<v1::Detection>("detection", message.detection)?,
@@ -72,6 +75,7 @@ pub fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetw
     let preferences = change.prefer_hosts.iter();
     v1::UpdateNetwork {
         network: network.to_string(),
+        description: change.description.clone(),
         mtu: change.mtu.map(u32::from),
         resilience: change.resilience.map_or(v1::Resilience::Unspecified, v1::Resilience::from).into(),
         set_pools: attachments_to_proto(&change.set_pools),
@@ -144,6 +148,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
     v1::Network {
         id: network.id.0,
         name: network.name.to_string(),
+        description: network.description.clone(),
         encapsulation: v1::Encapsulation::from(network.encapsulation).into(),
         mtu: network.mtu.into(),
         vni: topology.map(|topology| topology.vni.get()),
@@ -169,6 +174,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
         vms: Vec::new(),
         silent_pools: Vec::new(),
         bridges: bridges.collect(),
+        xapi_uuids: BTreeMap::new(),
         vm_count: None,
         vm_interfaces: Vec::new(),
     }

@@ -52,6 +52,13 @@ pub fn operation_from_request(request: &v1::WriteRequest) -> Result<Operation, F
         Message::DeleteNetwork(v1::DeleteNetwork { network }) => {
             Ok(Operation::DeleteNetwork { network: parse("delete_network.network", network)? })
         }
+        Message::RestoreNetwork(v1::RestoreNetwork { network }) => {
+            Ok(Operation::RestoreNetwork { network: parse("restore_network.network", network)?, from: None })
+        }
+        Message::RenameNetwork(v1::RenameNetwork { network, to }) => Ok(Operation::RenameNetwork {
+            network: parse("rename_network.network", network)?,
+            to: parse("rename_network.to", to)?,
+        }),
         Message::ReleaseNetwork(v1::ReleaseNetwork { network }) => {
             Ok(Operation::ReleaseNetwork { network: parse("release_network.network", network)? })
         }
@@ -93,6 +100,12 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         Operation::DeleteNetwork { network } => {
             Message::DeleteNetwork(v1::DeleteNetwork { network: network.to_string() })
         }
+        Operation::RestoreNetwork { network, from: None } => {
+            Message::RestoreNetwork(v1::RestoreNetwork { network: network.to_string() })
+        }
+        Operation::RenameNetwork { network, to } => {
+            Message::RenameNetwork(v1::RenameNetwork { network: network.to_string(), to: to.to_string() })
+        }
         Operation::ReleaseNetwork { network } => {
             Message::ReleaseNetwork(v1::ReleaseNetwork { network: network.to_string() })
         }
@@ -110,6 +123,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::ChangeXapiAccess { .. }
         | Operation::RecordInventory { .. }
         | Operation::RecordPoolReport { .. }
+        | Operation::RestoreNetwork { from: Some(_), .. }
         | Operation::Batch(_)
         | Operation::RecordDenied { .. }
         | Operation::ForgetHost { .. }

@@ -78,6 +78,7 @@ mod tests {
             shape: asterism_model::Shape::Stars,
             is_encrypted: false,
             authentication: Default::default(),
+            description: String::new(),
         }));
         for operation in operations {
             apply(&mut state, operation);

@@ -98,6 +98,7 @@ fn network_spec() -> impl Strategy<Value = NetworkSpec> {
                 preferred_pool,
                 is_encrypted: encryption.0,
                 authentication: encryption.1,
+                description: String::new(),
             }
         },
     )
@@ -127,6 +128,7 @@ fn network_change() -> impl Strategy<Value = NetworkChange> {
                 remove_pools,
                 prefer_hosts,
                 prefer_pool,
+                description: None,
             }
         },
     )
@@ -244,7 +246,7 @@ proptest! {
             detection: choice,
             shape: choice,
             is_encrypted: choice < 0,
-            authentication: choice, xapi_networks: [].into(),
+            authentication: choice, xapi_networks: [].into(), description: String::new(),
         };
         for operation in [
             v1::write_request::Operation::AddHost(host),

@@ -19,6 +19,9 @@ use crate::output::table::{names, pairs};
 pub struct NetworkView {
     pub name: String,
     pub id: u32,
+    /// Omitted if it is empty.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub description: String,
     pub encapsulation: String,
     pub mtu: u32,
     /// Null until the planner has chosen.
@@ -65,6 +68,9 @@ pub struct AttachmentView {
     /// The bridge to which VMs are attached in this pool; omitted if the replica does not report it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bridge: Option<String>,
+    /// The uuid of the network in an XCP-ng pool; omitted while the leader does not know it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub xapi_uuid: Option<String>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -105,12 +111,13 @@ impl From<v1::Network> for NetworkView {
         let mut bridges = network.bridges;
         let pools = network.pools.into_iter().map(|(pool, attachment)| {
             let v1::PoolAttachment { transport, preferred_host } = attachment;
-            let bridge = bridges.remove(&pool);
-            (pool, AttachmentView { transport, preferred_host, bridge })
+            let (bridge, xapi_uuid) = (bridges.remove(&pool), network.xapi_uuids.get(&pool).cloned());
+            (pool, AttachmentView { transport, preferred_host, bridge, xapi_uuid })
         });
         Self {
             name: network.name,
             id: network.id,
+            description: network.description,
             encapsulation: word!(Encapsulation, "ENCAPSULATION_", network.encapsulation),
             mtu: network.mtu,
             vni: network.vni,
@@ -292,6 +299,7 @@ impl View for NetworkView {
             ("revision", self.revision.to_string()),
         ];
         rows.retain(|(label, _)| !(self.is_mesh() && matches!(*label, "pool-center" | "root")));
+        rows.extend((!self.description.is_empty()).then(|| ("description", self.description.clone())));
         rows.extend(self.failover_text().map(|text| ("failover", text)));
         let left_out: Vec<String> =
             self.left_out.iter().map(|LeftOutView { host, why }| format!("{host}: {why}")).collect();

@@ -27,6 +27,8 @@ pub fn of_operation(operation: &Operation) -> v1::Goal {
             ..named("network", &it.network, (it.shape != 0).then_some(Wanted::Shape(it.shape)))
         },
         Operation::DeleteNetwork(it) => named("network", &it.network, REMOVED),
+        Operation::RestoreNetwork(it) => named("network", &it.network, None),
+        Operation::RenameNetwork(it) => named("network", &it.to, None),
         Operation::ReleaseNetwork(it) => named("network", &it.network, REMOVED),
         Operation::MoveCenter(it) => named("network", &it.network, Some(Wanted::StarCenter(it.host.clone()))),
         Operation::MovePoolCenter(it) => {

@@ -1,4 +1,4 @@
-//! Changes that are not part of the configuration: moves, adoption and key rotation.
+//! Changes that are not part of the configuration: moves, renaming, restoring, adoption and key rotation.
 
 use std::collections::BTreeMap;
 
@@ -25,6 +25,12 @@ use crate::{
 pub struct Move {
     /// `POOL/HOST` for a star-center, `POOL` for the pool-center.
     to: String,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Rename {
+    to: Name,
 }
 
 /// Selects networks of Xen Orchestra, as the options of `asterctl adopt` do.
@@ -65,6 +71,20 @@ pub async fn move_pool_center(
     let pool: Name = body.to.parse().map_err(|error| Problem::invalid("to", error))?;
     let text = format!("the pool-center of network {network} moves to {pool}");
     write(writer, Operation::MovePoolCenter { network, pool }, text).await
+}
+
+pub async fn rename(
+    writer: Writer,
+    NetworkPath(network): NetworkPath,
+    Json(Rename { to }): Json<Rename>,
+) -> Result<Change> {
+    let text = format!("network {network} is renamed to {to}");
+    write(writer, Operation::RenameNetwork { network, to }, text).await
+}
+
+pub async fn restore(writer: Writer, NetworkPath(network): NetworkPath) -> Result<Change> {
+    let text = format!("network {network} is restored");
+    write(writer, Operation::RestoreNetwork { network, from: None }, text).await
 }
 
 pub async fn release(writer: Writer, NetworkPath(network): NetworkPath) -> Result<Change> {

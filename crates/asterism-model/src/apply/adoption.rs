@@ -54,6 +54,7 @@ impl NetworkState {
             preferred_pool: None,
             is_encrypted: false,
             authentication: Authentication::default(),
+            description: String::new(),
         })?;
         let id = self.find_network(&spec.name)?.id;
         let stars = self.stars_of(spec)?;

@@ -25,6 +25,14 @@ impl NetworkState {
             return Err(Refusal::PoolListsHosts { pool: pool.clone() });
         }
         self.check_not_leaving(pool_id)?;
+        let is_kept = |it: &&Host| {
+            it.name == spec.name && !it.is_participant() && it.datapath == spec.datapath && self.can_undo()
+        };
+        let kept = self.hosts_of(pool_id).find(is_kept).cloned();
+        if let Some(kept) = kept {
+            let HostSpec { ovsdb, transports, .. } = spec.clone();
+            return self.keep_host(Host { ovsdb, transports, standing: Standing::Enabled, ..kept });
+        }
         self.check_new_host(pool_id, &HostRef { pool: pool.clone(), host: spec.name.clone() }, spec)?;
         if self.hosts.len() >= MAX_HOSTS {
             return Err(Refusal::TooMany { what: "hosts".into(), limit: MAX_HOSTS });
@@ -146,7 +154,12 @@ impl NetworkState {
             return Ok(Effect::Done);
         }
         if host.standing == Standing::Leaving {
-            return Err(Refusal::HostLeaving { host: label.clone() });
+            let kept = Host { standing, ..host.clone() };
+            // A drain says nothing about whether the host should stay.
+            return match standing == Standing::Enabled && self.can_undo() {
+                true => self.keep_host(kept).map(|_| Effect::Done),
+                false => Err(Refusal::HostLeaving { host: label.clone() }),
+            };
         }
         host.standing = standing;
         host.revision = revision;

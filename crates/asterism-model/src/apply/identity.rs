@@ -3,7 +3,7 @@
 use super::timeline::{EPOCHS_PER_TIMELINE, SKIPPED_IDS, next_timeline};
 use crate::{
     Adoption, Effect, Host, HostId, NetworkId, NetworkState, Refusal, TimelineCause, Topology,
-    config::{Identity, Resource},
+    config::{Identity, NetworkIdentity, Resource},
 };
 
 impl NetworkState {
@@ -50,7 +50,13 @@ impl NetworkState {
                 }
             }
             Effect::Host(host) => self.restore_host_id(identity, host),
-            Effect::Network(network) => self.restore_network_ids(identity, network)?,
+            Effect::Network(network) => {
+                if let Some(recorded) =
+                    self.networks.get(&network).and_then(|it| identity.networks.get(&it.name))
+                {
+                    self.restore_network_ids(recorded, network)?;
+                }
+            }
             Effect::Done | Effect::Session(_) | Effect::Epoch(_) => {}
         }
         Ok(())
@@ -64,9 +70,11 @@ impl NetworkState {
         }
     }
 
-    fn restore_network_ids(&mut self, identity: &Identity, created: NetworkId) -> Result<(), Refusal> {
-        let recorded = self.networks.get(&created).and_then(|network| identity.networks.get(&network.name));
-        let Some(recorded) = recorded else { return Ok(()) };
+    pub(super) fn restore_network_ids(
+        &mut self,
+        recorded: &NetworkIdentity,
+        created: NetworkId,
+    ) -> Result<(), Refusal> {
         let Some(mut network) = self.networks.remove(&created) else { return Ok(()) };
         network.id = recorded.id;
         if let Some(adoption) = &recorded.adoption {

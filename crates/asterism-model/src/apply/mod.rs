@@ -18,10 +18,14 @@ mod pool;
 mod shape;
 pub mod timeline;
 mod topology;
+mod undo;
 
 use std::sync::Arc;
 
-pub(crate) use self::{host::TRANSPORT_MTU, network::MIN_MTU};
+pub(crate) use self::{
+    host::TRANSPORT_MTU,
+    network::{MAX_DESCRIPTION, MIN_MTU},
+};
 use crate::{
     ClusterId, ClusterIdentity, ClusterSettings, Command, Effect, Event, EventKind, FeatureLevel,
     MemberChange, Name, NetworkState, NodeId, Operation, Refusal, Reply, RequestId, ResealedSecret,
@@ -135,6 +139,8 @@ impl NetworkState {
             Operation::CreateNetwork(spec) => self.create_network(spec),
             Operation::UpdateNetwork { network, change } => self.update_network(network, change),
             Operation::DeleteNetwork { network } => self.delete_network(network),
+            Operation::RestoreNetwork { network, from } => self.restore_network(network, from.as_deref()),
+            Operation::RenameNetwork { network, to } => self.rename_network(network, to),
             Operation::Batch(batch) => self.apply_batch(batch),
             Operation::AdoptNetworks { networks } => self.adopt_networks(networks),
             Operation::ReleaseNetwork { network } => self.release_network(network),

@@ -17,9 +17,19 @@ use crate::{
 const MAX_NETWORKS: usize = 4096;
 /// Every IPv4 host must take packets of this size (RFC 791 §3.1).
 pub(crate) const MIN_MTU: u16 = 576;
+/// In characters.
+pub(crate) const MAX_DESCRIPTION: usize = 255;
 
 impl NetworkState {
     pub(super) fn create_network(&mut self, spec: &NetworkSpec) -> Applied {
+        let id = self.insert_network(spec)?;
+        self.last_network = id.0;
+        self.record(EventKind::NetworkCreated { network: spec.name.clone() });
+        Ok(Effect::Network(id))
+    }
+
+    /// Adds a network under the next free id.
+    pub(super) fn insert_network(&mut self, spec: &NetworkSpec) -> Result<NetworkId, Refusal> {
         if self.network_named(&spec.name).is_some() {
             return Err(Refusal::NetworkNameTaken { name: spec.name.clone() });
         }
@@ -36,6 +46,7 @@ impl NetworkState {
         let mut network = PrivateNetwork {
             id,
             name: spec.name.clone(),
+            description: checked_description(&spec.description)?,
             encapsulation: spec.encapsulation,
             mtu: MIN_MTU,
             requested_vni: spec.vni,
@@ -56,12 +67,10 @@ impl NetworkState {
         network.mtu = spec.mtu.unwrap_or_else(|| self.largest_mtu(&network));
         self.check_fit(&network, self.hosts_in(&network))?;
 
-        self.last_network = id.0;
         self.bump();
         self.networks.insert(id, network);
         self.mark_pools_in_use();
-        self.record(EventKind::NetworkCreated { network: spec.name.clone() });
-        Ok(Effect::Network(id))
+        Ok(id)
     }
 
     /// XCP-ng's plugin for traffic rules accepts only bridge names that end in a digit. The name follows from
@@ -75,6 +84,9 @@ impl NetworkState {
     pub(super) fn update_network(&mut self, name: &Name, change: &NetworkChange) -> Applied {
         let before = self.find_held_network(name)?;
         let mut network = before.clone();
+        if let Some(description) = &change.description {
+            network.description = checked_description(description)?;
+        }
         if let Some(mtu) = change.mtu {
             network.mtu = mtu;
         }
@@ -155,8 +167,23 @@ impl NetworkState {
         Ok(Effect::Done)
     }
 
+    pub(super) fn rename_network(&mut self, name: &Name, to: &Name) -> Applied {
+        let before = self.find_held_network(name)?.clone();
+        if name == to {
+            return Ok(Effect::Done);
+        }
+        if self.network_named(to).is_some() {
+            return Err(Refusal::NetworkNameTaken { name: to.clone() });
+        }
+        let network = PrivateNetwork { name: to.clone(), revision: self.bump(), ..before };
+        self.networks.insert(network.id, network);
+        self.record(EventKind::NetworkRenamed { network: name.clone(), to: to.clone() });
+        Ok(Effect::Done)
+    }
+
     pub(super) fn delete_network(&mut self, name: &Name) -> Applied {
         let id = self.find_held_network(name)?.id;
+        self.remember_deleted(id);
         self.bump();
         self.networks.remove(&id);
         self.topologies.remove(&id);
@@ -415,6 +442,11 @@ impl NetworkState {
             known: self.networks.values().map(|network| network.name.clone()).collect(),
         })
     }
+}
+
+fn checked_description(text: &str) -> Result<String, Refusal> {
+    let is_valid = text.chars().count() <= MAX_DESCRIPTION && !text.contains(char::is_control);
+    is_valid.then(|| text.to_owned()).ok_or(Refusal::DescriptionInvalid { max: MAX_DESCRIPTION })
 }
 
 /// The part of a transport's MTU that remains for a VM's IP packets.

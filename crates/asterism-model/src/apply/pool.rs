@@ -11,13 +11,20 @@ pub const MAX_POOLS: usize = 256;
 
 impl NetworkState {
     pub(super) fn add_pool(&mut self, name: &Name) -> Applied {
-        self.insert_pool(name, Management::Static)
+        match self.pool_to_keep(name) {
+            Some(pool) => self.keep_pool(pool),
+            None => self.insert_pool(name, Management::Static),
+        }
     }
 
     pub(super) fn add_xapi_pool(&mut self, name: &Name, uuid: XapiUuid, access: &XapiAccess) -> Applied {
         check_access(access)?;
         let same = |pool: &&Pool| pool.xapi().is_some_and(|xapi| xapi.uuid == uuid);
         if let Some(pool) = self.pools.values().find(same) {
+            if let Some(kept) = self.pool_to_keep(name).filter(|kept| *kept == pool.id) {
+                self.change_xapi_access(name, access)?;
+                return self.keep_pool(kept);
+            }
             return Err(Refusal::PoolKnown { pool: pool.name.clone(), uuid: uuid.to_string() });
         }
         let access = access.clone();

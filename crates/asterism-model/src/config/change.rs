@@ -46,7 +46,19 @@ pub fn changes<'a>(
         match resource {
             Resource::Network(name) => {
                 let new = next.network_named(name);
-                if let Some(old) = state.network_named(name) {
+                let old = new.map_or(state.network_named(name), |new| state.networks().get(&new.id));
+                if let Some(old) = old.filter(|old| old.name != *name) {
+                    change = Change::between(
+                        resource,
+                        before.get(&Resource::Network(old.name.clone())),
+                        after.get(resource),
+                    );
+                    let [before, after] = [&old.name, name].map(|name| Some(name.to_string()));
+                    change.fields.insert(0, FieldChange { field: "name".into(), before, after });
+                }
+                if let (None, Some(new)) = (old, new) {
+                    change.impacts.extend(impact::of_new_network(state, new));
+                } else if let Some(old) = old {
                     change.impacts = impact::of_network(state, old, new);
                     change.withdrawal = withdrawal(state, old, new);
                 }

@@ -98,7 +98,7 @@ impl HostConfig {
 }
 
 impl NetworkConfig {
-    pub(super) fn of(state: &NetworkState, network: &PrivateNetwork) -> Self {
+    pub(crate) fn of(state: &NetworkState, network: &PrivateNetwork) -> Self {
         let pools = network.pools.iter().map(|(pool, attachment)| {
             let attachment = AttachmentConfig {
                 transport: Some(attachment.transport.clone()),
@@ -109,6 +109,7 @@ impl NetworkConfig {
         });
         Self {
             name: network.name.clone(),
+            description: network.description.clone(),
             encapsulation: network.encapsulation,
             mtu: Some(network.mtu),
             requested_vni: network.requested_vni,

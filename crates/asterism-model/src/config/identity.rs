@@ -15,7 +15,7 @@ use crate::{
 /// Leaves most epochs for later timelines.
 const MAX_TIMELINE: u64 = 1 << 20;
 
-/// Written by an export. Only a cluster that never had hosts or networks takes its ids from it.
+/// Written by an export. A new cluster takes its ids from it, and the same cluster finds deleted networks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
@@ -77,7 +77,7 @@ impl Identity {
 }
 
 impl NetworkIdentity {
-    fn of(state: &NetworkState, network: &PrivateNetwork) -> Self {
+    pub(crate) fn of(state: &NetworkState, network: &PrivateNetwork) -> Self {
         let pools = network.pools.iter();
         let pools = pools.filter_map(|(pool, it)| Some((state.pool_name(*pool), it.adopted.clone()?)));
         let adoption = network.adoption.map(|adoption| AdoptionIdentity {

@@ -29,6 +29,8 @@ pub enum Scope {
         network: NetworkId,
         hosts: BTreeSet<HostId>,
     },
+    /// The VMs that are still attached to deleted networks. Without any, there is no impact.
+    Deleted(Vec<NetworkId>),
     Host(HostRef),
 }
 
@@ -68,6 +70,24 @@ pub(super) fn of_network(
     }
     impacts.extend(left_out(state, old, new));
     impacts
+}
+
+/// A network that is restored, or that has the name of a deleted one.
+pub(super) fn of_new_network(state: &NetworkState, new: &PrivateNetwork) -> Option<Impact> {
+    if state.has_known(new.id) {
+        return Some(Impact {
+            scope: Scope::Deleted(vec![new.id]),
+            text: "VMs get this network back".into(),
+            disconnects: false,
+        });
+    }
+    let earlier: Vec<NetworkId> = state.deleted_named(&new.name).map(|it| it.identity.id).collect();
+    let text = "this is a new network; only `asterctl network restore` reconnects the VMs of the deleted one";
+    (!earlier.is_empty()).then(|| Impact {
+        scope: Scope::Deleted(earlier),
+        text: text.into(),
+        disconnects: true,
+    })
 }
 
 /// The hosts that leave a network because they can't encrypt, or lack its new transport.

@@ -101,7 +101,7 @@ pub fn plan(state: &NetworkState, request: &Request) -> Result<Plan, ConfigError
     let (identity, takes_over) = identity_to_use(state, request)?;
     let batch = Batch {
         preconditions: preconditions.collect(),
-        steps: steps(state, request, &removed)?,
+        steps: steps(state, request, removed)?,
         inventories: new_pools.map(|(name, tested)| (name.clone(), tested.inventory.clone())).collect(),
         identity: identity.cloned(),
         takes_over,

@@ -36,9 +36,10 @@ impl Resource {
             | Operation::DisableHost { host }
             | Operation::RemoveHost { host, .. } => Self::Host(host.clone()),
             Operation::CreateNetwork(spec) => Self::Network(spec.name.clone()),
-            Operation::UpdateNetwork { network, .. } | Operation::DeleteNetwork { network } => {
-                Self::Network(network.clone())
-            }
+            Operation::UpdateNetwork { network, .. }
+            | Operation::DeleteNetwork { network }
+            | Operation::RestoreNetwork { network, .. }
+            | Operation::RenameNetwork { to: network, .. } => Self::Network(network.clone()),
             _ => return None,
         })
     }

@@ -6,12 +6,13 @@ use std::{
 };
 
 use super::{
-    ConfigError, HostConfig, NetworkConfig, PoolConfig, Request, Resource, SettingsConfig, Step,
-    TransportConfig,
+    ConfigError, HostConfig, NetworkConfig, NetworkIdentity, PoolConfig, Request, Resource, SettingsConfig,
+    Step, TransportConfig,
 };
 use crate::{
-    Host, HostChange, HostSpec, Name, NetworkChange, NetworkSpec, NetworkState, Operation,
-    PoolAttachmentSpec, PrivateNetwork, Refusal, SettingsChange, Transport, TransportChange, pool::Standing,
+    DeletedNetwork, Host, HostChange, HostSpec, Name, NetworkChange, NetworkSpec, NetworkState, Operation,
+    PoolAttachmentSpec, PrivateNetwork, Refusal, SettingsChange, Shape, Transport, TransportChange,
+    pool::Standing,
 };
 
 /// The order of steps. Each phase frees or creates what later phases need.
@@ -19,6 +20,7 @@ use crate::{
 enum Phase {
     Cluster,
     RemoveNetworks,
+    RenameNetworks,
     RemoveHosts,
     UpdateHosts,
     Pools,
@@ -33,14 +35,15 @@ struct Steps<'a> {
     state: &'a NetworkState,
     request: &'a Request,
     phases: BTreeMap<Phase, Vec<Step>>,
+    removed: BTreeSet<Resource>,
 }
 
 pub(super) fn steps(
     state: &NetworkState,
     request: &Request,
-    removed: &BTreeSet<Resource>,
+    removed: BTreeSet<Resource>,
 ) -> Result<Vec<Step>, ConfigError> {
-    let mut steps = Steps { state, request, phases: BTreeMap::new() };
+    let mut steps = Steps { state, request, phases: BTreeMap::new(), removed };
     if let Some(secret) = request.tunnel_secret.clone() {
         steps.push(Phase::Cluster, &Resource::Cluster, Operation::TurnTunnelKeys { secret, is_first: true });
     }
@@ -49,7 +52,7 @@ pub(super) fn steps(
     wanted.pools.iter().try_for_each(|pool| steps.pool(pool))?;
     wanted.hosts.iter().try_for_each(|host| steps.host(host))?;
     wanted.networks.iter().try_for_each(|network| steps.network(network))?;
-    removed.iter().try_for_each(|resource| steps.remove(resource))?;
+    std::mem::take(&mut steps.removed).iter().try_for_each(|resource| steps.remove(resource))?;
     Ok(steps.phases.into_values().flatten().collect())
 }
 
@@ -75,7 +78,9 @@ impl Steps<'_> {
         let resource = &Resource::Pool(name.clone());
         let current = self.state.pool_named(&name);
         if let Some(current) = current {
-            if current.is_leaving() {
+            if self.state.pool_to_keep(&name).is_some() {
+                self.push(Phase::Pools, resource, Operation::AddPool { name: name.clone() });
+            } else if current.is_leaving() {
                 return Err(Refusal::PoolIsLeaving { pool: name }.of(resource).into());
             }
             let kind = |is_xapi| if is_xapi { "an XCP-ng pool" } else { "a static pool" };
@@ -104,7 +109,7 @@ impl Steps<'_> {
         let host = wanted.name.clone();
         let resource = &Resource::Host(host.clone());
         let current = self.state.host_named(&host);
-        if current.is_some_and(|current| !current.is_participant()) {
+        if current.is_some_and(|current| !current.is_participant()) && !self.state.can_undo() {
             return Err(Refusal::HostLeaving { host }.of(resource).into());
         }
         let is_xapi = self.request.accesses.contains_key(&host.pool)
@@ -114,6 +119,8 @@ impl Steps<'_> {
         } else if wanted.ovsdb.is_some() || wanted.datapath.is_some() || !wanted.transports.is_empty() {
             return Err(Refusal::HostOfXapi { host }.of(resource).into());
         }
+        // A leaving host is kept by the steps that add a new one.
+        let current = current.filter(|current| current.is_participant());
         let before = current.map_or(Standing::Enabled, |current| current.standing);
         let after = wanted.standing.unwrap_or(before);
         let operation = match after {
@@ -148,8 +155,9 @@ impl Steps<'_> {
         let transports = wanted.transports.iter();
         let transports = transports
             .map(|(name, &TransportConfig { address, mtu })| (name.clone(), Transport { address, mtu }));
-        let Some(current) = current else {
-            let datapath = wanted.datapath.unwrap_or_default();
+        let datapath = wanted.datapath.or(current.map(|it| it.datapath)).unwrap_or_default();
+        immutable(resource, "datapath", current.map_or(datapath, |it| it.datapath), datapath)?;
+        let Some(current) = current.filter(|current| current.is_participant()) else {
             let host = HostSpec {
                 name: wanted.name.host.clone(),
                 ovsdb,
@@ -159,7 +167,6 @@ impl Steps<'_> {
             self.push(Phase::AddHosts, resource, Operation::AddHost { pool: wanted.name.pool.clone(), host });
             return Ok(());
         };
-        immutable(resource, "datapath", current.datapath, wanted.datapath.unwrap_or(current.datapath))?;
         let change = HostChange {
             ovsdb: changed(&current.ovsdb, &ovsdb),
             set_transports: transports
@@ -183,21 +190,47 @@ impl Steps<'_> {
         if let Some(current) = self.state.network_named(&wanted.name) {
             return self.update_network(resource, wanted, current);
         }
-        let spec = NetworkSpec {
-            name: wanted.name.clone(),
-            encapsulation: wanted.encapsulation,
-            mtu: wanted.mtu,
-            vni: wanted.requested_vni,
-            resilience: wanted.resilience,
-            detection: wanted.detection,
-            shape: wanted.shape.into(),
-            pools: attachments(resource, wanted)?,
-            preferred_pool: wanted.preferred_pool.clone(),
-            is_encrypted: wanted.is_encrypted,
-            authentication: wanted.authentication,
+        let (state, network) = (self.state, wanted.name.clone());
+        let exported = self.exported(wanted)?;
+        let operation = match exported.map(|identity| (state.networks().get(&identity.id), identity)) {
+            Some((None, identity)) => Operation::RestoreNetwork {
+                network,
+                from: Some(DeletedNetwork { spec: wanted.spec()?, identity }.into()),
+            },
+            // If the other name stays, the file is a copy that defines a further network.
+            Some((Some(other), _)) if self.removed.remove(&Resource::Network(other.name.clone())) => {
+                self.push(
+                    Phase::RenameNetworks,
+                    resource,
+                    Operation::RenameNetwork { network: other.name.clone(), to: network },
+                );
+                return self.update_network(resource, wanted, other);
+            }
+            Some((Some(_), _)) | None => Operation::CreateNetwork(wanted.spec()?),
         };
-        self.push(Phase::CreateNetworks, resource, Operation::CreateNetwork(spec));
+        self.push(Phase::CreateNetworks, resource, operation);
         Ok(())
+    }
+
+    /// The ids that this cluster had for the network when the configuration was exported.
+    fn exported(&self, wanted: &NetworkConfig) -> Result<Option<NetworkIdentity>, ConfigError> {
+        let Self { state, request, .. } = self;
+        let ours = state.cluster().filter(|_| state.can_undo()).map(|cluster| cluster.id);
+        let Some(identity) = request.wanted.identity.as_ref().filter(|it| Some(it.cluster_id) == ours) else {
+            return Ok(None);
+        };
+        let Some(found) = identity.networks.get(&wanted.name).filter(|it| state.has_known(it.id)) else {
+            return Ok(None);
+        };
+        if let Some(adoption) = &found.adoption
+            && [adoption.shape, wanted.shape.into()].contains(&Shape::Mesh)
+        {
+            return Err(Refusal::AdoptedShape { network: wanted.name.clone() }.into());
+        }
+        // An adopted network that was not deleted has been released.
+        let is_ours = state.networks().contains_key(&found.id)
+            || state.deleted.iter().any(|it| it.identity.id == found.id);
+        Ok((found.adoption.is_none() || is_ours).then(|| found.clone()))
     }
 
     fn update_network(
@@ -221,6 +254,7 @@ impl Steps<'_> {
         // Removing a pool drops the preference for it. Setting it again makes the state refuse that.
         let dangling = wanted.preferred_pool.clone().filter(|pool| !wanted.pools.contains_key(pool));
         let change = NetworkChange {
+            description: changed(&current.description, &wanted.description),
             mtu: changed(&current.mtu, &wanted.mtu).flatten(),
             resilience: changed(&current.resilience, &wanted.resilience),
             detection: changed(&current.detection, &wanted.detection),
@@ -250,6 +284,25 @@ impl Steps<'_> {
         };
         self.push(phase, resource, operation);
         Ok(())
+    }
+}
+
+impl NetworkConfig {
+    pub(crate) fn spec(&self) -> Result<NetworkSpec, ConfigError> {
+        Ok(NetworkSpec {
+            name: self.name.clone(),
+            description: self.description.clone(),
+            encapsulation: self.encapsulation,
+            mtu: self.mtu,
+            vni: self.requested_vni,
+            resilience: self.resilience,
+            detection: self.detection,
+            shape: self.shape.into(),
+            pools: attachments(&Resource::Network(self.name.clone()), self)?,
+            preferred_pool: self.preferred_pool.clone(),
+            is_encrypted: self.is_encrypted,
+            authentication: self.authentication,
+        })
     }
 }
 

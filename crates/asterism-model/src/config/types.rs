@@ -16,7 +16,7 @@ use crate::{
     Authentication, CertificateFingerprint, ClusterSettings, Datapath, Detection, ETHERNET_MTU,
     Encapsulation, HostRef, Mode, Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni, XapiAccess,
     XapiAddress, XapiTrust,
-    apply::{MIN_MTU, TRANSPORT_MTU},
+    apply::{MAX_DESCRIPTION, MIN_MTU, TRANSPORT_MTU},
     network::is_default,
     pool::Standing,
 };
@@ -138,6 +138,10 @@ pub struct TransportConfig {
 #[serde(deny_unknown_fields)]
 pub struct NetworkConfig {
     pub name: Name,
+    /// One line of free text. XCP-ng pools show it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(length(max = MAX_DESCRIPTION))]
+    pub description: String,
     /// Can't be changed.
     #[serde(default)]
     pub encapsulation: Encapsulation,
@@ -168,11 +172,12 @@ pub struct NetworkConfig {
 /// The shapes that an operator can choose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum ShapeConfig {
-    /// Traffic passes through elected centers. Includes adopted networks with one star.
+    /// Traffic passes through elected centers: few tunnels, and hosts must reach only the centers.
     #[default]
     Stars,
-    /// A tunnel between any two hosts.
+    /// A tunnel between any two hosts: the fastest paths, but all hosts must reach each other.
     Mesh,
 }
 

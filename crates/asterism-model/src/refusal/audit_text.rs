@@ -33,6 +33,12 @@ impl Refusal {
             Self::PoolKnown { pool, uuid } => {
                 format!("pool: `{pool}` is the same pool, {uuid}; a pool is added once")
             }
+            Self::PoolIsLeaving { pool } => {
+                format!("pool: `{pool}` is leaving; it can be added again once it is gone")
+            }
+            Self::HostLeaving { host } => {
+                format!("host `{host}` is leaving; it can be added again once it is gone")
+            }
             Self::PoolIsStatic { pool } => format!("pool: `{pool}` is a static one, without a XAPI"),
             Self::OtherPoolsInventory { pool, uuid } => {
                 format!("pool `{pool}`: an inventory of another pool, {uuid}, is not taken for its own")

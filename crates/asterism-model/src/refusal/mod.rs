@@ -55,7 +55,7 @@ pub enum Refusal {
     UnknownPool { name: Name, known: Listing<Name> },
     #[error("pool: the name `{name}` is taken; choose another")]
     PoolNameTaken { name: Name },
-    #[error("pool: `{pool}` is leaving; it can be added again once it is gone")]
+    #[error("pool: `{pool}` is leaving; from feature level 4 on, `asterctl pool add {pool}` keeps it")]
     PoolIsLeaving { pool: Name },
     #[error("pool: this pool, {uuid}, was already added as `{pool}`")]
     PoolKnown { pool: Name, uuid: String },
@@ -113,7 +113,7 @@ pub enum Refusal {
         "host `{host}` is listed by its pool's XAPI; eject it from the pool there, or drain it with `asterctl host drain {host}`"
     )]
     HostListed { host: HostRef },
-    #[error("host `{host}` is leaving; it can be added again once it is gone")]
+    #[error("host `{host}` is leaving; from feature level 4 on, `asterctl host undrain {host}` keeps it")]
     HostLeaving { host: HostRef },
     #[error("host `{host}` is the preferred center of networks: {networks}; change that first")]
     HostPreferred { host: HostRef, networks: Listing<Name> },
@@ -122,6 +122,12 @@ pub enum Refusal {
     UnknownNetwork { name: Name, known: Listing<Name> },
     #[error("network: the name `{name}` is taken; choose another")]
     NetworkNameTaken { name: Name },
+    #[error("network: there is no deleted network `{name}`; {}", choices(.known, "deleted networks"))]
+    UnknownDeletedNetwork { name: Name, known: Listing<Name> },
+    #[error("network: `{name}` exists; to restore an earlier network of this name, rename this one first")]
+    NetworkNotDeleted { name: Name },
+    #[error("description: expected one line of at most {max} characters, without control characters")]
+    DescriptionInvalid { max: usize },
     #[error("pools: a network needs at least one pool")]
     NoPools,
     #[error("pool `{pool}` is not part of network `{network}`; {}", choices(.known, "its pools"))]

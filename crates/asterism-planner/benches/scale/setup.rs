@@ -60,6 +60,7 @@ pub fn add_networks(state: &mut NetworkState, count: usize, shape: Shape, resili
             preferred_pool: None,
             is_encrypted: false,
             authentication: Default::default(),
+            description: String::new(),
         };
         commit(state, Operation::CreateNetwork(network));
     }

@@ -120,6 +120,7 @@ fn pool() -> ObservedPool {
         vms: vms.collect(),
         is_new: false,
         is_plugins: false,
+        description: None,
     };
     ObservedPool { networks: [(reference(0), network)].into(), ..ObservedPool::default() }
 }

@@ -313,6 +313,7 @@ fn the_pools_own_network_is_marked_and_unmarked_and_never_made() {
         vms: BTreeMap::new(),
         is_new: false,
         is_plugins: true,
+        description: None,
     };
     shows.networks.insert(ObjectRef("n".into()), marked);
     assert_eq!(calls(&place, &shows), Vec::<String>::new(), "its label is left alone");

@@ -43,6 +43,7 @@ fn of_network(
         adoption: adopted
             .map(|adopted| PoolAdoption { uuid: adopted.uuid, is_releasing: network.is_releasing() }),
         label: network.name.to_string(),
+        description: network.description.clone(),
         bridge: network.bridge(pool),
         mtu: network.mtu,
         protocol: network.encapsulation,

@@ -205,6 +205,9 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::HostUplinksChanged { .. }
             | EventKind::HostReported { .. }
             | EventKind::PoolReported { .. }
+            | EventKind::PoolKept { .. }
+            | EventKind::NetworkRestored { .. }
+            | EventKind::NetworkRenamed { .. }
             | EventKind::PoolLeaving { .. } => others.push(event.kind.to_string()),
             EventKind::ClusterInitialised { .. }
             | EventKind::EpochClaimed { .. }

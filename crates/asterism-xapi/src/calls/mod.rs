@@ -67,8 +67,8 @@ impl Caller {
             PoolCall::MarkNetwork { network, key } => self.mark_network(network, *key).await,
             PoolCall::HideNetwork { network } => self.hide_network(network).await,
             PoolCall::UnmarkNetwork { network } => self.unmark_network(network).await,
-            PoolCall::ChangeNetwork { network, label, mtu } => {
-                self.change_network(network, label, *mtu).await
+            PoolCall::ChangeNetwork { network, label, description, mtu } => {
+                self.change_network(network, label, description.as_deref(), *mtu).await
             }
             PoolCall::DestroyNetwork { network } => self.destroy_network(network).await,
             PoolCall::CreateTunnel { host: _, network, transport, protocol } => {

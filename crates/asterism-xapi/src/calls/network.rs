@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use asterism_model::{
     ObjectRef, PoolNetworkKey,
-    pool_objects::{HIDDEN_KEY_PREFIX, POOL_NETWORK_KEY},
+    pool_objects::{DESCRIBED_KEY, HIDDEN_KEY_PREFIX, POOL_NETWORK_KEY},
 };
 use serde_json::json;
 
@@ -111,6 +111,9 @@ impl Caller {
             }
             self.remove_key(network, hidden).await?;
         }
+        if keys.contains_key(DESCRIBED_KEY) {
+            self.remove_key(network, DESCRIBED_KEY).await?;
+        }
         self.remove_key(network, POOL_NETWORK_KEY).await
     }
 
@@ -170,16 +173,27 @@ impl Caller {
         Ok(matches!(fields.text("status"), "pending" | "cancelling") && !has_made_all)
     }
 
-    /// Sets the label and the MTU where they differ.
+    /// Sets the label and the MTU where they differ, and the description if one is given.
     pub(super) async fn change_network(
         &self,
         network: &ObjectRef,
         label: &str,
+        description: Option<&str>,
         mtu: u16,
     ) -> Result<(), PoolCallError> {
         let known = self.records.networks.get(network);
         if known.is_none_or(|known| known.label != label) {
             self.call("network.set_name_label", vec![json!(network.0), json!(label)]).await?;
+        }
+        if let Some(description) = description {
+            // The mark is there for as long as our text, so the next leader can clear it.
+            if !known.is_some_and(|known| known.other_config.contains_key(DESCRIBED_KEY)) {
+                self.add_key(network, DESCRIBED_KEY, "true").await?;
+            }
+            self.call("network.set_name_description", vec![json!(network.0), json!(description)]).await?;
+            if description.is_empty() {
+                self.remove_key(network, DESCRIBED_KEY).await?;
+            }
         }
         if known.is_none_or(|known| known.mtu != i64::from(mtu)) {
             self.call("network.set_MTU", vec![json!(network.0), json!(mtu)]).await?;

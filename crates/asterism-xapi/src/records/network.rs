@@ -10,6 +10,7 @@ use super::{Fields, Record};
 pub struct NetworkRecord {
     pub uuid: Option<XapiUuid>,
     pub label: String,
+    pub description: String,
     /// The name of its bridge, on every host.
     pub bridge: String,
     pub mtu: i64,
@@ -24,6 +25,7 @@ impl Record for NetworkRecord {
         Self {
             uuid: fields.uuid(),
             label: fields.text("name_label").to_owned(),
+            description: fields.text("name_description").to_owned(),
             bridge: fields.text("bridge").to_owned(),
             mtu: fields.int("MTU").unwrap_or(DEFAULT_MTU),
             other_config: fields.map("other_config"),

@@ -93,7 +93,13 @@ async fn calls_from_creation_to_deletion_are_idempotent() {
             let (tunnel, status) = (seen.tunnel.clone(), status.clone());
             twice(PoolCall::SetStatus { host: *host, tunnel, status }).await;
         }
-        twice(PoolCall::ChangeNetwork { network: network.clone(), label: "new".into(), mtu: 1400 }).await;
+        twice(PoolCall::ChangeNetwork {
+            network: network.clone(),
+            label: "new".into(),
+            mtu: 1400,
+            description: None,
+        })
+        .await;
         picture_where(&session, "changed", |picture| {
             let seen = &picture.observed.networks[&network];
             seen.label == "new"

@@ -8,7 +8,7 @@ use asterism_model::{
 
 use crate::leader::LeadingView;
 
-/// Adds the VMs of a network, also in pools that the network does not span.
+/// Adds the uuids and VMs of a network, also in pools that the network does not span.
 pub(super) fn add(
     state: &NetworkState,
     leading: &LeadingView,
@@ -18,8 +18,10 @@ pub(super) fn add(
     for (pool, health) in &leading.pools {
         match &health.picture {
             Some(picture) => {
-                let shown = objects(state, picture, network.id);
-                message.vms.extend(shown.flat_map(|shown| of_network(state, *pool, shown)));
+                for shown in objects(state, picture, network.id) {
+                    message.vms.extend(of_network(state, *pool, shown));
+                    message.xapi_uuids.insert(state.pool_label(*pool), shown.uuid.to_string());
+                }
             }
             None if network.pools.contains_key(pool) => message.silent_pools.push(state.pool_label(*pool)),
             None => {}

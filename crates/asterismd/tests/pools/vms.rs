@@ -36,6 +36,7 @@ fn create(network: &str, pool: &str) -> Operation {
         preferred_pool: None,
         is_encrypted: false,
         authentication: Authentication::Keys,
+        description: String::new(),
     })
 }
 

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use asterism_api::v1;
 use asterism_model::{ClusterSettings, Mode, Operation, SettingsChange};
-use clap::{Args, ValueEnum, builder::BoolishValueParser};
+use clap::{Args, builder::BoolishValueParser};
 
 use crate::{
     args::{ConsistencyArgs, WriteArgs},
@@ -31,7 +31,7 @@ pub struct Settings {
 
     /// Whether the leader configures hosts
     #[arg(long, value_enum)]
-    mode: Option<ModeArg>,
+    mode: Option<Mode>,
 
     /// Extend a network to an XCP-ng pool when one of its VMs is restored, copied or migrated there
     #[arg(long, value_name = "on|off", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
@@ -42,14 +42,6 @@ pub struct Settings {
 
     #[command(flatten)]
     write: WriteArgs,
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum ModeArg {
-    /// Configure hosts and elect centers
-    Active,
-    /// Only observe and report
-    ReadOnly,
 }
 
 impl Settings {
@@ -65,11 +57,8 @@ impl Settings {
 
     /// The requested change; `None` if the settings are only to be shown.
     pub fn operation(&self) -> Option<Operation> {
-        let mode = self.mode.map(|mode| match mode {
-            ModeArg::Active => Mode::Active,
-            ModeArg::ReadOnly => Mode::ReadOnly,
-        });
-        let change = SettingsChange { bfd_budget: self.bfd_budget, mode, auto_extend: self.auto_extend };
+        let change =
+            SettingsChange { bfd_budget: self.bfd_budget, mode: self.mode, auto_extend: self.auto_extend };
         (change != SettingsChange::default()).then_some(Operation::ChangeSettings(change))
     }
 }

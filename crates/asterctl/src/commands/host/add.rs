@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use asterism_model::{Datapath, HostRef, HostSpec, Operation, OvsdbEndpoint};
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use crate::args::{TransportArg, WriteArgs, transports};
 
@@ -32,19 +32,11 @@ pub struct Add {
     transports: Vec<TransportArg>,
 
     /// Open vSwitch datapath of its bridges
-    #[arg(long, value_enum, default_value_t = DatapathArg::System)]
-    datapath: DatapathArg,
+    #[arg(long, value_enum, default_value_t = Datapath::System)]
+    datapath: Datapath,
 
     #[command(flatten)]
     pub write: WriteArgs,
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum DatapathArg {
-    /// Kernel module
-    System,
-    /// Userspace, with or without DPDK
-    Netdev,
 }
 
 impl Add {
@@ -52,10 +44,7 @@ impl Add {
         let host = HostSpec {
             name: self.host.host.clone(),
             ovsdb: self.ovsdb.clone(),
-            datapath: match self.datapath {
-                DatapathArg::System => Datapath::System,
-                DatapathArg::Netdev => Datapath::Netdev,
-            },
+            datapath: self.datapath,
             transports: transports(&self.transports)?,
         };
         Ok(Operation::AddHost { pool: self.host.pool.clone(), host })

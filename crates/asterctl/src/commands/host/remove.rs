@@ -7,7 +7,8 @@ use crate::args::WriteArgs;
 
 /// Remove a host from the cluster, and Asterism's bridges and tunnels from the host.
 ///
-/// Bridges with VM ports are never deleted: move the VMs away first.
+/// Its VMs lose their networks at once; the command lists them first. The host is listed as leaving while
+/// its bridges have VM ports. Until then, `asterctl host undrain` keeps it.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

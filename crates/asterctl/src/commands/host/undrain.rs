@@ -7,7 +7,8 @@ use crate::args::WriteArgs;
 
 /// End the maintenance of a host: it can become center or standby again.
 ///
-/// Roles don't move back automatically, unless the host is preferred or a pool has no standby.
+/// Roles don't move back automatically, unless the host is preferred or a pool has no standby. For a host
+/// that is leaving, this cancels its removal.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

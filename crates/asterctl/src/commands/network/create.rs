@@ -7,10 +7,12 @@ use asterism_api::{
     convert,
     v1::{self, write_request::Operation},
 };
-use asterism_model::{Name, NetworkSpec, Vni};
+use asterism_model::{
+    Authentication, Detection, Encapsulation, Name, NetworkSpec, Resilience, Vni, config::ShapeConfig,
+};
 use clap::Args;
 
-use super::{AuthenticationArg, DetectionArg, EncapsulationArg, ResilienceArg, parse_vni, shape::ShapeArg};
+use super::parse_vni;
 use crate::{
     args::{AttachmentArg, WriteArgs, attachments},
     context::Context,
@@ -40,9 +42,13 @@ pub struct Create {
     #[arg(long = "pool", value_name = "POOL:TRANSPORT[,prefer=HOST]", required = true)]
     pools: Vec<AttachmentArg>,
 
+    /// One line of free text, which XCP-ng pools show too
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+
     /// Tunnel protocol between hosts
-    #[arg(long, value_enum, default_value_t = EncapsulationArg::Vxlan)]
-    encapsulation: EncapsulationArg,
+    #[arg(long, value_enum, default_value_t = Encapsulation::Vxlan)]
+    encapsulation: Encapsulation,
 
     /// MTU for VMs [default: the largest that fits every transport, at most 1500]
     #[arg(long, value_name = "BYTES")]
@@ -54,16 +60,16 @@ pub struct Create {
 
     /// Which hosts have a tunnel between them. A mesh stores the options for stars, and uses them after a
     /// conversion
-    #[arg(long, value_enum, default_value_t = ShapeArg::Stars)]
-    shape: ShapeArg,
+    #[arg(long, value_enum, default_value_t = ShapeConfig::Stars)]
+    shape: ShapeConfig,
 
     /// Redundancy of the tunnels (stars only)
-    #[arg(long, value_enum, default_value_t = ResilienceArg::Dual)]
-    resilience: ResilienceArg,
+    #[arg(long, value_enum, default_value_t = Resilience::Dual)]
+    resilience: Resilience,
 
     /// Speed of failure detection (stars only)
-    #[arg(long, value_enum, default_value_t = DetectionArg::Normal)]
-    detection: DetectionArg,
+    #[arg(long, value_enum, default_value_t = Detection::Normal)]
+    detection: Detection,
 
     /// Encrypt all traffic between hosts with IPsec. Hosts need an IPsec daemon and a guard
     /// (cluster-config/host); hosts without them are left out, and `explain` lists them
@@ -71,8 +77,8 @@ pub struct Create {
     encrypted: bool,
 
     /// How hosts of an encrypted network authenticate each other
-    #[arg(long, value_enum, default_value_t = AuthenticationArg::Keys, requires = "encrypted")]
-    authentication: AuthenticationArg,
+    #[arg(long, value_enum, default_value_t = Authentication::Keys, requires = "encrypted")]
+    authentication: Authentication,
 
     /// Preferred pool-center (stars only)
     #[arg(long, value_name = "POOL")]
@@ -85,7 +91,6 @@ pub struct Create {
 impl Create {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let operation = Operation::CreateNetwork(self.message()?);
-        self.shape.check_support(&mut context.client).await?;
         context.write_message(&self.write, operation, format!("network {} created", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;
         Ok(())
@@ -95,16 +100,17 @@ impl Create {
         let attached = attachments(&self.pools)?;
         let spec = NetworkSpec {
             name: self.network.clone(),
-            encapsulation: self.encapsulation.into(),
+            description: self.description.clone().unwrap_or_default(),
+            encapsulation: self.encapsulation,
             mtu: self.mtu,
             vni: self.vni,
-            resilience: self.resilience.into(),
-            detection: self.detection.into(),
-            shape: self.shape.to(),
+            resilience: self.resilience,
+            detection: self.detection,
+            shape: self.shape.into(),
             pools: BTreeMap::new(),
             preferred_pool: self.prefer_pool.clone(),
             is_encrypted: self.encrypted,
-            authentication: self.authentication.into(),
+            authentication: self.authentication,
         };
         Ok(v1::CreateNetwork {
             pools: attached.pools,

@@ -9,7 +9,7 @@ use crate::args::WriteArgs;
 ///
 /// Removes its tunnels at once, and its bridges except those with VMs. In an XCP-ng pool the network object
 /// is removed when no VM has an interface on it. VMs keep their interfaces; the command lists these VMs
-/// first.
+/// first. `asterctl network restore` brings the network back.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -5,14 +5,14 @@ mod delete;
 mod list;
 mod move_center;
 mod move_pool_center;
+mod rename;
+mod restore;
 mod rotate_keys;
-mod shape;
 mod show;
 mod update;
 
 use anyhow::Result;
-use asterism_model::{Authentication, Detection, Encapsulation, Resilience};
-use clap::{Subcommand, ValueEnum};
+use clap::Subcommand;
 
 use crate::context::Context;
 
@@ -23,11 +23,13 @@ pub enum Verb {
     List(list::List),
     Show(show::Show),
     Update(update::Update),
+    Rename(rename::Rename),
     MoveCenter(move_center::MoveCenter),
     MovePoolCenter(move_pool_center::MovePoolCenter),
     RotateKeys(rotate_keys::RotateKeys),
     #[command(alias = "remove")]
     Delete(delete::Delete),
+    Restore(restore::Restore),
 }
 
 impl Verb {
@@ -38,77 +40,11 @@ impl Verb {
             Self::Delete(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
             Self::MoveCenter(verb) => context.write(&verb.write, &verb.operation()?, verb.done()?).await,
             Self::MovePoolCenter(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
+            Self::Rename(verb) => verb.run(context).await,
+            Self::Restore(verb) => verb.run(context).await,
             Self::RotateKeys(verb) => verb.run(context).await,
             Self::List(verb) => verb.run(context).await,
             Self::Show(verb) => verb.run(context).await,
-        }
-    }
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum EncapsulationArg {
-    Vxlan,
-    Gre,
-    Geneve,
-}
-
-impl From<EncapsulationArg> for Encapsulation {
-    fn from(arg: EncapsulationArg) -> Self {
-        match arg {
-            EncapsulationArg::Vxlan => Self::Vxlan,
-            EncapsulationArg::Gre => Self::Gre,
-            EncapsulationArg::Geneve => Self::Geneve,
-        }
-    }
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum ResilienceArg {
-    /// Each host has tunnels to a center and its standby; switches fail over by themselves
-    Dual,
-    /// Each host has one tunnel; a failed center is replaced by an election
-    Single,
-}
-
-impl From<ResilienceArg> for Resilience {
-    fn from(arg: ResilienceArg) -> Self {
-        match arg {
-            ResilienceArg::Single => Self::Single,
-            ResilienceArg::Dual => Self::Dual,
-        }
-    }
-}
-
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum DetectionArg {
-    /// BFD every 100 ms: a failed tunnel is detected after 300 ms
-    Normal,
-    /// BFD every 15 ms if the hosts' BFD budget allows it: a failed tunnel is detected after 45 ms
-    Fast,
-}
-
-impl From<DetectionArg> for Detection {
-    fn from(arg: DetectionArg) -> Self {
-        match arg {
-            DetectionArg::Normal => Self::Normal,
-            DetectionArg::Fast => Self::Fast,
-        }
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum AuthenticationArg {
-    /// Pre-shared keys, one for each pair of hosts, managed by the controllers
-    Keys,
-    /// Certificates that you have installed on the hosts (cluster-config/host)
-    Certificates,
-}
-
-impl From<AuthenticationArg> for Authentication {
-    fn from(arg: AuthenticationArg) -> Self {
-        match arg {
-            AuthenticationArg::Keys => Self::Keys,
-            AuthenticationArg::Certificates => Self::Certificates,
         }
     }
 }

@@ -7,10 +7,11 @@ use asterism_api::{
     convert,
     v1::{self, write_request::Operation},
 };
-use asterism_model::{HostRef, Name, NetworkChange};
+use asterism_model::{
+    Authentication, Detection, HostRef, Name, NetworkChange, Resilience, config::ShapeConfig,
+};
 use clap::{Args, ValueEnum};
 
-use super::{AuthenticationArg, DetectionArg, ResilienceArg, shape::ShapeArg};
 use crate::{
     args::{AttachmentArg, WriteArgs, attachments},
     context::Context,
@@ -48,6 +49,10 @@ pub struct Update {
     #[arg(long = "remove-pool", value_name = "POOL")]
     remove_pools: Vec<Name>,
 
+    /// One line of free text, which XCP-ng pools show too; '' removes it
+    #[arg(long, value_name = "TEXT")]
+    description: Option<String>,
+
     /// MTU for VMs
     #[arg(long, value_name = "BYTES")]
     mtu: Option<u16>,
@@ -55,15 +60,15 @@ pub struct Update {
     /// Convert the network, and wait until the conversion has ended. Traffic pauses briefly twice. A mesh
     /// stores the options for stars, and uses them after a conversion
     #[arg(long, value_enum)]
-    shape: Option<ShapeArg>,
+    shape: Option<ShapeConfig>,
 
     /// Redundancy of the tunnels (stars only)
     #[arg(long, value_enum)]
-    resilience: Option<ResilienceArg>,
+    resilience: Option<Resilience>,
 
     /// Speed of failure detection (stars only)
     #[arg(long, value_enum)]
-    detection: Option<DetectionArg>,
+    detection: Option<Detection>,
 
     /// Encrypt all traffic between hosts with IPsec, or stop doing so. Turning it on interrupts the network
     /// for seconds, until the hosts' IPsec daemons are connected; hosts without a guard leave the network
@@ -73,7 +78,7 @@ pub struct Update {
     /// How hosts of an encrypted network authenticate each other. Hosts set up for the other method leave the
     /// network
     #[arg(long, value_enum)]
-    authentication: Option<AuthenticationArg>,
+    authentication: Option<Authentication>,
 
     /// Preferred pool-center (stars only)
     #[arg(long, value_name = "POOL", conflicts_with = "no_prefer_pool")]
@@ -98,9 +103,6 @@ pub struct Update {
 impl Update {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let operation = Operation::UpdateNetwork(self.message()?);
-        if let Some(shape) = self.shape {
-            shape.check_support(&mut context.client).await?;
-        }
         context.write_message(&self.write, operation, format!("network {} updated", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;
         Ok(())
@@ -109,12 +111,13 @@ impl Update {
     pub fn message(&self) -> Result<v1::UpdateNetwork> {
         let attached = attachments(&self.pools)?;
         let change = NetworkChange {
+            description: self.description.clone(),
             mtu: self.mtu,
-            resilience: self.resilience.map(Into::into),
-            detection: self.detection.map(Into::into),
+            resilience: self.resilience,
+            detection: self.detection,
             is_encrypted: self.encrypted.map(|switch| matches!(switch, Switch::On)),
-            authentication: self.authentication.map(Into::into),
-            shape: self.shape.map(ShapeArg::to),
+            authentication: self.authentication,
+            shape: self.shape.map(Into::into),
             set_pools: BTreeMap::new(),
             remove_pools: self.remove_pools.clone(),
             prefer_hosts: self.preferences()?,

@@ -8,7 +8,8 @@ use crate::args::WriteArgs;
 /// Remove a pool that carries no network.
 ///
 /// Remove the hosts of a static pool first. In an XCP-ng pool, Asterism removes its tunnels, bridges and
-/// networks. VMs keep their interfaces; the command lists what delays the removal.
+/// networks. VMs keep their interfaces; the command lists what delays the removal. Until the pool is
+/// gone, `asterctl pool add POOL` keeps it.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

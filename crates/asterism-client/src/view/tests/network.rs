@@ -53,6 +53,8 @@ fn network() -> NetworkView {
             pairs_disconnected: 0,
             hosts_untried: 0,
         }),
+        description: String::new(),
+        xapi_uuids: Default::default(),
     })
 }
 

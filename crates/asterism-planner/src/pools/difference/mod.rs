@@ -232,9 +232,12 @@ impl Differ<'_> {
         }
         // Users know the pool's own network by its current label.
         let label = if wanted.adoption.is_some() { &network.label } else { &wanted.label };
-        if network.label != *label || network.mtu != i64::from(wanted.mtu) {
+        let is_described =
+            network.description.as_ref() == Some(&wanted.description).filter(|it| !it.is_empty());
+        if !is_described || network.label != *label || network.mtu != i64::from(wanted.mtu) {
             let (network, label, mtu) = (reference.clone(), label.clone(), wanted.mtu);
-            self.found.calls.push(PoolCall::ChangeNetwork { network, label, mtu });
+            let description = (!is_described).then(|| wanted.description.clone());
+            self.found.calls.push(PoolCall::ChangeNetwork { network, label, description, mtu });
         }
         for (uuid, status) in &wanted.hosts {
             let Some(host) = self.observed.hosts.get(uuid) else { continue };

@@ -54,7 +54,7 @@ impl XapiPools {
         let asked = convert::access_from_proto(request.access.as_ref())?.whole()?;
         let view = self.consensus.read().await?;
         // Checked before any connection is made; `apply` checks it again.
-        if view.state.pool_named(&name).is_some() {
+        if view.state.pool_named(&name).is_some() && view.state.pool_to_keep(&name).is_none() {
             return Err(Refusal::PoolNameTaken { name }.into());
         }
         let keys = cluster_keys(&self.credentials)?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::{ApiError, convert, v1};
 use asterism_model::{
-    Host, Listing, NetworkId, NetworkState, PoolId,
+    DeletedNetwork, Host, Listing, Name, NetworkId, NetworkState, PoolId,
     config::{Change, Impact, Scope},
 };
 use asterism_planner::vms::{Directory, VmPort, ports};
@@ -29,6 +29,9 @@ impl Reader {
                 let leading = require_leading(&shown)?;
                 let Found { vms, silent } =
                     index.get_or_insert_with(|| Index::of(state, leading)).find(&scope);
+                if vms.is_empty() && matches!(scope, Scope::Deleted(_)) {
+                    continue;
+                }
                 if disconnects && !vms.is_empty() {
                     let warning =
                         format!("{}: {text}: {}", change.resource, vms.iter().collect::<Listing<_>>());
@@ -47,6 +50,19 @@ impl Reader {
                 .push(format!("VMs on hosts and pools that do not answer are not listed: {silent}"));
         }
         Ok(effect)
+    }
+
+    /// The last deleted network of this name to which VMs are still attached.
+    pub fn deleted_with_vms(
+        &self,
+        state: &NetworkState,
+        name: &Name,
+    ) -> Result<Option<DeletedNetwork>, ApiError> {
+        let shown = self.view.borrow().clone();
+        let index = Index::of(state, require_leading(&shown)?);
+        let found =
+            state.deleted_named(name).find(|it| !index.in_pools(it.identity.id, |_| true).vms.is_empty());
+        Ok(found.map(|deleted| state.restorable(deleted)))
     }
 }
 
@@ -80,6 +96,10 @@ impl<'a> Index<'a> {
                     vms: served.map(|port| self.name(&port)).collect(),
                     silent: silent.into_iter().collect(),
                 }
+            }
+            Scope::Deleted(networks) => {
+                let vms = networks.iter().flat_map(|network| self.in_pools(*network, |_| true).vms);
+                Found { vms: vms.collect(), silent: Vec::new() }
             }
             Scope::Hosts { network, hosts } => self.running(*network, |host| hosts.contains(&host.id)),
             Scope::Network { network, pool } => {

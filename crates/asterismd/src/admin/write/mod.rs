@@ -64,7 +64,11 @@ impl Writer {
                 attachment.resolve(&pools)?;
             }
         }
-        let operation = convert::operation_from_request(&request)?;
+        let mut operation = convert::operation_from_request(&request)?;
+        if let Operation::RestoreNetwork { network, from } = &mut operation {
+            let state = self.consensus.read().await?.state;
+            *from = aside(|| self.reader.deleted_with_vms(&state, network))?.map(Box::new);
+        }
         self.require_free_key(&operation)?;
         Ok(operation)
     }
@@ -72,12 +76,20 @@ impl Writer {
     /// If two tunnels have the same key and the same ends, the switch gives the frames of both to one of
     /// them. Other software may have used the key first.
     pub fn require_free_key(&self, operation: &Operation) -> Result<(), ApiError> {
-        let Operation::CreateNetwork(NetworkSpec { vni: Some(vni), .. }) = operation else { return Ok(()) };
+        let state = self.consensus.state();
+        let spec = if let Operation::RestoreNetwork { network, from } = operation {
+            from.as_deref().or(state.deleted_named(network).next()).map(|deleted| &deleted.spec)
+        } else if let Operation::CreateNetwork(spec) = operation {
+            Some(spec)
+        } else {
+            None
+        };
+        let Some(NetworkSpec { vni: Some(vni), .. }) = spec else { return Ok(()) };
         let shown = self.view.borrow().clone();
         for lane in shown.leading.iter().flat_map(|leading| &leading.lanes) {
             let foreign = lane.picture.iter().flat_map(|picture| &picture.foreign_tunnels);
             if let Some(tunnel) = foreign.into_iter().find(|tunnel| tunnel.key == Some(*vni)) {
-                let host = self.consensus.state().host_label(lane.host);
+                let host = state.host_label(lane.host);
                 let problem = format_args!(
                     "{vni} is the key of tunnel {} on {host}, which is not Asterism's; choose another, or omit it",
                     tunnel.name

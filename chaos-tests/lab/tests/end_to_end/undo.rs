@@ -1,0 +1,24 @@
+//! Each mistake that disconnects running VMs can be undone without touching them.
+
+use super::stage::{self, CALM, PATIENCE, end_to_end};
+
+#[test]
+fn vms_are_connected_again_after_each_undo() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 2)?;
+        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        let hosts = stage::hosts(&lab);
+        stage::add_vms(&mut lab, "blue", &hosts)?;
+        let probe = stage::probe(&lab)?;
+        let run = |words: &str| lab.asterctl_ok(&Vec::from_iter(words.split(' ')));
+        for (mistake, undo) in
+            [("network delete blue", "network restore blue"), ("host remove p1/h1", "host undrain p1/h1")]
+        {
+            run(mistake)?;
+            assert!(lab.rows()?[&hosts[0]].tunnels(1).is_empty(), "{mistake}");
+            run(&format!("{undo} --wait verified"))?;
+            probe.wait_until_calm(probe.mark(), CALM, PATIENCE, stage::living(&lab))?;
+        }
+        Ok(())
+    });
+}

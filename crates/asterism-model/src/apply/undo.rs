@@ -1,0 +1,111 @@
+//! Restores deleted networks, and keeps hosts and pools that are leaving.
+
+use std::collections::BTreeSet;
+
+use super::Applied;
+use crate::{
+    DeletedNetwork, Effect, EventKind, FeatureLevel, Host, HostRef, Management, Name, NetworkId,
+    NetworkState, PoolId, Refusal,
+    config::{NetworkConfig, NetworkIdentity},
+    pool::Standing,
+};
+
+/// How many deleted networks the state remembers. An export restores any number.
+const MAX_DELETED: usize = 256;
+
+impl NetworkState {
+    pub(crate) fn can_undo(&self) -> bool {
+        self.level >= FeatureLevel::UNDO
+    }
+
+    pub(super) fn remember_deleted(&mut self, id: NetworkId) {
+        let Some(network) = self.networks.get(&id).filter(|_| self.can_undo()) else { return };
+        // A stored network names its transports.
+        let Ok(spec) = NetworkConfig::of(self, network).spec() else { return };
+        let identity = NetworkIdentity::of(self, network);
+        if self.deleted.len() >= MAX_DELETED {
+            self.deleted.remove(0);
+        }
+        self.deleted.push(DeletedNetwork { spec, identity });
+    }
+
+    /// A deleted network without the pools and preferred hosts that have been removed since.
+    pub fn restorable(&self, deleted: &DeletedNetwork) -> DeletedNetwork {
+        let DeletedNetwork { mut spec, identity } = deleted.clone();
+        spec.pools.retain(|pool, attachment| {
+            let is_there = |host: &Name| {
+                self.host_named(&HostRef { pool: pool.clone(), host: host.clone() })
+                    .is_some_and(Host::is_participant)
+            };
+            attachment.preferred_host.take_if(|host| !is_there(host));
+            self.pool_named(pool).is_some()
+        });
+        spec.preferred_pool.take_if(|pool| !spec.pools.contains_key(pool));
+        DeletedNetwork { spec, identity }
+    }
+
+    pub(super) fn restore_network(&mut self, name: &Name, from: Option<&DeletedNetwork>) -> Applied {
+        let is_restored = |it: &DeletedNetwork| self.networks.contains_key(&it.identity.id);
+        if self.network_named(name).is_some() || from.is_some_and(is_restored) {
+            return Err(Refusal::NetworkNotDeleted { name: name.clone() });
+        }
+        let deleted = from.cloned().or_else(|| Some(self.restorable(self.deleted_named(name).next()?)));
+        let Some(DeletedNetwork { spec, mut identity }) = deleted.filter(|it| self.has_known(it.identity.id))
+        else {
+            let known: BTreeSet<Name> = self.deleted.iter().map(|it| it.spec.name.clone()).collect();
+            return Err(Refusal::UnknownDeletedNetwork {
+                name: name.clone(),
+                known: known.into_iter().collect(),
+            });
+        };
+        // The planner allocates it again. It also knows the keys that other software has taken since.
+        identity.vni = None;
+        let mut next = self.clone();
+        let created = next.insert_network(&spec)?;
+        next.restore_network_ids(&identity, created)?;
+        next.deleted.retain(|deleted| deleted.identity.id != identity.id);
+        next.record(EventKind::NetworkRestored { network: name.clone() });
+        *self = next;
+        Ok(Effect::Network(identity.id))
+    }
+
+    /// Replaces the record of a leaving host. Networks may have changed meanwhile, so it is checked as a new
+    /// host is.
+    pub(super) fn keep_host(&mut self, mut host: Host) -> Applied {
+        self.check_not_leaving(host.pool)?;
+        if host.xapi.is_none() {
+            self.check_endpoint(&host.ovsdb, Some(host.id))?;
+            self.check_transports(&host.transports, Some(host.id))?;
+            self.check_fit_of_newcomer(&host)?;
+            self.check_room_for(&host)?;
+        }
+        let (id, standing, HostRef { pool, host: name }) = (host.id, host.standing, self.host_ref(&host));
+        host.revision = self.bump();
+        self.hosts.insert(id, host);
+        self.record(EventKind::HostStandingChanged { pool, host: name, standing });
+        Ok(Effect::Host(id))
+    }
+
+    /// The pool of this name, if it is leaving and can be kept.
+    pub fn pool_to_keep(&self, name: &Name) -> Option<PoolId> {
+        self.pool_named(name).filter(|pool| pool.is_leaving() && self.can_undo()).map(|pool| pool.id)
+    }
+
+    /// An XCP-ng pool gets all its hosts back. Those of a static pool are kept one by one.
+    pub(super) fn keep_pool(&mut self, id: PoolId) -> Applied {
+        let revision = self.bump();
+        self.record(EventKind::PoolKept { pool: self.pool_name(id) });
+        let Some(pool) = self.pools.get_mut(&id) else { return Ok(Effect::Done) };
+        pool.is_removed = false;
+        if let Management::Xapi(xapi) = &mut pool.management {
+            xapi.is_leaving = false;
+            for host in self.hosts.values_mut().filter(|host| host.pool == id) {
+                (host.standing, host.revision) = (Standing::Enabled, revision);
+            }
+            if let Some(inventory) = xapi.inventory.take() {
+                self.record_inventory(id, self.epoch, &inventory)?;
+            }
+        }
+        Ok(Effect::Pool(id))
+    }
+}

@@ -112,3 +112,23 @@ test!(a_cancelled_move_is_reported, |setup| {
         "{message}"
     );
 });
+
+test!(hosts_behind_nat_may_share_only_their_inside_address, |setup| {
+    setup.add_pool("p1", &["a", "b"]);
+    setup.ok("host update p1/a --transport storage,outside=192.0.2.1");
+    for transport in ["=10.20.1.1", "=192.0.2.1", ",outside=192.0.2.1", ",outside=10.20.1.1"] {
+        assert!(
+            setup.exits(3, &format!("host update p1/b --transport storage{transport}")).contains("`p1/a`")
+        );
+    }
+    assert!(setup.exits(3, "host update p1/b --transport storage,outside=fd00::1").contains("IP version"));
+    setup.ok("host update p1/b --transport storage=10.20.1.1,outside=192.0.2.2");
+    setup.ok("network create blue --pool p1:storage");
+    assert!(setup.exits(3, "network create red --pool p1:storage --encrypted").contains("NAT"));
+    let export = setup.ok("export");
+    std::fs::write(setup.path("nat.yaml"), &export).unwrap();
+    setup.ok("host update p1/b --transport storage=10.20.1.2,outside=none");
+    assert!(!setup.ok("host show p1/b").contains("outside"));
+    setup.ok("apply -f $DIR/nat.yaml");
+    assert_eq!(setup.ok("export"), export);
+});

@@ -252,6 +252,7 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         Refusal::TransportAddressInvalid { .. }
         | Refusal::NoTransport
         | Refusal::TransportSetAndRemoved { .. }
+        | Refusal::OutsideAddressInvalid { .. }
         | Refusal::TransportMtuInvalid { .. } => (Code::InvalidArgument, "transports"),
         Refusal::TransportNotOnHost { .. } => (Code::FailedPrecondition, "transports"),
         Refusal::HostLeaving { .. }
@@ -277,6 +278,7 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         Refusal::MtuTooLarge { .. } | Refusal::MtuTooSmall { .. } => (Code::InvalidArgument, "mtu"),
         Refusal::NoTunnelSecret
         | Refusal::AdoptedNotEncrypted { .. }
+        | Refusal::NatNotEncrypted { .. }
         | Refusal::GreOverIpv6NotEncrypted { .. } => (Code::FailedPrecondition, "is_encrypted"),
         Refusal::VniTaken { .. } => (Code::AlreadyExists, "vni"),
         Refusal::NoStar { .. }

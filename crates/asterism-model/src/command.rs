@@ -299,6 +299,9 @@ pub struct TransportChange {
     pub address: Option<IpAddr>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mtu: Option<u16>,
+    /// `Some(None)` takes the outside address away.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
+    pub outside: Option<Option<IpAddr>>,
 }
 
 /// A network to create.
@@ -403,15 +406,18 @@ pub enum Effect {
 mod double_option {
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    use crate::Name;
-
     // The signature is serde's: it passes a reference to the field.
     #[allow(clippy::ref_option)]
-    pub fn serialize<S: Serializer>(value: &Option<Option<Name>>, serializer: S) -> Result<S::Ok, S::Error> {
+    pub fn serialize<S: Serializer, T: Serialize>(
+        value: &Option<Option<T>>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
         value.as_ref().and_then(Option::as_ref).serialize(serializer)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Option<Name>>, D::Error> {
+    pub fn deserialize<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+        deserializer: D,
+    ) -> Result<Option<Option<T>>, D::Error> {
         Option::deserialize(deserializer).map(Some)
     }
 }

@@ -124,6 +124,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel::UNDO, name: "undoing a removal", is_used_by: |operation| matches!(operation, Operation::RestoreNetwork { .. }) },
     Feature { level: FeatureLevel(4), name: "renaming a network", is_used_by: |operation| matches!(operation, Operation::RenameNetwork { .. }) },
     Feature { level: FeatureLevel(4), name: "describing a network", is_used_by: has_description },
+    Feature { level: FeatureLevel(4), name: "an outside address for hosts behind NAT", is_used_by: has_outside_address },
     // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
     // remove them.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
@@ -147,6 +148,11 @@ fn is_about_encryption(operation: &Operation) -> bool {
 fn has_description(operation: &Operation) -> bool {
     matches!(operation, Operation::CreateNetwork(spec) if !spec.description.is_empty())
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.description.is_some())
+}
+
+fn has_outside_address(operation: &Operation) -> bool {
+    matches!(operation, Operation::AddHost { host, .. } if host.transports.values().any(|it| it.outside.is_some()))
+        || matches!(operation, Operation::UpdateHost { change, .. } if change.set_transports.values().any(|it| it.outside.is_some()))
 }
 
 fn is_about_meshes(operation: &Operation) -> bool {

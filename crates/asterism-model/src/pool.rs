@@ -129,6 +129,24 @@ pub struct Transport {
     pub address: IpAddr,
     /// Largest IP packet in bytes, headers of the tunnel included.
     pub mtu: u16,
+    /// Where other hosts reach it, if it is behind 1:1 NAT.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside: Option<IpAddr>,
+}
+
+impl Transport {
+    /// The address to which peers send.
+    pub fn reached_at(&self) -> IpAddr {
+        self.outside.unwrap_or(self.address)
+    }
+
+    /// An address that two hosts can't both have. Behind different NATs, inside addresses may repeat.
+    pub(crate) fn shared_with(&self, other: &Self) -> Option<IpAddr> {
+        let taken = |one: &Self, other: &Self| {
+            Some(one.reached_at()).filter(|it| [other.address, other.reached_at()].contains(it))
+        };
+        taken(self, other).or(taken(other, self))
+    }
 }
 
 /// Which of Open vSwitch's datapaths a host's bridges run on (schema: `Bridge.datapath_type`).

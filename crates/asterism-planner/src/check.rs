@@ -38,7 +38,7 @@ pub fn check(state: &NetworkState) -> Vec<Violation> {
     }
     for network in state.networks().values() {
         let mut report = |what: String| found.push(Violation { network: Some(network.id), what });
-        check_ends(network, &targets, &mut report);
+        check_ends(state, network, &targets, &mut report);
         if let Some(fabric) = Fabric::of(members, network) {
             check_ranks(members, network, &fabric, &mut report);
             check_reach(members, network, &fabric, &mut report);
@@ -74,10 +74,15 @@ fn check_rows(target: &HostTarget, found: &mut Vec<Violation>) {
 
 /// Every tunnel has two ends, and they agree.
 fn check_ends(
+    state: &NetworkState,
     network: &PrivateNetwork,
     targets: &BTreeMap<HostId, HostTarget>,
     report: &mut impl FnMut(String),
 ) {
+    let is_end = |host, local, remote| {
+        let transport = state.hosts().get(&host).and_then(|host| network.transport_of(host));
+        transport.is_some_and(|it| (it.address, it.reached_at()) == (local, remote))
+    };
     for (host, target) in targets {
         let ports = target.bridges.get(&network.id).into_iter().flat_map(|bridge| bridge.ports.values());
         for near in ports.flat_map(|port| &port.tunnels) {
@@ -90,8 +95,8 @@ fn check_ends(
             let agree = far.is_some_and(|far| {
                 far.key == near.key
                     && far.kind.encapsulation() == near.kind.encapsulation()
-                    && far.remote_ip == near.local_ip
-                    && far.local_ip == near.remote_ip
+                    && is_end(*host, near.local_ip, far.remote_ip)
+                    && is_end(near.peer, far.local_ip, near.remote_ip)
             });
             if !agree {
                 report(format!("the tunnel from {host} to {} has no matching other end", near.peer));

@@ -143,7 +143,7 @@ impl<'a> Targets<'a> {
                 peer: peer.id,
                 kind: TunnelKind::of(network.encapsulation, local_ip, host.datapath, level),
                 local_ip,
-                remote_ip: network.transport_of(peer)?.address,
+                remote_ip: network.transport_of(peer)?.reached_at(),
                 key: topology.key(),
                 protection: if network.is_encrypted { Protection::Marked } else { Protection::None },
                 bfd: Some(Bfd { interval_ms, is_drained, has_address: level >= FeatureLevel::GUESTS_BFD }),

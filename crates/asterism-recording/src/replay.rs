@@ -125,7 +125,7 @@ mod tests {
             datapath: asterism_model::Datapath::System,
             transports: [(
                 "lan".parse().unwrap(),
-                asterism_model::Transport { address: "10.1.0.1".parse().unwrap(), mtu: 1500 },
+                asterism_model::Transport { address: "10.1.0.1".parse().unwrap(), mtu: 1500, outside: None },
             )]
             .into(),
         };

@@ -55,7 +55,11 @@ pub fn inventory(records: &Records) -> Result<PoolInventory, Incomplete> {
 /// a moment while a host boots.
 fn transports(pifs: &[TransportPif<'_>]) -> BTreeMap<TransportName, Transport> {
     let transports = pifs.iter().filter_map(|candidate| {
-        let transport = Transport { address: candidate.pif.tunnel_address()?, mtu: mtu(candidate.network) };
+        let transport = Transport {
+            address: candidate.pif.tunnel_address()?,
+            mtu: mtu(candidate.network),
+            outside: None,
+        };
         Some((candidate.network.bridge.parse().ok()?, transport))
     });
     transports.collect()

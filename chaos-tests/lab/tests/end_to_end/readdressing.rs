@@ -4,9 +4,9 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use asterism_lab::{HostName, Lab, Result, TRANSPORT};
+use asterism_lab::{HostName, Lab, Result, TRANSPORT, Tool};
 
-use super::stage::{self, end_to_end};
+use super::stage::{self, CALM, PATIENCE, end_to_end};
 
 const NETWORK: &str = "blue";
 /// Limit on the time between the updates of a tunnel's two ends: twice the time measured on a busy machine.
@@ -59,6 +59,32 @@ fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
         stage::assert_report(&probe, began, |report| assert!(report.longest_gap() < LONGEST, "{report}"))?;
         let shown = lab.asterctl_ok(&["host", "show", &host.to_string()])?;
         assert!(shown.contains(&place), "{shown}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_host_behind_nat_is_reached_at_its_outside_address() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 2)?;
+        let hosts = stage::hosts(&lab);
+        let (inside, outside) = (hosts[0].transport(), moved(hosts[0]));
+        // This gives the peers a neighbour entry. No packet arrives with this address.
+        lab.add_address(hosts[0], outside)?;
+        let rules = format!(
+            "table bridge nat {{ chain forward {{ type filter hook forward priority 0
+                ip daddr {inside} drop
+                ip saddr {outside} drop
+                ip daddr {outside} ip daddr set {inside}
+                ip saddr {inside} ip saddr set {outside}
+            }}; }}\n"
+        );
+        Tool::new("nft").args(["-f", "-"]).inside(lab.fabric().netns()).input(rules).run("starting NAT")?;
+        update(&lab, hosts[0], &["--transport", &format!("{TRANSPORT},outside={outside}")])?;
+        stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
+        stage::add_vms(&mut lab, NETWORK, &hosts)?;
+        let probe = stage::probe(&lab)?;
+        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, stage::living(&lab))?;
         Ok(())
     });
 }

@@ -308,7 +308,7 @@ impl World {
         if rng.chance(80) {
             // Few, so that hosts take over addresses that others had a moment ago.
             let address = Ipv4Addr::new(10, 1, 0, u8::try_from(rng.below(4) + 1).unwrap_or(1));
-            let address = TransportChange { address: Some(address.into()), mtu: None };
+            let address = TransportChange { address: Some(address.into()), mtu: None, outside: None };
             change.set_transports.insert(transport(), address);
         }
         if rng.chance(40) {
@@ -337,7 +337,7 @@ impl World {
 
     pub fn add_host(&self, machine: usize) -> Operation {
         let it = &self.machines[machine];
-        let transport = (transport(), Transport { address: it.address.into(), mtu: 1500 });
+        let transport = (transport(), Transport { address: it.address.into(), mtu: 1500, outside: None });
         let host = HostSpec {
             name: it.label.host.clone(),
             ovsdb: it.endpoint(),

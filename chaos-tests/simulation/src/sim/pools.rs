@@ -90,8 +90,11 @@ impl XapiSide {
                 address: IpAddr::V4(machine.address),
                 is_enabled: true,
                 is_live: true,
-                transports: [(transport(), Transport { address: IpAddr::V4(machine.address), mtu: 1500 })]
-                    .into(),
+                transports: [(
+                    transport(),
+                    Transport { address: IpAddr::V4(machine.address), mtu: 1500, outside: None },
+                )]
+                .into(),
                 version: "8.3.0".into(),
                 fingerprint: None,
             };

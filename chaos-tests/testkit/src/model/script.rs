@@ -259,7 +259,7 @@ fn parse_host_change(words: &[&str]) -> HostChange {
         let (name, place) = word.split_once('=').unwrap_or((LAN, word));
         let (address, mtu) = place.split_once('/').map_or((place, None), |(place, mtu)| (place, Some(mtu)));
         let address = (address != "-").then(|| parse_as(address));
-        (parse_as(name), TransportChange { address, mtu: mtu.map(parse_as) })
+        (parse_as(name), TransportChange { address, mtu: mtu.map(parse_as), outside: None })
     });
     HostChange {
         ovsdb: option(words, "ovsdb")
@@ -272,7 +272,7 @@ fn parse_host_change(words: &[&str]) -> HostChange {
 pub(super) fn parse_transport(word: &str) -> (TransportName, Transport) {
     let (name, place) = word.split_once('=').unwrap_or((LAN, word));
     let (address, mtu) = place.split_once('/').unwrap_or((place, "1500"));
-    (parse_as(name), Transport { address: parse_as::<IpAddr>(address), mtu: parse_as(mtu) })
+    (parse_as(name), Transport { address: parse_as::<IpAddr>(address), mtu: parse_as(mtu), outside: None })
 }
 
 fn parse_network(name: &str, words: &[&str]) -> NetworkSpec {

@@ -1,4 +1,4 @@
-//! `NAME=ADDRESS[,mtu=BYTES]` for a new transport, and `NAME[=ADDRESS][,mtu=BYTES]` for an existing one.
+//! The value of `--transport`, for a new transport and for an existing one.
 
 use std::{collections::BTreeMap, net::IpAddr, str::FromStr};
 
@@ -30,9 +30,12 @@ impl FromStr for TransportArg {
                 "`{text}`: {what}; expected NAME=ADDRESS[,mtu=BYTES], for example storage=10.20.1.1,mtu=9000"
             )
         };
-        let (name, TransportChange { address, mtu }) = read(text).map_err(|what| error(&what))?;
+        let (name, TransportChange { address, mtu, outside }) = read(text).map_err(|what| error(&what))?;
         let address = address.ok_or_else(|| error("there is no address"))?;
-        Ok(Self { name, transport: Transport { address, mtu: mtu.unwrap_or(ETHERNET_MTU) } })
+        Ok(Self {
+            name,
+            transport: Transport { address, mtu: mtu.unwrap_or(ETHERNET_MTU), outside: outside.flatten() },
+        })
     }
 }
 
@@ -57,21 +60,26 @@ impl FromStr for TransportChangeArg {
 /// # Errors
 /// The name, the address or an option is invalid.
 fn read(text: &str) -> Result<(TransportName, TransportChange), String> {
-    let (place, options) = text.split_once(',').map_or((text, None), |(place, rest)| (place, Some(rest)));
+    let mut options = text.split(',');
+    let place = options.next().unwrap_or_default();
     let (name, address) = place.split_once('=').map_or((place, None), |(name, it)| (name, Some(it)));
     let name = name.parse().map_err(|problem| format!("{problem}"))?;
     let read =
         |address: &str| address.parse::<IpAddr>().map_err(|_| format!("`{address}` is not an IP address"));
-    let address = address.map(read).transpose()?;
-    let mtu = match options.map(|options| options.split_once('=')) {
-        None => None,
-        Some(Some(("mtu", bytes))) => {
-            let problem = || format!("`{bytes}` is not a number of bytes up to 65535");
-            Some(bytes.parse().map_err(|_| problem())?)
+    let mut change = TransportChange { address: address.map(read).transpose()?, ..Default::default() };
+    for option in options {
+        match option.split_once('=') {
+            Some(("mtu", bytes)) if change.mtu.is_none() => {
+                let problem = || format!("`{bytes}` is not a number of bytes up to 65535");
+                change.mtu = Some(bytes.parse().map_err(|_| problem())?);
+            }
+            Some(("outside", address)) if change.outside.is_none() => {
+                change.outside = Some((address != "none").then(|| read(address)).transpose()?);
+            }
+            _ => return Err("the options are `mtu` and `outside`, each at most once".into()),
         }
-        Some(_) => return Err("the only option is `mtu`".into()),
-    };
-    Ok((name, TransportChange { address, mtu }))
+    }
+    Ok((name, change))
 }
 
 /// All transports of one host.
@@ -129,7 +137,7 @@ mod tests {
     fn a_change_names_an_address_an_mtu_or_both() {
         let read = |text: &str| {
             text.parse::<TransportChangeArg>()
-                .map(|TransportChangeArg { change: TransportChange { address, mtu }, .. }| (address, mtu))
+                .map(|TransportChangeArg { change: TransportChange { address, mtu, .. }, .. }| (address, mtu))
         };
         let address: IpAddr = "10.20.1.9".parse().unwrap();
         assert_eq!(read("storage=10.20.1.9"), Ok((Some(address), None)));

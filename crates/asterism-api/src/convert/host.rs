@@ -44,6 +44,7 @@ pub(super) fn host_change_from_proto(message: &v1::UpdateHost) -> Result<HostCha
         set_transports: parse_map("set_transports", &message.set_transports, |change| {
             Ok(TransportChange {
                 address: change.address.as_deref().map(address_from_proto).transpose()?,
+                outside: change.outside.as_deref().map(outside_from_proto).transpose()?,
                 mtu: change.mtu.map(|mtu| bytes_of_packet("mtu", mtu)).transpose()?,
             })
         })?,
@@ -54,9 +55,10 @@ pub(super) fn host_change_from_proto(message: &v1::UpdateHost) -> Result<HostCha
 }
 
 pub(super) fn host_change_to_proto(host: &HostRef, change: &HostChange) -> v1::UpdateHost {
-    let transports = change.set_transports.iter().map(|(name, TransportChange { address, mtu })| {
+    let transports = change.set_transports.iter().map(|(name, TransportChange { address, mtu, outside })| {
+        let outside = outside.map(|it| it.map(|address| address.to_string()).unwrap_or_default());
         let address = address.map(|address| address.to_string());
-        (name.to_string(), v1::TransportChange { address, mtu: mtu.map(u32::from) })
+        (name.to_string(), v1::TransportChange { address, mtu: mtu.map(u32::from), outside })
     });
     v1::UpdateHost {
         host: host.to_string(),
@@ -72,9 +74,17 @@ fn address_from_proto(text: &str) -> Result<IpAddr, FieldError> {
     })
 }
 
+fn outside_from_proto(text: &str) -> Result<Option<IpAddr>, FieldError> {
+    (!text.is_empty()).then(|| parse("outside", text)).transpose()
+}
+
 fn transport_from_proto(message: &v1::Transport) -> Result<Transport, FieldError> {
     let mtu = message.mtu.map_or(Ok(ETHERNET_MTU), |mtu| bytes_of_packet("mtu", mtu))?;
-    Ok(Transport { address: address_from_proto(&message.address)?, mtu })
+    Ok(Transport {
+        address: address_from_proto(&message.address)?,
+        mtu,
+        outside: outside_from_proto(message.outside())?,
+    })
 }
 
 fn transports_to_proto(transports: &BTreeMap<TransportName, Transport>) -> BTreeMap<String, v1::Transport> {
@@ -85,6 +95,7 @@ fn transports_to_proto(transports: &BTreeMap<TransportName, Transport>) -> BTree
                 address: transport.address.to_string(),
                 mtu: Some(transport.mtu.into()),
                 label: None,
+                outside: transport.outside.map(|address| address.to_string()),
             };
             (name.to_string(), message)
         })

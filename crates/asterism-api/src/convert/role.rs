@@ -60,7 +60,7 @@ mod tests {
                     datapath: asterism_model::Datapath::System,
                     transports: BTreeMap::from([(
                         "lan".parse().unwrap(),
-                        asterism_model::Transport { address, mtu: 1500 },
+                        asterism_model::Transport { address, mtu: 1500, outside: None },
                     )]),
                 },
             });

@@ -35,8 +35,11 @@ fn host_spec() -> impl Strategy<Value = HostSpec> {
         Just("unix:/run/openvswitch/db.sock".to_owned()),
     ];
     let endpoint = endpoint.prop_filter_map("reaches somebody", |text| text.parse::<OvsdbEndpoint>().ok());
-    let transport =
-        (any::<std::net::IpAddr>(), any::<u16>()).prop_map(|(address, mtu)| Transport { address, mtu });
+    let transport = (any::<std::net::IpAddr>(), any::<u16>()).prop_map(|(address, mtu)| Transport {
+        address,
+        mtu,
+        outside: None,
+    });
     let datapath = prop_oneof![Just(Datapath::System), Just(Datapath::Netdev)];
     (name(), endpoint, datapath, btree_map(transport_name(), transport, 0..3))
         .prop_map(|(name, ovsdb, datapath, transports)| HostSpec { name, ovsdb, datapath, transports })
@@ -156,7 +159,7 @@ fn operation() -> impl Strategy<Value = Operation> {
 
 fn host_change() -> impl Strategy<Value = HostChange> {
     let change = (option::of(any::<std::net::IpAddr>()), option::of(any::<u16>()))
-        .prop_map(|(address, mtu)| TransportChange { address, mtu });
+        .prop_map(|(address, mtu)| TransportChange { address, mtu, outside: None });
     let ovsdb = host_spec().prop_map(|spec| spec.ovsdb);
     (option::of(ovsdb), btree_map(transport_name(), change, 0..3), vec(transport_name(), 0..3)).prop_map(
         |(ovsdb, set_transports, remove_transports)| HostChange { ovsdb, set_transports, remove_transports },
@@ -226,7 +229,7 @@ proptest! {
     fn texts_and_numbers_of_all_sorts_convert_or_give_a_named_error(
         texts in vec(any::<String>(), 6), numbers in vec(any::<u32>(), 2), choice in any::<i32>(),
     ) {
-        let transport = v1::Transport { address: texts[3].clone(), mtu: Some(numbers[0]), label: None };
+        let transport = v1::Transport { address: texts[3].clone(), mtu: Some(numbers[0]), label: None, outside: None };
         let host = v1::AddHost {
             pool: texts[0].clone(),
             name: texts[1].clone(),
@@ -292,7 +295,7 @@ fn host_message() -> v1::AddHost {
         datapath: 0,
         transports: [(
             "storage".to_owned(),
-            v1::Transport { address: "10.20.1.1".into(), mtu: None, label: None },
+            v1::Transport { address: "10.20.1.1".into(), mtu: None, label: None, outside: None },
         )]
         .into(),
     }

@@ -58,6 +58,9 @@ pub struct TransportView {
     pub mtu: Option<u32>,
     /// The label of the XAPI network; null if there is none or it is unknown.
     pub label: Option<String>,
+    /// Where other hosts reach it; omitted unless it is behind NAT.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outside: Option<String>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -113,8 +116,8 @@ pub struct FenceView {
 impl From<v1::Host> for HostView {
     fn from(host: v1::Host) -> Self {
         let transports = host.transports.into_iter().map(|(name, transport)| {
-            let v1::Transport { address, mtu, label } = transport;
-            (name, TransportView { address, mtu, label })
+            let v1::Transport { address, mtu, label, outside } = transport;
+            (name, TransportView { address, mtu, label, outside })
         });
         Self {
             name: host.name,
@@ -330,7 +333,8 @@ impl View for HostView {
         let transports = self.transports.iter().map(|(name, transport)| {
             let mtu = transport.mtu.map_or_else(String::new, |mtu| format!(", MTU {mtu}"));
             let label = transport.label.as_ref().map_or_else(String::new, |label| format!(", `{label}`"));
-            format!("{name}={}{mtu}{label}", transport.address)
+            let outside = transport.outside.as_ref().map_or_else(String::new, |it| format!(", outside {it}"));
+            format!("{name}={}{outside}{mtu}{label}", transport.address)
         });
         let kept = pairs(&[
             ("host", self.name.clone()),

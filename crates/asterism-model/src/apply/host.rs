@@ -68,8 +68,9 @@ impl NetworkState {
     /// Whether a new or changed host can carry all networks of its pool. The other members already match each
     /// other, so it is compared with one of them, and with those that have the same address.
     pub(super) fn check_fit_of_newcomer(&self, host: &Host) -> Result<(), Refusal> {
-        let addresses: BTreeSet<IpAddr> = host.transports.values().map(|own| own.address).collect();
-        let has_same = |other: &&Host| other.transports.values().any(|own| addresses.contains(&own.address));
+        let addresses: BTreeSet<IpAddr> = host.transports.values().map(Transport::reached_at).collect();
+        let has_same =
+            |other: &&Host| other.transports.values().any(|own| addresses.contains(&own.reached_at()));
         let is_other = |other: &&Host| other.id != host.id;
         let twins: Vec<&Host> = self.hosts.values().filter(is_other).filter(has_same).collect();
         for network in self.networks.values().filter(|network| network.pools.contains_key(&host.pool)) {
@@ -122,14 +123,19 @@ impl NetworkState {
             if !is_own_unicast(address) {
                 return Err(Refusal::TransportAddressInvalid { transport: name.clone(), address });
             }
+            if let Some(outside) =
+                transport.outside.filter(|it| !is_own_unicast(*it) || it.is_ipv4() != address.is_ipv4())
+            {
+                return Err(Refusal::OutsideAddressInvalid { transport: name.clone(), outside });
+            }
             let (min, max) = TRANSPORT_MTU;
             if !(min..=max).contains(&mtu) {
                 return Err(Refusal::TransportMtuInvalid { transport: name.clone(), mtu, min, max });
             }
-            let taken =
-                |other: &&Host| other.transports.get(name).is_some_and(|theirs| theirs.address == address);
             let mut others = self.hosts.values().filter(|host| Some(host.id) != own);
-            if let Some(other) = others.find(taken) {
+            if let Some((other, address)) =
+                others.find_map(|it| Some((it, it.transports.get(name)?.shared_with(transport)?)))
+            {
                 let host = self.host_ref(other);
                 return Err(Refusal::TransportAddressTaken { transport: name.clone(), address, host });
             }

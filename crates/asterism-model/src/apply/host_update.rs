@@ -31,13 +31,14 @@ impl NetworkState {
             }
             host.transports.remove(name);
         }
-        for (name, TransportChange { address, mtu }) in &change.set_transports {
+        for (name, TransportChange { address, mtu, outside }) in &change.set_transports {
             let known = before.transports.get(name);
             let Some(address) = address.or(known.map(|known| known.address)) else {
                 return Err(not_on_host(label, before, name));
             };
             let mtu = mtu.or(known.map(|known| known.mtu)).unwrap_or(ETHERNET_MTU);
-            host.transports.insert(name.clone(), Transport { address, mtu });
+            let outside = outside.unwrap_or(known.and_then(|known| known.outside));
+            host.transports.insert(name.clone(), Transport { address, mtu, outside });
         }
         let changes = changes(before, &host);
         if changes.is_empty() {
@@ -74,6 +75,9 @@ fn changes(before: &Host, after: &Host) -> String {
         };
         if was.address != is.address {
             changes.push(format!("transport {name} {} -> {}", was.address, is.address));
+        }
+        if was.outside != is.outside {
+            changes.push(format!("{name} reached at {} -> {}", was.reached_at(), is.reached_at()));
         }
         if was.mtu != is.mtu {
             changes.push(format!("MTU of {name} {} -> {}", was.mtu, is.mtu));

@@ -194,7 +194,7 @@ impl NetworkState {
     }
 
     fn transport_conflict(&self, own: HostId, name: &TransportName, transport: Transport) -> Option<String> {
-        let Transport { address, mtu } = transport;
+        let Transport { address, mtu, .. } = transport;
         let (min, max) = TRANSPORT_MTU;
         if !is_own_unicast(address) {
             return Some(format!("{address} can't carry tunnels"));
@@ -203,7 +203,9 @@ impl NetworkState {
             return Some(format!("MTU {mtu} is not {min} to {max} bytes"));
         }
         let mut others = self.hosts.values().filter(|host| host.id != own);
-        let taken = |host: &&Host| host.transports.get(name).is_some_and(|theirs| theirs.address == address);
+        let taken = |host: &&Host| {
+            host.transports.get(name).is_some_and(|theirs| theirs.shared_with(&transport).is_some())
+        };
         let other = others.find(taken)?;
         Some(format!("{address} is the address of host {}", self.host_ref(other)))
     }

@@ -234,12 +234,13 @@ impl NetworkState {
                     version: if is_ipv4 { 4 } else { 6 },
                 });
             }
-            let earlier = holders.insert(transport.address, host).filter(|earlier| earlier.id != host.id);
+            let earlier =
+                holders.insert(transport.reached_at(), host).filter(|earlier| earlier.id != host.id);
             if let Some(earlier) = earlier {
                 return Err(Refusal::TransportAddressShared {
                     network: network.name.clone(),
                     hosts: [earlier, host].map(|host| self.host_ref(host)).into_iter().collect(),
-                    address: transport.address,
+                    address: transport.reached_at(),
                 });
             }
             let max = inner_mtu(*transport, network);
@@ -269,7 +270,7 @@ impl NetworkState {
             .min()
             .unwrap_or_else(|| {
                 let address = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
-                inner_mtu(Transport { address, mtu: ETHERNET_MTU }, network)
+                inner_mtu(Transport { address, mtu: ETHERNET_MTU, outside: None }, network)
             })
             .min(ETHERNET_MTU)
     }
@@ -305,6 +306,12 @@ impl NetworkState {
 
     /// Whether IPsec can encrypt the network's kind of tunnel on a host.
     pub(super) fn check_ipsec(&self, network: &PrivateNetwork, host: &Host) -> Result<(), Refusal> {
+        if network.is_encrypted && network.transport_of(host).is_some_and(|it| it.outside.is_some()) {
+            return Err(Refusal::NatNotEncrypted {
+                network: network.name.clone(),
+                host: self.host_ref(host),
+            });
+        }
         let is_over_ipv6 = network.transport_of(host).is_some_and(|transport| transport.address.is_ipv6());
         let is_gre = network.is_encrypted && network.encapsulation == Encapsulation::Gre;
         if is_gre && is_over_ipv6 && self.level >= FeatureLevel::GRE_OVER_IPV6 {

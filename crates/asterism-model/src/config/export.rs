@@ -90,7 +90,9 @@ impl HostConfig {
             ovsdb: configured.map(|host| host.ovsdb.clone()),
             datapath: configured.map(|host| host.datapath),
             transports: transports
-                .map(|(name, &Transport { address, mtu })| (name.clone(), TransportConfig { address, mtu }))
+                .map(|(name, &Transport { address, mtu, outside })| {
+                    (name.clone(), TransportConfig { address, mtu, outside })
+                })
                 .collect(),
             standing: Some(host.standing),
         }

@@ -117,6 +117,6 @@ pub(super) fn of_host(old: &HostConfig, new: Option<&HostConfig>) -> Option<Impa
         });
     };
     let mut kept = old.transports.iter().filter_map(|(name, old)| Some((old, new.transports.get(name)?)));
-    let has_new_address = kept.any(|(old, new)| old.address != new.address);
+    let has_new_address = kept.any(|(old, new)| (old.address, old.outside) != (new.address, new.outside));
     has_new_address.then(|| Impact { scope, text: REBUILT.into(), disconnects: false })
 }

@@ -153,8 +153,9 @@ impl Steps<'_> {
             return Err(ConfigError::invalid(resource, "transports", problem));
         }
         let transports = wanted.transports.iter();
-        let transports = transports
-            .map(|(name, &TransportConfig { address, mtu })| (name.clone(), Transport { address, mtu }));
+        let transports = transports.map(|(name, &TransportConfig { address, mtu, outside })| {
+            (name.clone(), Transport { address, mtu, outside })
+        });
         let datapath = wanted.datapath.or(current.map(|it| it.datapath)).unwrap_or_default();
         immutable(resource, "datapath", current.map_or(datapath, |it| it.datapath), datapath)?;
         let Some(current) = current.filter(|current| current.is_participant()) else {
@@ -171,7 +172,11 @@ impl Steps<'_> {
             ovsdb: changed(&current.ovsdb, &ovsdb),
             set_transports: transports
                 .filter(|(name, transport)| current.transports.get(name) != Some(transport))
-                .map(|(name, it)| (name, TransportChange { address: Some(it.address), mtu: Some(it.mtu) }))
+                .map(|(name, it)| {
+                    let outside =
+                        changed(&current.transports.get(&name).and_then(|known| known.outside), &it.outside);
+                    (name, TransportChange { address: Some(it.address), mtu: Some(it.mtu), outside })
+                })
                 .collect(),
             remove_transports: removed_keys(&current.transports, &wanted.transports),
         };

@@ -132,6 +132,9 @@ pub struct TransportConfig {
     #[serde(default = "ethernet_mtu", deserialize_with = "scalars::required")]
     #[schemars(range(min = TRANSPORT_MTU.0))]
     pub mtu: u16,
+    /// Where other hosts reach it, if it is behind 1:1 NAT.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside: Option<IpAddr>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

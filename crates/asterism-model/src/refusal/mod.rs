@@ -99,6 +99,8 @@ pub enum Refusal {
         "transport `{transport}`: {address} can't carry tunnels; expected the host's own unicast address"
     )]
     TransportAddressInvalid { transport: TransportName, address: IpAddr },
+    #[error("transport `{transport}`: outside is {outside}; expected a unicast address of its IP version")]
+    OutsideAddressInvalid { transport: TransportName, outside: IpAddr },
     #[error("transport: a host needs at least one, as NAME=ADDRESS")]
     NoTransport,
     #[error(
@@ -128,6 +130,8 @@ pub enum Refusal {
     NetworkNotDeleted { name: Name },
     #[error("description: expected one line of at most {max} characters, without control characters")]
     DescriptionInvalid { max: usize },
+    #[error("encrypted: network `{network}` would span `{host}`, and IPsec through NAT is not supported")]
+    NatNotEncrypted { network: Name, host: HostRef },
     #[error("pools: a network needs at least one pool")]
     NoPools,
     #[error("pool `{pool}` is not part of network `{network}`; {}", choices(.known, "its pools"))]

@@ -26,7 +26,7 @@ pub fn hosts(count: usize) -> NetworkState {
     }
     for number in 0..u32::try_from(count).unwrap() {
         let address = std::net::Ipv4Addr::from(0x0a00_0001 + number).into();
-        let transport = ("lan".parse().unwrap(), Transport { address, mtu: 1600 });
+        let transport = ("lan".parse().unwrap(), Transport { address, mtu: 1600, outside: None });
         let host = HostSpec {
             name: format!("h{number}").parse().unwrap(),
             ovsdb: OvsdbEndpoint::Tcp((address, 6640).into()),

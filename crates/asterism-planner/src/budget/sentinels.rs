@@ -42,7 +42,7 @@ pub(super) fn choose(members: &Participants<'_>) -> Sentinels {
 
 /// What decides whether a tunnel's packets arrive.
 pub(super) fn route(network: &PrivateNetwork, one: &Host, other: &Host) -> impl Ord + use<> {
-    let mut ends = [one, other].map(|host| (host.id, network.transport_of(host).map(|it| it.address)));
+    let mut ends = [one, other].map(|host| (host.id, network.transport_of(host).map(|it| it.reached_at())));
     ends.sort_unstable();
     (ends, network.encapsulation, network.is_encrypted)
 }

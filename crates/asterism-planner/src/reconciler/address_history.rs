@@ -162,7 +162,7 @@ fn read(layout: &Layout, ends: &Ends) -> [Layout; 2] {
 }
 
 fn addresses(host: &Host) -> impl Iterator<Item = IpAddr> {
-    host.transports.values().map(|transport| transport.address)
+    host.transports.values().map(|transport| transport.reached_at())
 }
 
 #[cfg(test)]

@@ -75,7 +75,7 @@ pub(super) fn leads_elsewhere(
 /// Whether another host now has an address that may have been this host's.
 fn is_given_away(state: &NetworkState, host: HostId, address: IpAddr) -> bool {
     let mut others = state.hosts().values().filter(|other| other.id != host);
-    others.any(|other| other.transports.values().any(|transport| transport.address == address))
+    others.any(|other| other.transports.values().any(|transport| transport.reached_at() == address))
 }
 
 /// Our interfaces with their networks and bridges.

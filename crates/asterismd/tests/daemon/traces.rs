@@ -52,7 +52,7 @@ async fn a_change_is_one_trace_from_the_request_to_the_rows_of_each_host() {
     write(&mut cluster, Operation::AddPool(v1::AddPool { name: "p1".into() })).await;
     for (name, database) in ["a", "b"].into_iter().zip(&databases) {
         let address = format!("10.20.1.{}", name.as_bytes()[0]);
-        let transport = v1::Transport { address, mtu: None, label: None };
+        let transport = v1::Transport { address, mtu: None, label: None, outside: None };
         write(
             &mut cluster,
             Operation::AddHost(v1::AddHost {

@@ -93,7 +93,7 @@ impl Step {
                 let hosts = hosts.iter().zip(1..).filter_map(|(host, uuid)| {
                     let (place, is_enabled) = (*host)?;
                     let address = home_of(4 + pool.0 as usize % 3, place);
-                    let transport = is_enabled.then_some(Transport { address, mtu: 1500 });
+                    let transport = is_enabled.then_some(Transport { address, mtu: 1500, outside: None });
                     let seen = xapi::plain_host(name(HOSTS[place % HOSTS.len()]), address, transport);
                     Some((XapiUuid(uuid), HostInventory { is_enabled, ..seen }))
                 });
@@ -405,7 +405,7 @@ fn new_host() -> impl Strategy<Value = HostSpec> {
             spec.transports.clear();
         }
         if anomaly == 1 {
-            let transport = Transport { address, mtu: 9000 };
+            let transport = Transport { address, mtu: 9000, outside: None };
             spec.transports.insert(transport_named("san"), transport);
         }
         if anomaly == 2 {
@@ -423,7 +423,7 @@ fn host_change() -> impl Strategy<Value = HostChange> {
     let home = || (0..POOLS.len(), 0..8_usize).prop_map(|(pool, host)| home_of(pool, host));
     let mtu = prop_oneof![3 => Just(1500), 2 => Just(9000), 1 => any::<u16>()];
     let change = (option::weighted(0.8, home()), option::weighted(0.3, mtu))
-        .prop_map(|(address, mtu)| TransportChange { address, mtu });
+        .prop_map(|(address, mtu)| TransportChange { address, mtu, outside: None });
     let transport = || sample::select(TRANSPORTS.to_vec()).prop_map(transport_named);
     let ovsdb = home().prop_map(|address| OvsdbEndpoint::Ssl((address, 6640).into()));
     (
@@ -448,7 +448,7 @@ fn host_spec(host: &str, address: std::net::IpAddr, mtu: u16) -> HostSpec {
         name: name(host),
         ovsdb: OvsdbEndpoint::Tcp((address, 6640).into()),
         datapath: Datapath::System,
-        transports: [(transport_named("lan"), Transport { address, mtu })].into(),
+        transports: [(transport_named("lan"), Transport { address, mtu, outside: None })].into(),
     }
 }
 

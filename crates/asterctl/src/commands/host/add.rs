@@ -27,8 +27,8 @@ pub struct Add {
     ovsdb: OvsdbEndpoint,
 
     /// Transport: an address for tunnels, named after the physical network that it belongs to; use the same
-    /// name on every host [mtu: 1500]
-    #[arg(long = "transport", value_name = "NAME=ADDRESS[,mtu=BYTES]", required = true)]
+    /// name on every host. Behind 1:1 NAT, `outside` is where other hosts reach it [mtu: 1500]
+    #[arg(long = "transport", value_name = "NAME=ADDRESS[,mtu=BYTES][,outside=ADDRESS]", required = true)]
     transports: Vec<TransportArg>,
 
     /// Open vSwitch datapath of its bridges

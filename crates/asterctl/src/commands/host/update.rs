@@ -34,8 +34,8 @@ pub struct Update {
     )]
     ovsdb: Option<OvsdbEndpoint>,
 
-    /// Transport to change or add [mtu of a new one: 1500]
-    #[arg(long = "transport", value_name = "NAME[=ADDRESS][,mtu=BYTES]")]
+    /// Transport to change or add; `outside=none` removes its outside address [mtu of a new one: 1500]
+    #[arg(long = "transport", value_name = "NAME[=ADDRESS][,mtu=BYTES][,outside=ADDRESS]")]
     transports: Vec<TransportChangeArg>,
 
     /// Transport to remove; no network may use it

@@ -10,7 +10,8 @@ use crate::{
 };
 
 fn hosts() -> Vec<HostView> {
-    let transport = v1::Transport { address: "10.20.1.1".into(), mtu: Some(9000), label: None };
+    let transport =
+        v1::Transport { address: "10.20.1.1".into(), mtu: Some(9000), label: None, outside: None };
     let well = v1::Host {
         vm_count: None,
         vm_interfaces: Vec::new(),

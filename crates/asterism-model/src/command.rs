@@ -124,6 +124,12 @@ pub enum Operation {
         epoch: u64,
         are_missing: bool,
     },
+    /// The leader saw that a host's tunnels keep failing briefly, or have stopped doing so.
+    LimitBfd {
+        host: HostId,
+        epoch: u64,
+        min_ms: u32,
+    },
     /// Records whether a host reports an active guard, and whether it has a certificate for IPsec.
     RecordGuard {
         host: HostId,

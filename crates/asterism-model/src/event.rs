@@ -66,6 +66,11 @@ pub enum EventKind {
         standing: Standing,
     },
     /// The host's Open vSwitch has gained or lost support for active-backup bonds.
+    HostBfdLimited {
+        pool: Name,
+        host: Name,
+        min_ms: u32,
+    },
     HostUplinksChanged {
         pool: Name,
         host: Name,
@@ -346,6 +351,12 @@ impl fmt::Display for EventKind {
             Self::PoolReported { pool, report } => write!(f, "pool {pool}: {report}"),
             Self::PoolLeaving { pool } => write!(f, "pool {pool} leaving"),
             Self::PoolKept { pool } => write!(f, "pool {pool} kept"),
+            Self::HostBfdLimited { pool, host, min_ms: 0 } => {
+                write!(f, "BFD of host {pool}/{host} is no longer slowed down")
+            }
+            Self::HostBfdLimited { pool, host, min_ms } => {
+                write!(f, "BFD of host {pool}/{host} is limited to one packet in {min_ms} ms")
+            }
             Self::HostReported { pool, host, report } => write!(f, "host {pool}/{host} {report}"),
             Self::HostForgotten { pool, host } => write!(f, "host {pool}/{host} removed"),
             Self::NetworkCreated { network } => write!(f, "network {network} created"),

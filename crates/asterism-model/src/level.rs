@@ -125,6 +125,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel(4), name: "renaming a network", is_used_by: |operation| matches!(operation, Operation::RenameNetwork { .. }) },
     Feature { level: FeatureLevel(4), name: "describing a network", is_used_by: has_description },
     Feature { level: FeatureLevel(4), name: "an outside address for hosts behind NAT", is_used_by: has_outside_address },
+    Feature { level: FeatureLevel(4), name: "slower BFD on overloaded hosts", is_used_by: |operation| matches!(operation, Operation::LimitBfd { .. }) },
     // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
     // remove them.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },

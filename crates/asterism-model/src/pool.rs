@@ -59,6 +59,9 @@ pub struct Host {
     /// Whether its Open vSwitch was last seen without `Port.protected`, which a mesh needs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lacks_protected_ports: bool,
+    /// The shortest BFD interval that its switch keeps up with; 0 unless the leader has slowed it down.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub min_bfd_ms: u32,
     #[serde(default, skip_serializing_if = "is_default")]
     pub guard: Guard,
     /// The name in the host's IPsec certificate, if it has one.

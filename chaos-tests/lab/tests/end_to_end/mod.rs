@@ -24,6 +24,7 @@ mod mtu;
 mod neighbours;
 mod operation;
 mod orchestra;
+mod overload;
 mod readdressing;
 mod recovery;
 mod refusals;

@@ -129,6 +129,7 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::ForgetHost { .. }
         | Operation::RecordUplinks { .. }
         | Operation::RecordProtectedPorts { .. }
+        | Operation::LimitBfd { .. }
         | Operation::RecordGuard { .. }
         | Operation::TurnTunnelKeys { .. }
         | Operation::AdoptNetworks { .. }

@@ -60,6 +60,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::InterfaceError
         | Kind::Dead
         | Kind::NotEncrypting
+        | Kind::SlowedBfd
         | Kind::OldSwitch
         | Kind::FramesLost
         | Kind::SmallMtu
@@ -115,6 +116,9 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
         }
         Kind::NoStandby => "add a host to the pool, or undrain one".to_owned(),
         Kind::OneUplink => "upgrade its Open vSwitch to a version with active-backup bonds".to_owned(),
+        Kind::SlowedBfd => {
+            format!("check its CPU load and its link; then run `asterctl host undrain {host}`")
+        }
         Kind::OldSwitch => format!("upgrade Open vSwitch on {host}"),
         Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
         Kind::ComingUp | Kind::Changing | Kind::Moving => SOON.to_owned(),

@@ -54,6 +54,7 @@ impl NetworkState {
             certificate: None,
             xapi: None,
             revision: self.revision.saturating_add(1),
+            min_bfd_ms: 0,
         };
         self.check_fit_of_newcomer(&host)?;
         self.check_room_for(&host)?;
@@ -144,7 +145,9 @@ impl NetworkState {
     }
 
     pub(super) fn undrain_host(&mut self, host: &HostRef) -> Applied {
-        self.set_standing(host, Standing::Enabled)
+        self.set_standing(host, Standing::Enabled)?;
+        // The operator says that the host is in order.
+        self.limit_bfd(self.find_host(host)?, self.epoch, 0)
     }
 
     pub(super) fn drain_host(&mut self, host: &HostRef) -> Applied {
@@ -215,6 +218,17 @@ impl NetworkState {
         let (pool, host) = (host.pool, host.name.clone());
         self.bump();
         self.record(EventKind::HostUplinksChanged { pool: self.pool_name(pool), host, uplinks });
+        Ok(Effect::Done)
+    }
+
+    pub(super) fn limit_bfd(&mut self, id: HostId, epoch: u64, min_ms: u32) -> Applied {
+        self.require_epoch(epoch)?;
+        let Some(before) = self.hosts.get(&id).filter(|host| host.min_bfd_ms != min_ms).cloned() else {
+            return Ok(Effect::Done);
+        };
+        let (HostRef { pool, host }, revision) = (self.host_ref(&before), self.bump());
+        self.hosts.insert(id, Host { min_bfd_ms: min_ms, revision, ..before });
+        self.record(EventKind::HostBfdLimited { pool, host, min_ms });
         Ok(Effect::Done)
     }
 

@@ -99,6 +99,7 @@ impl NetworkState {
                 fingerprint: seen.fingerprint,
             }),
             revision: self.revision,
+            min_bfd_ms: 0,
         };
         host.transports = self.usable(&host, seen);
         self.hosts.insert(id, host);

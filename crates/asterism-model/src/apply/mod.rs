@@ -124,6 +124,7 @@ impl NetworkState {
             Operation::RecordProtectedPorts { host, epoch, are_missing } => {
                 self.record_protected_ports(*host, *epoch, *are_missing)
             }
+            Operation::LimitBfd { host, epoch, min_ms } => self.limit_bfd(*host, *epoch, *min_ms),
             Operation::RecordUplinks { host, epoch, uplinks } => self.record_uplinks(*host, *epoch, *uplinks),
             Operation::RecordGuard { host, epoch, guard, certificate } => {
                 self.record_guard(*host, *epoch, *guard, certificate.as_ref())

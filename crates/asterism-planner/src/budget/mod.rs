@@ -67,6 +67,8 @@ pub enum BfdClass {
     Mesh,
 }
 
+const CLASSES: [BfdClass; 4] = [BfdClass::Sentinel, BfdClass::Normal, BfdClass::Fast, BfdClass::Mesh];
+
 impl From<Detection> for BfdClass {
     fn from(detection: Detection) -> Self {
         match detection {
@@ -166,6 +168,17 @@ impl BfdLoad {
         slow_mesh.chain(slow_fast).chain(slow_all).find(fits).unwrap_or(slowest)
     }
 
+    fn at_least(self, min_ms: u32) -> Self {
+        let [sentinel_ms, normal_ms, fast_ms, mesh_ms] =
+            CLASSES.map(|class| self.interval(class).max(min_ms));
+        Self { sentinel_ms, normal_ms, fast_ms, mesh_ms, ..self }
+    }
+
+    /// The shortest interval of any tunnel, in milliseconds.
+    pub fn shortest_ms(self) -> Option<u32> {
+        CLASSES.into_iter().filter(|class| self.sessions(*class) > 0).map(|class| self.interval(class)).min()
+    }
+
     /// The number of tunnels of this class.
     pub fn sessions(self, class: BfdClass) -> u32 {
         match class {
@@ -188,8 +201,7 @@ impl BfdLoad {
 
     /// The most packets per second that the host sends. It sends fewer to peers with longer intervals.
     pub fn packets_per_second(self) -> u64 {
-        let classes = [BfdClass::Sentinel, BfdClass::Normal, BfdClass::Fast, BfdClass::Mesh];
-        classes.into_iter().map(|class| rate(self.sessions(class), self.interval(class))).sum()
+        CLASSES.into_iter().map(|class| rate(self.sessions(class), self.interval(class))).sum()
     }
 
     fn has_same_steps(self, other: Self) -> bool {
@@ -214,8 +226,10 @@ impl Budget {
     pub fn of(members: &Participants<'_>) -> Self {
         let budget = members.state().settings().bfd_budget;
         let loads = |counted: &BTreeMap<HostId, Tunnels>| -> BTreeMap<HostId, BfdLoad> {
-            let load =
-                |host, tunnels| Some((host, BfdLoad::on(members.get(host)?.datapath, tunnels, budget)));
+            let load = |id, tunnels| {
+                let host = members.get(id)?;
+                Some((id, BfdLoad::on(host.datapath, tunnels, budget).at_least(host.min_bfd_ms)))
+            };
             counted.iter().filter_map(|(host, tunnels)| load(*host, *tunnels)).collect()
         };
         let mut counted = census::count(members);

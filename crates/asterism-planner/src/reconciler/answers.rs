@@ -20,7 +20,7 @@ impl Reconciler {
             self.pools.take_report_outcome(&self.context, *pool, &outcome, now);
         } else if let Operation::RecordPoolReport { pool, report, .. } = operation {
             self.pools.take_trust_outcome(&self.context, *pool, *report, &outcome, now);
-        } else if let Operation::ForgetNetwork { .. } = operation {
+        } else if let Operation::ForgetNetwork { .. } | Operation::LimitBfd { .. } = operation {
             // It is proposed again later if necessary.
         } else if let Some((host, report)) = report(operation) {
             if outcome != ProposalOutcome::Applied {

@@ -25,8 +25,10 @@ mod lanes;
 mod leaving;
 mod losses;
 mod mac_flush;
+mod observers;
 mod open_bonds;
 mod outbox;
+mod overload;
 mod phase;
 mod planning;
 mod pools;
@@ -57,7 +59,7 @@ use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};
 use lanes::{Lanes, Stale};
-use mac_flush::{conversions, switchover, unreported, vm_moves};
+use observers::Observer;
 use outbox::Outbox;
 use planning::Planning;
 use pools::Pools;
@@ -78,6 +80,7 @@ pub struct Reconciler {
     releases: Releases,
     planning: Planning,
     outbox: Outbox,
+    observers: Vec<Box<dyn Observer>>,
 }
 
 impl Reconciler {
@@ -99,6 +102,7 @@ impl Reconciler {
             releases: Releases::default(),
             planning: Planning::default(),
             outbox: Outbox::default(),
+            observers: observers::all(),
         };
         reconciler.handle(Event::State(state), now);
         reconciler
@@ -142,10 +146,9 @@ impl Reconciler {
             return;
         }
         self.expire(now);
-        switchover::follow(&mut self.lanes, &self.context.state, now);
-        conversions::follow(&mut self.lanes, now);
-        vm_moves::follow(&mut self.lanes, now);
-        unreported::follow(&mut self.lanes, now);
+        for observer in &mut self.observers {
+            observer.step(&self.context, &mut self.lanes, &mut self.outbox, now);
+        }
         if !self.context.is_held() {
             self.step(now);
         }
@@ -181,7 +184,7 @@ impl Reconciler {
             .chain(self.pools.iter().flat_map(|(_, lane)| lane.deadlines()))
             .chain(self.lanes.values().filter_map(|lane| lane.recall.deadline()))
             .chain(self.lanes.values().filter_map(|lane| lane.suspects.deadline()))
-            .chain(mac_flush::deadline(&self.lanes))
+            .chain(self.observers.iter().filter_map(|observer| observer.deadline(&self.lanes)))
             .min()
     }
 
@@ -216,6 +219,7 @@ impl Reconciler {
         pools.match_state(context, outbox, now);
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
+        self.observers.iter_mut().for_each(|observer| observer.follow_state(context, &before, now));
         steering.reconsider_turns(now);
         for (host, scope) in affected {
             if lanes.answers(host) {
@@ -299,12 +303,8 @@ impl Reconciler {
         } else if is_news {
             withholding.reconsider_at(lanes, host);
         }
-        mac_flush::follow_outages(lanes, &context.state, host);
-        mac_flush::resume(lanes, host);
-        conversions::observe(lanes, &context.state, host, now);
-        unreported::observe(lanes, host, now);
-        if let Some(before) = before {
-            vm_moves::observe(lanes, &context.state, host, &before, now);
+        for observer in &mut self.observers {
+            observer.observe(context, lanes, host, before.as_deref(), now);
         }
         ipsec.repairs.observe(lanes, &context.state, host, now);
         outbox.report_abilities(context, lanes, host, now);

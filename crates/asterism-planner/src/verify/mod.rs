@@ -125,6 +125,8 @@ pub enum Kind {
     Detour,
     /// The host's Open vSwitch is older than the supported versions.
     OldSwitch,
+    /// The leader has slowed down the host's BFD.
+    SlowedBfd,
     /// Several ports have one MAC address; see [`crate::vms::DuplicateMac`].
     DuplicateMac,
 }
@@ -215,6 +217,7 @@ impl Inspector<'_> {
         }
         self.inspect_switch(id, &label);
         self.inspect_version(id, &label);
+        self.inspect_bfd(host, &label);
         self.inspect_traffic(id, &label);
         self.inspect_nics(host, &label, networks);
         self.inspect_obstacles(id, &label);
@@ -239,6 +242,13 @@ impl Inspector<'_> {
         if let Some(shortcomings) = version.parse().ok().and_then(OvsVersion::shortcomings) {
             let text = format!("{label}: Open vSwitch {version} is {shortcomings}; upgrade it");
             self.report(Severity::Note, Kind::OldSwitch, Place::host(id), text);
+        }
+    }
+
+    fn inspect_bfd(&mut self, host: &Host, label: &str) {
+        if let ms @ 1.. = host.min_bfd_ms {
+            let text = format!("{label}: its tunnels kept failing briefly, so BFD is slowed to {ms} ms");
+            self.report(Severity::Note, Kind::SlowedBfd, Place::host(host.id), text);
         }
     }
 

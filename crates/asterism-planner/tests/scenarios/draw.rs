@@ -208,6 +208,7 @@ fn elections(state: &NetworkState, after: u64) -> Vec<String> {
             | EventKind::PoolKept { .. }
             | EventKind::NetworkRestored { .. }
             | EventKind::NetworkRenamed { .. }
+            | EventKind::HostBfdLimited { .. }
             | EventKind::PoolLeaving { .. } => others.push(event.kind.to_string()),
             EventKind::ClusterInitialised { .. }
             | EventKind::EpochClaimed { .. }

@@ -8,7 +8,7 @@ use crate::args::WriteArgs;
 /// End the maintenance of a host: it can become center or standby again.
 ///
 /// Roles don't move back automatically, unless the host is preferred or a pool has no standby. For a host
-/// that is leaving, this cancels its removal.
+/// that is leaving, this cancels its removal. BFD that the leader has slowed down becomes fast again.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

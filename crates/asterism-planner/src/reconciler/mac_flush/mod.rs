@@ -7,11 +7,11 @@
 //! would then send over the old path, where frames are dropped, until the VMs send something. VMs that only
 //! answer never do. In a mesh, a VM that moves has the same effect ([`vm_moves`]).
 
-pub(super) mod conversions;
-pub(super) mod switchover;
+mod conversions;
+mod switchover;
 mod timers;
-pub(super) mod unreported;
-pub(super) mod vm_moves;
+mod unreported;
+mod vm_moves;
 
 use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
 
@@ -20,7 +20,12 @@ use asterism_model::{
     target::tunnel_peer,
 };
 
-use super::lanes::{Lanes, Stale};
+use super::{
+    context::Context,
+    lanes::{Lanes, Stale},
+    observers::Observer,
+    outbox::Outbox,
+};
 use crate::{
     Picture, Tick, diff::Difference, evidence::View, loop_guard::Peers, scope::Scope, target::Targets,
 };
@@ -34,6 +39,39 @@ const NOTICE: Duration = Duration::from_secs(5);
 /// machine). Addresses that are cleared earlier are learned again. Pairs of silent VMs are disconnected
 /// during this time.
 const COUNTED: Duration = Duration::from_millis(150);
+
+/// Its state is in the lanes, since a flush travels with a lane's next transaction.
+pub(super) struct MacFlusher;
+
+impl Observer for MacFlusher {
+    fn observe(
+        &mut self,
+        context: &Context,
+        lanes: &mut Lanes,
+        host: HostId,
+        before: Option<&Picture>,
+        now: Tick,
+    ) {
+        follow_outages(lanes, &context.state, host);
+        resume(lanes, host);
+        conversions::observe(lanes, &context.state, host, now);
+        unreported::observe(lanes, host, now);
+        if let Some(before) = before {
+            vm_moves::observe(lanes, &context.state, host, before, now);
+        }
+    }
+
+    fn step(&mut self, context: &Context, lanes: &mut Lanes, _: &mut Outbox, now: Tick) {
+        switchover::follow(lanes, &context.state, now);
+        conversions::follow(lanes, now);
+        vm_moves::follow(lanes, now);
+        unreported::follow(lanes, now);
+    }
+
+    fn deadline(&self, lanes: &Lanes) -> Option<(Tick, &'static str)> {
+        deadline(lanes)
+    }
+}
 
 /// The information about one host, and the addresses that it has to clear.
 #[derive(Debug, Default)]
@@ -110,7 +148,7 @@ pub(super) fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
 }
 
 /// Schedules the flushes that have waited for a host's switch to apply its rows.
-pub(super) fn resume(lanes: &mut Lanes, host: HostId) {
+fn resume(lanes: &mut Lanes, host: HostId) {
     if let Some(lane) =
         lanes.get(host).filter(|lane| lane.lags_since.is_none() && !lane.flushes.due.is_empty())
     {
@@ -120,7 +158,7 @@ pub(super) fn resume(lanes: &mut Lanes, host: HostId) {
 }
 
 /// Examines the tunnels of a host that were down.
-pub(super) fn follow_outages(lanes: &mut Lanes, state: &NetworkState, host: HostId) {
+fn follow_outages(lanes: &mut Lanes, state: &NetworkState, host: HostId) {
     let mut decided = Vec::new();
     for (above, lane) in lanes.iter() {
         let dead = lane.flushes.dead.iter();

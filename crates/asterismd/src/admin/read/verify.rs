@@ -97,6 +97,7 @@ fn kind(kind: Kind) -> v1::problem::Kind {
         Kind::InterfaceError => v1::problem::Kind::InterfaceError,
         Kind::Moving => v1::problem::Kind::Moving,
         Kind::Detour => v1::problem::Kind::Detour,
+        Kind::SlowedBfd => v1::problem::Kind::SlowedBfd,
         Kind::OldSwitch => v1::problem::Kind::OldSwitch,
         Kind::FramesLost => v1::problem::Kind::FramesLost,
         Kind::SmallMtu => v1::problem::Kind::SmallMtu,

@@ -1,0 +1,37 @@
+//! A switch that keeps pausing gets slower BFD.
+
+use std::{thread::sleep, time::Duration};
+
+use asterism_lab::{Daemons, Lab, Result};
+
+use super::stage::{self, end_to_end};
+
+/// Longer than BFD tolerates at first, and half of what it tolerates afterwards.
+const PAUSE: Duration = Duration::from_millis(450);
+
+#[test]
+fn a_switch_that_keeps_pausing_gets_slower_bfd() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 3)?;
+        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        let leaf = stage::hosts(&lab)[2];
+        let interval = |lab: &Lab| lab.host(leaf)?.vsctl().run("get Interface at1-1 bfd:min_rx");
+        let is_slowed = |lab: &Lab| -> Result<bool> { Ok(interval(lab)?.contains("300")) };
+        for pauses in 0.. {
+            if is_slowed(&lab)? {
+                break;
+            }
+            assert!(pauses < 20, "the interval stays at {}", interval(&lab)?);
+            lab.freeze(leaf, Daemons::Both)?;
+            sleep(PAUSE);
+            lab.thaw(leaf)?;
+            sleep(PAUSE);
+            stage::wait_for_output(&lab, "network show blue -o yaml", 0, "links_up: 3")?;
+        }
+        stage::wait_for_output(&lab, "verify", 0, "p1/h3: its tunnels kept failing briefly")?;
+        stage::wait_for_output(&lab, "network show blue", 0, "about 0.9 s")?;
+        lab.asterctl_ok(&["host", "undrain", "p1/h3"])?;
+        assert!(!is_slowed(&lab)?);
+        Ok(())
+    });
+}

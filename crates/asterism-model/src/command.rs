@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
     HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
-    PoolReport, Refusal, ResealedSecret, Resilience, SealedSecret, SessionId, SettingsChange, Shape,
+    PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId, SettingsChange, Shape,
     Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid,
     config::{Batch, NetworkIdentity},
     network::is_default,
@@ -167,7 +167,7 @@ pub enum Operation {
     /// meanwhile is not replaced.
     ResealSecrets {
         key_id: String,
-        secrets: Vec<ResealedSecret>,
+        secrets: Vec<ReencryptedSecret>,
     },
     CreateNetwork(NetworkSpec),
     UpdateNetwork {

@@ -95,7 +95,7 @@ pub use pool_objects::{
 };
 pub use pool_report::{PoolAuthority, PoolReport};
 pub use refusal::{Listing, Refusal};
-pub use secret::{ResealedSecret, SealedSecret, SecretOwner};
+pub use secret::{ReencryptedSecret, SealedSecret, SecretOwner};
 pub use settings::{ClusterSettings, Mode, SettingsChange};
 pub use shared::Shared;
 pub use state::{ClusterIdentity, NetworkState, Timestamp};

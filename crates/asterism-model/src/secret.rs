@@ -49,7 +49,7 @@ impl SecretOwner {
 
 /// A secret before and after a rotation of the cluster key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ResealedSecret {
+pub struct ReencryptedSecret {
     pub before: SealedSecret,
     pub after: SealedSecret,
 }

@@ -6,7 +6,7 @@ use tokio::{
 };
 
 /// Does `work` here, and has another thread carry on with all other tasks meanwhile.
-pub fn aside<T>(work: impl FnOnce() -> T) -> T {
+pub fn run_blocking<T>(work: impl FnOnce() -> T) -> T {
     // A runtime of one thread, as in tests, has no other.
     let has_others = Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread;
     if has_others { block_in_place(work) } else { work() }

@@ -138,7 +138,7 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 }
 
 /// Consensus consists of small steps, and moving one to another thread costs more than the step itself.
-/// Longer work goes `aside`.
+/// Longer work goes `run_blocking`.
 fn runtime() -> anyhow::Result<Runtime> {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().context("starting the runtime")
 }

@@ -117,7 +117,7 @@ impl World {
         if let Some(lane) = lanes.iter().find(|lane| !lane.evidence.answers() && listens(lane.host)) {
             return Err(format!("the leader has no session with {}: {:?}", lane.host, lane.last_error));
         }
-        if leader.reconciler.follows_turns() {
+        if leader.reconciler.has_pending_steps() {
             return Err("a bond has just failed over, or is being steered".into());
         }
         if leader.reconciler.is_at_rest() {

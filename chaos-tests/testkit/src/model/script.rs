@@ -34,7 +34,7 @@ use asterism_model::{
     Authentication, Caller, Cause, ClusterId, Command, Datapath, Detection, Drain, DrainExtent,
     Encapsulation, Guard, HostChange, HostId, HostSpec, Invitation, MemberChange, MemberRole, Mode, Name,
     NetworkChange, NetworkId, NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation,
-    OvsdbEndpoint, PoolAttachmentSpec, PoolId, RequestId, ResealedSecret, Resilience, SealedSecret,
+    OvsdbEndpoint, PoolAttachmentSpec, PoolId, ReencryptedSecret, RequestId, Resilience, SealedSecret,
     SessionId, SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange,
     TransportName, Uplinks, Vni, Wiring,
 };
@@ -208,13 +208,13 @@ fn reseal(words: &[&str], state: &NetworkState) -> Operation {
         let (key, sealed) = text.split_once(':').expect("KEY:HEX");
         SealedSecret { key: key.to_owned(), sealed: sealed.to_owned() }
     };
-    let mut secrets: Vec<ResealedSecret> = words[1..]
+    let mut secrets: Vec<ReencryptedSecret> = words[1..]
         .iter()
         .filter_map(|word| word.split_once('>'))
-        .map(|(before, after)| ResealedSecret { before: sealed(before), after: sealed(after) })
+        .map(|(before, after)| ReencryptedSecret { before: sealed(before), after: sealed(after) })
         .collect();
     if words.len() == 1 {
-        secrets.extend(state.secrets().map(|(_, secret)| ResealedSecret {
+        secrets.extend(state.secrets().map(|(_, secret)| ReencryptedSecret {
             before: secret.clone(),
             after: SealedSecret { key: key_id.clone(), sealed: secret.sealed.clone() },
         }));

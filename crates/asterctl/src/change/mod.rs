@@ -68,7 +68,7 @@ impl Context {
         }
         let receipt =
             settled(request_id, self.client.write_message(request_id, operation)).await.map_err(explain)?;
-        self.reach(args, &receipt, goals, done).await
+        self.wait_and_report(args, &receipt, goals, done).await
     }
 
     /// Prints the effect of a change.
@@ -106,7 +106,7 @@ impl Context {
     }
 
     /// Waits for a committed change, and prints the receipt.
-    pub async fn reach(
+    pub async fn wait_and_report(
         &mut self,
         args: &WriteArgs,
         receipt: &v1::Receipt,

@@ -88,7 +88,7 @@ impl Adopt {
         let view = AdoptionView::from(answer);
         let names: Vec<&str> = view.networks.iter().map(|network| network.name.as_str()).collect();
         let done = format!("{} adopted: {}", counted(names.len(), "network"), names.join(", "));
-        context.reach(&self.write, &receipt, Vec::new(), done).await
+        context.wait_and_report(&self.write, &receipt, Vec::new(), done).await
     }
 
     /// Builds the request. Only a request that commits needs a `request_id`.

@@ -34,7 +34,7 @@ pub fn draw(screen: &Screen, now: Instant, area: Rect, buffer: &mut Buffer) {
         draw_table(&REPLICA_SUMMARY, &rows, 0, replicas, buffer);
     }
     draw_page(screen, table, buffer);
-    foot_line(screen).render(foot, buffer);
+    footer(screen).render(foot, buffer);
 }
 
 /// How many table rows fit on the screen.
@@ -106,7 +106,7 @@ fn tabs_line(screen: &Screen) -> Line<'static> {
     line
 }
 
-fn foot_line(screen: &Screen) -> Line<'static> {
+fn footer(screen: &Screen) -> Line<'static> {
     match &screen.problem {
         Some(problem) => Span::styled(one_line(problem), Color::Red).into(),
         None => KEYS.dim().into(),

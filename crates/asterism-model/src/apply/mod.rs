@@ -28,7 +28,7 @@ pub(crate) use self::{
 };
 use crate::{
     ClusterId, ClusterIdentity, ClusterSettings, Command, Effect, Event, EventKind, FeatureLevel,
-    MemberChange, Name, NetworkState, NodeId, Operation, Refusal, Reply, RequestId, ResealedSecret,
+    MemberChange, Name, NetworkState, NodeId, Operation, ReencryptedSecret, Refusal, Reply, RequestId,
     SealedSecret, SessionId, SettingsChange, Timestamp,
     event::MAX_EVENTS,
     session::{MAX_IDLE_MS, MAX_SESSIONS, Session},
@@ -258,9 +258,9 @@ impl NetworkState {
     }
 
     /// The intent does not change: the plain texts stay the same.
-    fn reseal_secrets(&mut self, key_id: &str, resealed: &[ResealedSecret]) -> Applied {
+    fn reseal_secrets(&mut self, key_id: &str, resealed: &[ReencryptedSecret]) -> Applied {
         for secret in self.secrets_mut() {
-            if let Some(ResealedSecret { after, .. }) = resealed.iter().find(|one| one.before == *secret) {
+            if let Some(ReencryptedSecret { after, .. }) = resealed.iter().find(|one| one.before == *secret) {
                 *secret = after.clone();
             }
         }

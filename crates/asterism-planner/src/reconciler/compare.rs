@@ -17,7 +17,7 @@ impl Reconciler {
         let state = &*context.state;
         let targets = LazyCell::new(|| context.targets());
         while let Some((host, mut scope)) = lanes.take_due() {
-            let Some(picture) = lanes.get(host).and_then(|lane| lane.picture.clone()) else { continue };
+            let Some(picture) = lanes.get(host).and_then(|lane| lane.picture().cloned()) else { continue };
 
             // What the host may have now.
             let mut target = targets.part(host, networks(state, &scope).into_iter());
@@ -39,13 +39,13 @@ impl Reconciler {
             }
 
             // One transaction for all of them.
-            let Phase::Ready { fence: stored } = lane.phase else { continue };
+            let Phase::Ready { fence: stored } = *lane.phase() else { continue };
             lane.flushes.send(&scope, &picture, &mut found);
             let is_news = lane.note(&scope, [withheld, leaving, readdressing, steered], found.conflicts, now);
             if is_news || found.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule(now + context.settings.plan_delay);
             }
-            lane.agenda = found.scope;
+            lane.set_agenda(found.scope);
             if found.diff.is_empty() {
                 if (Removal { state, lanes, pools }).has_left(host, now) {
                     outbox.propose_end(context, host, now);
@@ -60,7 +60,7 @@ impl Reconciler {
                 let (diff, picture) = (Box::new(found.diff), Arc::clone(picture.shown()));
                 outbox.push(Action::Transact { host, stored, fence, state: context.version, diff, picture });
             }
-            withholding.contest(lanes, host, &scope);
+            withholding.note_stalemates(lanes, host, &scope);
         }
     }
 }

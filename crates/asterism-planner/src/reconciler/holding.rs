@@ -49,14 +49,14 @@ impl Holding {
     }
 
     /// The host was emptied or restored, or belongs to another leader: other writes are possible.
-    pub fn doubt(&mut self) {
+    pub fn mark_unknown(&mut self) {
         if self.certainty.take().is_some() {
             self.news.get_or_insert_with(Scope::none);
         }
     }
 
     /// The picture is complete: nothing is in progress.
-    pub fn believe(&mut self) {
+    pub fn mark_known(&mut self) {
         if self.certainty.is_none() || !self.sent.is_empty() {
             self.certainty.get_or_insert(if self.lags { Certainty::Rows } else { Certainty::Switch });
             self.take_back();

@@ -37,7 +37,7 @@ impl Lanes {
         match stale {
             Stale::Networks(host, scope) => {
                 if let Some(lane) = self.0.get_mut(&host) {
-                    lane.agenda.extend(scope);
+                    lane.schedule(scope);
                 }
             }
             Stale::Carriers(host) => {
@@ -47,28 +47,17 @@ impl Lanes {
             }
             Stale::Withheld(scope) => {
                 for lane in self.0.values_mut() {
-                    for network in lane.withheld.keys().filter(|network| scope.contains(**network)) {
-                        lane.agenda.add(*network);
-                    }
+                    lane.schedule_withheld(|network| scope.contains(network));
                 }
             }
             Stale::WithheldAt(host) => {
                 for (holder, lane) in &mut self.0 {
-                    for network in
-                        lane.withheld.keys().filter(|it| *holder == host || is_carrier_network(**it))
-                    {
-                        lane.agenda.add(*network);
-                    }
+                    lane.schedule_withheld(|network| *holder == host || is_carrier_network(network));
                 }
             }
             Stale::KeptFor(host) => {
                 for (blocker, lane) in &mut self.0 {
-                    for (network, peers) in lane.leaving.iter().chain(&lane.readdressing).chain(&lane.steered)
-                    {
-                        if *blocker == host || peers.contains(&host) {
-                            lane.agenda.add(*network);
-                        }
-                    }
+                    lane.schedule_kept(|peers| *blocker == host || peers.contains(&host));
                 }
             }
         }
@@ -77,8 +66,7 @@ impl Lanes {
     /// Records the uplinks of a host's open bonds within a scope, and schedules those for which this is new.
     pub fn note_open(&mut self, host: HostId, scope: &Scope, open: Peers) {
         let Some(lane) = self.0.get_mut(&host) else { return };
-        let before: Peers = lane.open.extract_if(.., |network, _| scope.contains(*network)).collect();
-        lane.open.extend(open.clone());
+        let before = lane.replace_open(scope, open.clone());
         let differing = before.iter().chain(&open).filter(|(it, _)| before.get(it) != open.get(it));
         for (network, uplinks) in differing {
             uplinks.iter().for_each(|uplink| self.invalidate(Stale::Networks(*uplink, Scope::of(*network))));
@@ -87,8 +75,7 @@ impl Lanes {
 
     /// The first host that can be compared now and needs it, with its agenda.
     pub fn take_due(&mut self) -> Option<(HostId, Scope)> {
-        let (host, lane) = self.0.iter_mut().find(|(_, lane)| lane.is_ready() && !lane.agenda.is_empty())?;
-        Some((*host, lane.agenda.take()))
+        self.0.iter_mut().find_map(|(host, lane)| Some((*host, lane.take_agenda()?)))
     }
 
     pub fn insert(&mut self, host: HostId, lane: Lane) {
@@ -124,23 +111,23 @@ impl Lanes {
     }
 
     pub fn answers(&self, host: HostId) -> bool {
-        self.get(host).is_some_and(|lane| lane.evidence.answers())
+        self.get(host).is_some_and(|lane| lane.evidence().answers())
     }
 
     /// Whether other hosts may wait for this one. It answers, and its switch has not lagged ever since the
     /// claim; such a switch may be stopped.
     pub fn responds(&self, host: HostId) -> bool {
-        self.get(host).is_some_and(|lane| lane.evidence.answers() && !lane.holding.lags_since_claim())
+        self.get(host).is_some_and(|lane| lane.evidence().answers() && !lane.holding.lags_since_claim())
     }
 
     /// Whether a host accepts changes now, or has already applied them.
     pub fn accepts_changes(&self, host: HostId) -> bool {
-        self.get(host).is_some_and(|lane| match lane.phase {
+        self.get(host).is_some_and(|lane| match *lane.phase() {
             Phase::Ready { .. } | Phase::InFlight { .. } | Phase::Looking { .. } => true,
             Phase::Disconnected
             | Phase::Unclaimed { .. }
             | Phase::Claiming { .. }
-            | Phase::Barred { .. }
+            | Phase::Blocked { .. }
             | Phase::BackingOff { .. } => false,
         })
     }
@@ -148,18 +135,18 @@ impl Lanes {
     /// The networks in which a lane waits for a host that responds.
     pub fn waits<'a>(&'a self, lane: &'a Lane) -> impl Iterator<Item = NetworkId> {
         let any_responds = |peers: &BTreeSet<HostId>| peers.iter().any(|peer| self.responds(*peer));
-        let waits = lane.withheld.iter().chain(&lane.readdressing);
+        let waits = lane.withheld().iter().chain(lane.readdressing());
         waits.filter(move |(_, peers)| any_responds(peers)).map(|(network, _)| *network)
     }
 
     /// The latest picture, also of a host that no longer answers.
     pub fn picture(&self, host: HostId) -> Option<&Picture> {
-        self.get(host)?.picture.as_deref()
+        self.get(host)?.picture().map(AsRef::as_ref)
     }
 
     /// What a host that answers shows of a network.
     pub fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {
-        let lane = self.get(host).filter(|lane| lane.evidence.answers())?;
-        lane.picture.as_deref().map(|picture| View { picture, network })
+        let lane = self.get(host).filter(|lane| lane.evidence().answers())?;
+        lane.picture().map(AsRef::as_ref).map(|picture| View { picture, network })
     }
 }

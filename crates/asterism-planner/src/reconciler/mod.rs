@@ -166,7 +166,7 @@ impl Reconciler {
             return None;
         }
         let lanes = self.lanes.iter().filter(|(host, lane)| self.expires(**host, lane));
-        let lanes = lanes.filter_map(|(_, lane)| lane.phase.deadline());
+        let lanes = lanes.filter_map(|(_, lane)| lane.phase().deadline());
         let plan = self.planning.deadline().filter(|_| !self.outbox.proposals.awaits_topology());
         let removals =
             Removal { state: &self.context.state, lanes: &self.lanes, pools: &self.pools }.deadlines();
@@ -250,12 +250,9 @@ impl Reconciler {
         for host in state.hosts().values() {
             let access = HostAccess::of(host, &state);
             if let Some(lane) = self.lanes.get_mut(host.id) {
-                lane.evidence.is_down_in_pool =
-                    host.xapi.as_ref().is_some_and(|xapi| xapi.is_listed && !xapi.is_live);
-                if lane.access == access {
+                if !lane.follow_record(host, access) {
                     continue;
                 }
-                lane.access = access.clone();
                 self.forget_twins(host.id, now);
                 self.reconnect(host.id, "its address or certificate changed", now);
             } else {
@@ -275,18 +272,16 @@ impl Reconciler {
         self.outbox.push(Action::Disconnect { host });
         self.lose_session(host, why.into(), now);
         let Some(lane) = self.lanes.get_mut(host) else { return };
-        // No attempt has failed yet, so `--wait` must not skip the host as unreachable.
-        lane.last_error = None;
-        self.outbox.push(Action::Connect { host, endpoint: lane.access.endpoint.clone() });
+        self.outbox.push(Action::Connect { host, endpoint: lane.reconnect() });
     }
 
     fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
         let Self { context, lanes, withholding, steering, ipsec, pools, planning, outbox, .. } = self;
         let picture = suspects::mark(context, lanes, host, picture, now);
         let Some(lane) = lanes.get_mut(host) else { return };
-        let (before, has_connected) = (lane.picture.clone(), !lane.evidence.answers());
+        let (before, has_connected) = (lane.picture().cloned(), !lane.evidence().answers());
         let is_news = lane.observe(picture, context.leadership, now);
-        if let Some(picture) = &lane.picture {
+        if let Some(picture) = lane.picture() {
             withholding.observe(picture, &context.state);
             context.losses.observe(&context.state, context.leadership, host, picture);
             let at = now + context.settings.plan_delay;
@@ -325,10 +320,10 @@ impl Reconciler {
 
     fn take_claim(&mut self, host: HostId, fence: Fence, outcome: ClaimOutcome, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
-        let before = lane.evidence.barred.clone();
+        let before = lane.evidence().barred.clone();
         match lane.take_claim(fence, outcome, &self.context.settings, now) {
             Ok(()) => {
-                if lane.evidence.barred != before {
+                if lane.evidence().barred != before {
                     self.planning.schedule(now);
                 }
                 self.follow(host, now);
@@ -359,7 +354,7 @@ impl Reconciler {
             .lanes
             .iter()
             .filter(|(host, lane)| self.expires(**host, lane))
-            .filter(|(_, lane)| lane.phase.deadline().is_some_and(|(at, _)| at <= now))
+            .filter(|(_, lane)| lane.phase().deadline().is_some_and(|(at, _)| at <= now))
             .map(|(host, _)| *host)
             .collect();
         for host in due {
@@ -378,32 +373,32 @@ impl Reconciler {
     /// Whether the end of the lane's phase has an effect. While nothing may be written there are no claims,
     /// only the question whether we still lead.
     fn expires(&self, host: HostId, lane: &Lane) -> bool {
-        let is_unclaimed = matches!(lane.phase, Phase::Unclaimed { .. });
+        let is_unclaimed = matches!(lane.phase(), Phase::Unclaimed { .. });
         !(self.context.is_held() && is_unclaimed) || self.context.losses.is_doubtful(host)
     }
 
     fn expire_lane(&mut self, host: HostId, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
-        match lane.phase {
+        match *lane.phase() {
             Phase::Unclaimed { .. } if lane.wants_confirmation() || self.context.losses.is_doubtful(host) => {
                 // Until the answer arrives, which has its own deadline.
                 lane.retry_claim(now + self.context.settings.answer * 2);
                 self.outbox.proposals.wait_for_answer(host);
             }
             Phase::Unclaimed { .. } => {
-                let Some(root) = lane.picture.as_ref().map(|picture| picture.root) else { return };
+                let Some(root) = lane.picture().map(|picture| picture.root) else { return };
                 let deadline = now + self.context.settings.answer;
                 let fence = lane.claim(self.context.leadership, self.context.state.revision(), deadline);
                 self.outbox.push(Action::Claim { host, root, fence, state: self.context.version });
             }
             Phase::Claiming { .. } | Phase::InFlight { .. } | Phase::Looking { .. } => {
-                if let Some((_, what)) = lane.phase.deadline() {
-                    lane.last_error = Some(format!("{what} is overdue"));
+                if let Some((_, what)) = lane.phase().deadline() {
+                    lane.report_overdue(what);
                 }
                 lane.unclaim(now);
             }
             Phase::BackingOff { fence, .. } => lane.resume(fence),
-            Phase::Disconnected | Phase::Barred { .. } | Phase::Ready { .. } => {}
+            Phase::Disconnected | Phase::Blocked { .. } | Phase::Ready { .. } => {}
         }
     }
 }

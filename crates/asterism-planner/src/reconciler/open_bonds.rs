@@ -22,7 +22,7 @@ pub(super) fn protect(
         let network = bridge.network;
         let shown = || View { picture, network }.peers();
         let is_open_below = |peer: &HostId| {
-            let uplinks = lanes.get(*peer).and_then(|lane| lane.open.get(&network));
+            let uplinks = lanes.get(*peer).and_then(|lane| lane.open().get(&network));
             uplinks.is_some_and(|uplinks| uplinks.contains(&host))
         };
         let mut waits_for: Vec<HostId> =

@@ -114,7 +114,7 @@ impl Overload {
     fn is_overloaded(&self, lanes: &Lanes, host: HostId, now: Tick) -> bool {
         let (Some(alarms), Some(lane)) = (self.alarms.get(&host), lanes.get(host)) else { return false };
         let unstable = alarms.values().filter(|ends| ends.len() == ALARMS && now.since(ends[0]) <= WINDOW);
-        unstable.count() * 2 > lane.evidence.paths.keys().filter(|peer| lanes.answers(**peer)).count()
+        unstable.count() * 2 > lane.evidence().paths.keys().filter(|peer| lanes.answers(**peer)).count()
     }
 }
 

@@ -16,7 +16,7 @@ pub enum Phase {
     /// A claim was sent.
     Claiming { fence: Fence, deadline: Tick },
     /// The fence is invalid or belongs to another cluster. The host is not changed.
-    Barred { why: String },
+    Blocked { why: String },
     /// Claimed, and the picture contains our last write.
     Ready { fence: Fence },
     /// A transaction was sent.
@@ -31,7 +31,7 @@ impl Phase {
     /// When the phase ends by itself, and its name.
     pub(super) fn deadline(&self) -> Option<(Tick, &'static str)> {
         match self {
-            Self::Disconnected | Self::Barred { .. } | Self::Ready { .. } => None,
+            Self::Disconnected | Self::Blocked { .. } | Self::Ready { .. } => None,
             Self::Unclaimed { not_before } => Some((*not_before, "pause before a claim")),
             Self::Claiming { deadline, .. } => Some((*deadline, "answer to a claim")),
             Self::InFlight { deadline, .. } => Some((*deadline, "answer to a transaction")),
@@ -46,7 +46,7 @@ impl Phase {
             Self::Claiming { .. } | Self::InFlight { .. } | Self::Looking { .. } => true,
             Self::Disconnected
             | Self::Unclaimed { .. }
-            | Self::Barred { .. }
+            | Self::Blocked { .. }
             | Self::Ready { .. }
             | Self::BackingOff { .. } => false,
         }
@@ -59,7 +59,7 @@ impl fmt::Display for Phase {
             Self::Disconnected => f.write_str("disconnected"),
             Self::Unclaimed { .. } => f.write_str("unclaimed"),
             Self::Claiming { .. } => f.write_str("claiming"),
-            Self::Barred { why } => write!(f, "barred: {why}"),
+            Self::Blocked { why } => write!(f, "barred: {why}"),
             Self::Ready { .. } => f.write_str("ready"),
             Self::InFlight { .. } => f.write_str("in flight"),
             Self::Looking { .. } => f.write_str("looking"),

@@ -85,12 +85,12 @@ impl Planning {
 
     /// The evidence of this leadership.
     pub fn evidence(&self, lanes: &Lanes) -> Evidence {
-        let answering = lanes.iter().filter(|(_, lane)| lane.evidence.answers());
+        let answering = lanes.iter().filter(|(_, lane)| lane.evidence().answers());
         Evidence {
-            hosts: lanes.iter().map(|(host, lane)| (*host, lane.evidence.clone())).collect(),
+            hosts: lanes.iter().map(|(host, lane)| (*host, lane.evidence().clone())).collect(),
             pictures: answering
                 .clone()
-                .filter_map(|(host, lane)| Some((*host, lane.picture.clone()?)))
+                .filter_map(|(host, lane)| Some((*host, lane.picture().cloned()?)))
                 .collect(),
             unsettled: answering
                 .map(|(host, lane)| (*host, unsettled(lanes, lane)))
@@ -103,18 +103,18 @@ impl Planning {
 
 /// The networks in which the host does not have everything yet that it can have.
 fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
-    let mut scope = match &lane.phase {
-        Phase::Ready { .. } => lane.agenda.clone(),
+    let mut scope = match &lane.phase() {
+        Phase::Ready { .. } => lane.agenda().clone(),
         Phase::InFlight { .. } | Phase::Looking { .. } => {
             let mut scope = Scope::Networks(lane.holding.sent().keys().copied().collect());
-            scope.extend(lane.agenda.clone());
+            scope.extend(lane.agenda().clone());
             scope
         }
         Phase::Unclaimed { .. } | Phase::Claiming { .. } | Phase::BackingOff { .. } => Scope::All,
         // Nothing will change there.
-        Phase::Disconnected | Phase::Barred { .. } => Scope::none(),
+        Phase::Disconnected | Phase::Blocked { .. } => Scope::none(),
     };
-    scope.extend(Scope::Networks(lane.leaving.keys().chain(lane.steered.keys()).copied().collect()));
+    scope.extend(Scope::Networks(lane.leaving().keys().chain(lane.steered().keys()).copied().collect()));
     scope.extend(Scope::Networks(lanes.waits(lane).collect()));
     scope
 }

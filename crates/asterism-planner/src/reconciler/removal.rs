@@ -64,7 +64,7 @@ impl<'a> Removal<'a> {
     fn unlisted(self) -> impl Iterator<Item = (HostId, Tick)> {
         let unlisted =
             self.state.hosts().values().filter(|host| host.may_be_forgotten() && host.is_participant());
-        unlisted.filter_map(move |host| match self.lanes.get(host.id)?.evidence.session {
+        unlisted.filter_map(move |host| match self.lanes.get(host.id)?.evidence().session {
             SessionEvidence::Up { .. } => None,
             SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {
                 Some((host.id, since + UNLISTED))

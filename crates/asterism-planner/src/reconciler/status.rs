@@ -79,30 +79,7 @@ impl Reconciler {
     pub fn lanes(&self) -> Vec<LaneStatus> {
         self.lanes
             .iter()
-            .map(|(host, lane)| LaneStatus {
-                host: *host,
-                phase: lane.phase.clone(),
-                evidence: lane.evidence.clone(),
-                picture: lane.picture.as_ref().map(|picture| Arc::clone(picture.shown())),
-                coming: lane.coming.clone(),
-                lags_since: lane.lags_since,
-                settled_at: self.has_all_it_can(lane).then_some(self.context.state.revision()),
-                waits_in: (lane.is_ready() && lane.agenda.is_empty()).then(|| {
-                    lane.leaving
-                        .keys()
-                        .chain(lane.steered.keys())
-                        .copied()
-                        .chain(self.lanes.waits(lane))
-                        .collect()
-                }),
-                withheld: lane.withheld.clone(),
-                leaving: lane.leaving.clone(),
-                readdressing: lane.readdressing.clone(),
-                steered: lane.steered.clone(),
-                conflicts: lane.conflicts.iter().map(ToString::to_string).collect(),
-                awaits_pool: lane.awaits_pool.clone(),
-                last_error: lane.last_error.clone(),
-            })
+            .map(|(host, lane)| lane.status(*host, self.context.state.revision(), self.lanes.waits(lane)))
             .collect()
     }
 
@@ -134,16 +111,16 @@ impl Reconciler {
 
     /// Whether a bond may still be steered, or switches may have to clear addresses after a bond changed its
     /// uplink, a VM moved or a network was converted.
-    pub fn follows_turns(&self) -> bool {
+    pub fn has_pending_steps(&self) -> bool {
         mac_flush::deadline(&self.lanes).or(self.steering.deadline()).is_some()
     }
 
     /// Whether there is nothing to plan and no lane has anything to do, except lanes without a session. In
     /// read-only mode no lane has.
     pub fn is_at_rest(&self) -> bool {
-        let at_rest = |lane: &Lane| match lane.phase {
+        let at_rest = |lane: &Lane| match *lane.phase() {
             _ if self.context.is_held() => true,
-            Phase::Disconnected | Phase::Barred { .. } => true,
+            Phase::Disconnected | Phase::Blocked { .. } => true,
             Phase::Ready { .. } => self.has_all_it_can(lane),
             Phase::Unclaimed { .. }
             | Phase::Claiming { .. }

@@ -59,11 +59,11 @@ pub(super) fn find(
     host: HostId,
     shown: &ObservedHost,
 ) -> Option<HostId> {
-    let lane = lanes.get(host).filter(|lane| lane.evidence.answers() && lane.twin.why().is_none())?;
-    let is_new = lane.picture.as_ref()?.fence != shown.fence;
+    let lane = lanes.get(host).filter(|lane| lane.evidence().answers() && lane.twin.why().is_none())?;
+    let is_new = lane.picture()?.fence != shown.fence;
     let fence =
-        context.leadership.wrote(&shown.fence).filter(|it| is_new && it.revision > lane.sent_revision)?;
-    let has_sent = |other: &HostId| lanes.get(*other).is_some_and(|it| it.sent_revision >= fence.revision);
+        context.leadership.wrote(&shown.fence).filter(|it| is_new && it.revision > lane.sent_revision())?;
+    let has_sent = |other: &HostId| lanes.get(*other).is_some_and(|it| it.sent_revision() >= fence.revision);
     let other = with_root(lanes, host, shown).find(has_sent)?;
     // The one that the tunnels belong to stays, or else the older one.
     let mut both = [host, other];
@@ -78,7 +78,7 @@ pub(super) fn find(
 /// Delays the first write to a host that shows the bridges of another.
 pub(super) fn test(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: Tick) {
     let Some(lane) = lanes.get(host).filter(|lane| lane.is_ready()) else { return };
-    let (Twin::No(claims @ ..CLAIMS), Some(shown)) = (&lane.twin, &lane.picture) else { return };
+    let (Twin::No(claims @ ..CLAIMS), Some(shown)) = (&lane.twin, lane.picture()) else { return };
     let has_bridge = |other: HostId| {
         lanes
             .picture(other)
@@ -109,8 +109,8 @@ pub(super) fn forget(lanes: &mut Lanes, host: HostId) -> Vec<HostId> {
 
 /// The other hosts that answer, are not blocked as twins, and have the same root row.
 fn with_root<'a>(lanes: &'a Lanes, host: HostId, shown: &'a ObservedHost) -> impl Iterator<Item = HostId> {
-    let others = lanes.iter().filter(move |(other, lane)| **other != host && lane.evidence.answers());
-    let same = others.filter(|(_, lane)| lane.picture.as_ref().is_some_and(|its| its.root == shown.root));
+    let others = lanes.iter().filter(move |(other, lane)| **other != host && lane.evidence().answers());
+    let same = others.filter(|(_, lane)| lane.picture().is_some_and(|its| its.root == shown.root));
     same.filter(|(_, lane)| lane.twin.why().is_none()).map(|(other, _)| *other)
 }
 

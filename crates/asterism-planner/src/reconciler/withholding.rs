@@ -22,7 +22,7 @@ pub(super) struct Withholding {
     ledger: Ledger,
     address_history: AddressHistory,
     /// Networks in which a link between hosts that answer is withheld because of hosts that do not.
-    contested: BTreeSet<NetworkId>,
+    stalemates: BTreeSet<NetworkId>,
 }
 
 impl Withholding {
@@ -33,7 +33,7 @@ impl Withholding {
             let network = bridge.network;
             let wanted = layout(bridge);
             let is_safe = !wanted.passes_on() || self.ledger.has_permitted(network, host, &wanted);
-            if is_safe && !self.contested.contains(&network) {
+            if is_safe && !self.stalemates.contains(&network) {
                 continue;
             }
             let ledger = self.ledger.within(network);
@@ -44,7 +44,7 @@ impl Withholding {
             let wants: BTreeMap<HostId, Want> =
                 tunnels.map(|(role, peer)| (peer, want(lanes, ledger, host, role, peer))).collect();
             let mut waiting = self.ledger.withheld(network, host, &wanted, &wants);
-            if self.contested.contains(&network) {
+            if self.stalemates.contains(&network) {
                 let can_wait = wants.iter().filter(|(_, want)| **want >= Want::Spare);
                 waiting.extend(can_wait.map(|(peer, _)| *peer));
             }
@@ -77,10 +77,10 @@ impl Withholding {
     /// Records networks in which a link between hosts that answer is withheld although no change in progress
     /// could permit it. In these networks, hosts give up ports without traffic to hosts that do not answer,
     /// because only these still prevent the link.
-    pub fn contest(&mut self, lanes: &mut Lanes, host: HostId, scope: &Scope) {
+    pub fn note_stalemates(&mut self, lanes: &mut Lanes, host: HostId, scope: &Scope) {
         let Some(lane) = lanes.get(host) else { return };
         let withheld: BTreeSet<NetworkId> = lane
-            .withheld
+            .withheld()
             .iter()
             .filter(|(network, _)| scope.contains(**network) && !is_carrier_network(**network))
             .filter(|(_, peers)| peers.iter().any(|peer| lanes.answers(*peer) && self.ledger.is_known(*peer)))
@@ -88,13 +88,13 @@ impl Withholding {
             .collect();
         let is_over =
             |network: &NetworkId| scope.contains(*network) && !is_withheld_anywhere(lanes, *network);
-        let over: BTreeSet<NetworkId> = self.contested.extract_if(.., is_over).collect();
+        let over: BTreeSet<NetworkId> = self.stalemates.extract_if(.., is_over).collect();
         if !over.is_empty() {
             lanes.invalidate(Stale::Withheld(&Scope::Networks(over)));
         }
         for network in withheld {
             let is_open = |holder| lanes.get(holder).is_some_and(|lane| lane.awaits_outcome(network));
-            if !self.ledger.holders(network).any(is_open) && self.contested.insert(network) {
+            if !self.ledger.holders(network).any(is_open) && self.stalemates.insert(network) {
                 self.invalidate_holders(lanes, network);
             }
         }
@@ -104,7 +104,7 @@ impl Withholding {
     /// a port to give up for them.
     pub fn reconsider(&self, lanes: &mut Lanes) {
         lanes.invalidate(Stale::Withheld(&Scope::All));
-        for network in &self.contested {
+        for network in &self.stalemates {
             self.invalidate_holders(lanes, *network);
         }
     }
@@ -112,7 +112,7 @@ impl Withholding {
     /// The same when only a host's tunnels have come up or gone down, which changes no other host's
     /// priorities.
     pub fn reconsider_at(&self, lanes: &mut Lanes, host: HostId) {
-        if self.contested.is_empty() {
+        if self.stalemates.is_empty() {
             lanes.invalidate(Stale::WithheldAt(host))
         } else {
             self.reconsider(lanes)
@@ -139,7 +139,7 @@ impl Withholding {
     pub fn learn(&mut self, lanes: &mut Lanes, host: HostId, state: &NetworkState) {
         let Some(lane) = lanes.get_mut(host) else { return };
         let Some(mut scope) = lane.holding.take_news() else { return };
-        if let Some(picture) = &lane.picture {
+        if let Some(picture) = lane.picture() {
             self.address_history.follow(host, picture, lane.is_ready() && !picture.lags, state);
         }
         scope.extend(match lane.holding.layouts() {
@@ -210,6 +210,6 @@ fn want(lanes: &Lanes, ledger: Within<'_>, host: HostId, role: PortRole, peer: H
 }
 
 fn is_withheld_anywhere(lanes: &Lanes, network: NetworkId) -> bool {
-    let answering = lanes.values().filter(|lane| lane.evidence.answers());
-    answering.filter_map(|lane| lane.withheld.get(&network)).flatten().any(|peer| lanes.responds(*peer))
+    let answering = lanes.values().filter(|lane| lane.evidence().answers());
+    answering.filter_map(|lane| lane.withheld().get(&network)).flatten().any(|peer| lanes.responds(*peer))
 }

@@ -374,7 +374,7 @@ fn waits(stage: &Stage) -> Vec<String> {
             Phase::Disconnected => lines.push(format!("waits: {label} is disconnected")),
             Phase::Unclaimed { .. }
             | Phase::Claiming { .. }
-            | Phase::Barred { .. }
+            | Phase::Blocked { .. }
             | Phase::InFlight { .. }
             | Phase::Looking { .. }
             | Phase::BackingOff { .. } => {

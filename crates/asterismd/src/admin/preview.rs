@@ -11,7 +11,7 @@ use asterism_model::{
 use asterism_raft::View;
 
 use super::AdminService;
-use crate::busy::aside;
+use crate::busy::run_blocking;
 
 impl AdminService {
     pub(super) async fn preview(
@@ -20,7 +20,7 @@ impl AdminService {
         request: v1::PreviewWriteRequest,
     ) -> Result<v1::WritePreview, ApiError> {
         let view = self.consensus.read().await?;
-        let of_operation = |operation| aside(|| self.preview_operation(&view, &operation));
+        let of_operation = |operation| run_blocking(|| self.preview_operation(&view, &operation));
         // Changes of the controllers affect no VM.
         let (is_change, warnings) = match request
             .change
@@ -42,7 +42,8 @@ impl AdminService {
             Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
             Change::RotateSecrets(_) => self.key_rotation.preview().await?,
         };
-        let effect = aside(|| based_on(&view, v1::AppliedConfiguration { warnings, ..Default::default() }));
+        let effect =
+            run_blocking(|| based_on(&view, v1::AppliedConfiguration { warnings, ..Default::default() }));
         Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change })
     }
 

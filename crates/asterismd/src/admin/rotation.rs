@@ -1,7 +1,7 @@
 //! Rotates the cluster key: encrypts the secrets in the replicated state again, some at a time.
 
 use asterism_api::{ApiError, Reason, v1};
-use asterism_model::{Caller, NetworkState, Operation, Reply, ResealedSecret, SecretOwner};
+use asterism_model::{Caller, NetworkState, Operation, ReencryptedSecret, Reply, SecretOwner};
 use tokio::sync::watch;
 use tracing::info;
 
@@ -82,7 +82,7 @@ pub(super) fn cluster_keys(credentials: &watch::Receiver<CredentialState>) -> Re
 /// What one call does, and what is left afterwards.
 struct Work {
     is_change: bool,
-    secrets: Vec<ResealedSecret>,
+    secrets: Vec<ReencryptedSecret>,
     left: u32,
     lost: Vec<String>,
 }
@@ -101,7 +101,7 @@ fn reseal(state: &NetworkState, keys: &Keyring) -> Result<Work, SecretError> {
             Ok(secret) => {
                 let after = newest.reseal(owner, before, &secret)?;
                 work.is_change = true;
-                work.secrets.push(ResealedSecret { before: before.clone(), after });
+                work.secrets.push(ReencryptedSecret { before: before.clone(), after });
             }
             Err(why) => work.lost.push(format!("{}: {why}", describe(state, owner))),
         }

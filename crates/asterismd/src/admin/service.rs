@@ -8,7 +8,7 @@ use tonic::{Request, Streaming};
 use super::{AdminService, Answer, Streamed, router::Selector, snapshot};
 use crate::{
     access::{self, caller},
-    busy::aside,
+    busy::run_blocking,
 };
 
 /// The consistency of reads whose request has no such field.
@@ -125,7 +125,8 @@ impl v1::Admin for AdminService {
 
     async fn get_metrics(&self, request: Request<v1::GetMetricsRequest>) -> Answer<v1::Metrics> {
         let selector = Selector { node: request.get_ref().node, ..Selector::default() };
-        let local = |_| async { Ok(v1::Metrics { openmetrics: aside(|| self.metrics.sheet().to_text()) }) };
+        let local =
+            |_| async { Ok(v1::Metrics { openmetrics: run_blocking(|| self.metrics.sheet().to_text()) }) };
         self.router.unary(request, selector, local).await
     }
 
@@ -281,7 +282,7 @@ impl AdminService {
         let selector = Selector::of_consistency(consistency)?;
         let local = |request: Request<R>| async move {
             let view = self.view(selector).await?;
-            aside(|| handler(&view, request.get_ref()))
+            run_blocking(|| handler(&view, request.get_ref()))
         };
         self.router.unary(request, selector, local).await
     }

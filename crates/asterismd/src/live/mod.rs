@@ -92,7 +92,7 @@ fn phase(lane: &LaneStatus) -> v1::LanePhase {
     match lane.phase {
         Phase::Disconnected => v1::LanePhase::Disconnected,
         Phase::Unclaimed { .. } | Phase::Claiming { .. } => v1::LanePhase::Claiming,
-        Phase::Barred { .. } => v1::LanePhase::Blocked,
+        Phase::Blocked { .. } => v1::LanePhase::Blocked,
         Phase::Ready { .. } if lane.settled_at.is_some() => v1::LanePhase::Settled,
         Phase::Ready { .. } | Phase::Looking { .. } => v1::LanePhase::Looking,
         Phase::InFlight { .. } => v1::LanePhase::Writing,
@@ -104,7 +104,7 @@ fn phase(lane: &LaneStatus) -> v1::LanePhase {
 pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
     let mut reasons: Vec<String> = Vec::new();
     match &lane.phase {
-        Phase::Barred { why } => reasons.push(why.clone()),
+        Phase::Blocked { why } => reasons.push(why.clone()),
         Phase::Disconnected => {
             if let SessionEvidence::Down { why, .. } = &lane.evidence.session {
                 reasons.push(format!("its OVSDB: {why}"));

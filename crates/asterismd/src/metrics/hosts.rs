@@ -53,7 +53,7 @@ pub(super) fn fill(
         &|lane| Some(f64::from(lane.settled_at.is_some())),
     );
     seen("asterism_host_blocked", "On the leader: 1 if writes to the host are blocked", &|lane| {
-        Some(f64::from(matches!(lane.phase, Phase::Barred { .. })))
+        Some(f64::from(matches!(lane.phase, Phase::Blocked { .. })))
     });
     seen(
         "asterism_host_pending_rows",

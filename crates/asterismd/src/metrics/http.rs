@@ -20,7 +20,7 @@ use tokio::{
 use tracing::{debug, warn};
 
 use super::Metrics;
-use crate::busy::aside;
+use crate::busy::run_blocking;
 
 /// Connections at a time; more wait to be accepted. A scraper has one.
 const CONNECTIONS: usize = 16;
@@ -92,7 +92,7 @@ fn respond(method: &Method, path: &str, metrics: &Metrics) -> Response<Full<Byte
         return response(StatusCode::METHOD_NOT_ALLOWED, TEXT, "only GET\n".into());
     }
     match path {
-        "/metrics" => response(StatusCode::OK, OPENMETRICS, aside(|| metrics.sheet().to_text())),
+        "/metrics" => response(StatusCode::OK, OPENMETRICS, run_blocking(|| metrics.sheet().to_text())),
         "/healthz" => response(StatusCode::OK, TEXT, "alive\n".into()),
         "/readyz" => match metrics.readiness() {
             Ok(how) => response(StatusCode::OK, TEXT, format!("ready: {how}\n")),

@@ -34,6 +34,6 @@ impl RotateKeys {
         let request = |id| v1::RotateKeysRequest { request_id: Some(id) };
         let receipt = context.commit_as(&self.write, request).await?;
         let done = "encrypted networks have new keys".to_owned();
-        context.reach(&self.write, &receipt, vec![goals::of_key_rotation()], done).await
+        context.wait_and_report(&self.write, &receipt, vec![goals::of_key_rotation()], done).await
     }
 }

@@ -67,7 +67,7 @@ impl Add {
             done = format!("{done}: `{}` with {}", survey.label, hosts.join(", "));
         }
         let goal = goals::of_resource(&Resource::Pool(self.pool));
-        context.reach(&self.write, &receipt, vec![goal], done).await
+        context.wait_and_report(&self.write, &receipt, vec![goal], done).await
     }
 
     /// The operation that adds a static pool.

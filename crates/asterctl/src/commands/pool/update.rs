@@ -64,6 +64,8 @@ impl Update {
         }
         let receipt = answer.receipt.unwrap_or_default();
         let goal = goals::of_resource(&Resource::Pool(self.pool.clone()));
-        context.reach(&self.write, &receipt, vec![goal], format!("pool {} updated", self.pool)).await
+        context
+            .wait_and_report(&self.write, &receipt, vec![goal], format!("pool {} updated", self.pool))
+            .await
     }
 }

@@ -96,7 +96,7 @@ pub struct Repairs {
 impl Repairs {
     /// Records which encrypted connections of a host have failed, and which work.
     pub fn observe(&mut self, lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick) {
-        let picture = lanes.get(host).and_then(|lane| lane.picture.clone());
+        let picture = lanes.get(host).and_then(|lane| lane.picture().cloned());
         let is_any_encrypted = state.networks().values().any(|network| network.is_encrypted);
         let is_concerned = is_any_encrypted || !self.outages.is_empty();
         let Some(picture) = picture.filter(|_| is_concerned) else { return };
@@ -176,8 +176,8 @@ pub(super) fn carrier_of<'a>(
     host: HostId,
     connection: &Connection,
 ) -> Option<&'a ObservedInterface> {
-    let lane = lanes.get(host).filter(|lane| lane.evidence.answers())?;
-    let mut interfaces = interfaces(host, lane.picture.as_ref()?);
+    let lane = lanes.get(host).filter(|lane| lane.evidence().answers())?;
+    let mut interfaces = interfaces(host, lane.picture()?);
     let carrier = interfaces.find(|(network, its, _)| is_carrier_network(*network) && its == connection);
     carrier.map(|(_, _, interface)| interface)
 }

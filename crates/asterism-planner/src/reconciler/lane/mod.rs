@@ -4,16 +4,18 @@
 //! Its cycle is: claim the fence, read, compare, write, read. If a write has no answer, its outcome is
 //! unknown. The lane then claims the host with a greater fence, which excludes the write, and reads again.
 
+mod access;
+mod accessors;
+mod agenda;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use asterism_model::{
-    CertificateFingerprint, Fence, Host, HostId, NetworkId, NetworkState, ObservedHost, Outcome,
-    OvsdbEndpoint, Pool, StoredFence, XapiTrust,
-};
+use asterism_model::{Fence, HostId, NetworkId, ObservedHost, Outcome, StoredFence};
 
+pub(super) use self::access::HostAccess;
 use super::{
     ClaimOutcome, Phase, Settings,
     context::{Leadership, Superseded},
@@ -30,69 +32,48 @@ use crate::{
     scope::Scope,
 };
 
-/// How a host is reached.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct HostAccess {
-    pub endpoint: OvsdbEndpoint,
-    pub certificate: Option<CertificateFingerprint>,
-    /// The CA that identifies the host, if its pool does not list the host's certificate.
-    pub authority: Option<String>,
-}
-
-impl HostAccess {
-    pub fn of(host: &Host, state: &NetworkState) -> Self {
-        let certificate = host.xapi.as_ref().and_then(|xapi| xapi.fingerprint);
-        let pool = state.pools().get(&host.pool).filter(|_| certificate.is_none());
-        let authority = match pool.and_then(Pool::xapi).map(|xapi| &xapi.access.trust) {
-            Some(XapiTrust::Authority(pem)) => Some(pem.clone()),
-            Some(XapiTrust::Fingerprints(_)) | None => None,
-        };
-        Self { endpoint: host.ovsdb.clone(), certificate, authority }
-    }
-}
-
 /// A host in the reconciler.
 #[derive(Debug)]
 pub(super) struct Lane {
-    pub access: HostAccess,
-    pub phase: Phase,
-    pub evidence: HostEvidence,
+    access: HostAccess,
+    phase: Phase,
+    evidence: HostEvidence,
     /// When it was judged dead although it answered, if none of its tunnels has been up since.
     given_up_alive: Option<Tick>,
     /// The latest picture. Kept when the session is lost, as the last known content of the host.
-    pub picture: Option<Arc<Picture>>,
+    picture: Option<Arc<Picture>>,
     pub recall: Recall,
     pub suspects: Suspects,
     /// Tunnels whose BFD has never been up at this end, by network and peer, since they were first seen.
-    pub coming: BTreeMap<(NetworkId, HostId), Tick>,
+    coming: BTreeMap<(NetworkId, HostId), Tick>,
     /// Since when the switch has not applied the rows.
-    pub lags_since: Option<Tick>,
+    lags_since: Option<Tick>,
     /// Whether the log has confirmed our leadership since the host was first seen without a fence.
     is_confirmed: bool,
     /// The greatest revision of any fence that was sent.
-    pub sent_revision: u64,
+    sent_revision: u64,
     pub holding: Holding,
     /// The networks to compare when the lane is ready.
-    pub agenda: Scope,
+    agenda: Scope,
     /// Tunnels that wait for other hosts.
-    pub withheld: Peers,
+    withheld: Peers,
     /// Tunnels that the host should no longer have, and keeps until they are not used any more.
-    pub leaving: Peers,
+    leaving: Peers,
     /// Tunnels that keep their addresses until their other ends can change too.
-    pub readdressing: Peers,
+    readdressing: Peers,
     /// The hosts for whose changes of uplink the rows differ from the target now.
-    pub steered: Peers,
+    steered: Peers,
     /// The uplinks of its bonds that are open or should be, while the leader can close them.
-    pub open: Peers,
+    open: Peers,
     pub twin: Twin,
     pub flushes: MacFlushes,
     /// Conflicts with foreign rows.
-    pub conflicts: BTreeSet<Conflict>,
+    conflicts: BTreeSet<Conflict>,
     /// Networks whose bridge the pool still has to create on this host, and since when.
-    pub awaits_pool: BTreeMap<NetworkId, Tick>,
+    awaits_pool: BTreeMap<NetworkId, Tick>,
     /// The number of consecutive refusals.
     refusals: u32,
-    pub last_error: Option<String>,
+    last_error: Option<String>,
 }
 
 impl Lane {
@@ -218,20 +199,20 @@ impl Lane {
 
     fn follow_fence(&mut self, is_same: bool, leadership: Leadership, now: Tick) {
         if let Some(why) = self.twin.why() {
-            self.holding.believe();
+            self.holding.mark_known();
             return self.bar(why.to_owned());
         }
         let stored = self.stored_fence();
         if leadership.wrote(&stored).is_none() {
-            self.holding.doubt();
+            self.holding.mark_unknown();
         }
         match (&self.phase, stored) {
             // The obstacle is still there.
-            (Phase::Barred { .. }, _) if is_same => {}
+            (Phase::Blocked { .. }, _) if is_same => {}
             (Phase::Looking { fence, .. } | Phase::Ready { fence }, StoredFence::Present(shown))
                 if shown == *fence =>
             {
-                self.believe(shown);
+                self.mark_known(shown);
             }
             (Phase::BackingOff { fence, .. }, StoredFence::Present(shown)) if shown == *fence => {}
             // Older than the last write, or about to change: wait for the answer or the next picture.
@@ -241,7 +222,7 @@ impl Lane {
             // of ours, or a newer leader. The claim shows which.
             (
                 Phase::Disconnected
-                | Phase::Barred { .. }
+                | Phase::Blocked { .. }
                 | Phase::Ready { .. }
                 | Phase::Looking { .. }
                 | Phase::BackingOff { .. },
@@ -251,9 +232,9 @@ impl Lane {
     }
 
     /// The picture shows our last write, so nothing else can be in progress.
-    fn believe(&mut self, fence: Fence) {
+    fn mark_known(&mut self, fence: Fence) {
         self.phase = Phase::Ready { fence };
-        self.holding.believe();
+        self.holding.mark_known();
     }
 
     /// Something is unknown: claim the host (again), then compare everything.
@@ -361,13 +342,13 @@ impl Lane {
         self.open.clear();
         self.last_error = Some(why.clone());
         self.evidence.barred = Some(why.clone());
-        self.phase = Phase::Barred { why };
+        self.phase = Phase::Blocked { why };
     }
 
     /// Waits for the picture with this fence, which may have arrived before the answer.
     fn look(&mut self, fence: Fence, deadline: Tick) {
         if self.stored_fence() == StoredFence::Present(fence) {
-            self.believe(fence);
+            self.mark_known(fence);
         } else {
             self.phase = Phase::Looking { fence, deadline };
         }

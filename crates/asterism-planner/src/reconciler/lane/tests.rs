@@ -199,12 +199,12 @@ fn another_clusters_host_is_left_alone_until_its_fence_changes() {
     let sent = lane.claim(US, 10, NOW);
     let outcome = ClaimOutcome::Refused(host.rows.fence.clone());
     take_claim(&mut lane, sent, outcome).unwrap();
-    assert!(matches!(lane.phase, Phase::Barred { .. }));
+    assert!(matches!(lane.phase, Phase::Blocked { .. }));
     host.edit(|rows| {
         rows.foreign_names.insert("vif1.0".into());
     });
     observe(&mut lane, &host);
-    assert!(matches!(lane.phase, Phase::Barred { .. }));
+    assert!(matches!(lane.phase, Phase::Blocked { .. }));
     host.edit(|rows| rows.fence = StoredFence::Absent);
     observe(&mut lane, &host);
     assert!(matches!(lane.phase, Phase::Unclaimed { .. }));

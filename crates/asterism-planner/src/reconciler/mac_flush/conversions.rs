@@ -18,12 +18,13 @@ const DELAY: Duration = Duration::from_secs(1);
 /// whether the previous one got that far.
 pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick) {
     let Some(lane) = lanes.get_mut(host) else { return };
-    let Some(picture) = lane.picture.as_deref().filter(|picture| !picture.lags) else { return };
+    let Some(picture) = lane.picture().map(AsRef::as_ref).filter(|picture| !picture.lags) else { return };
     let converted = state.topologies().iter().filter_map(|(network, topology)| {
         let view = View { picture, network: *network };
         Some((*network, topology.temporary_vni.filter(|vni| view.has_only(*vni))?))
     });
-    lane.flushes.converted.set(converted, now + DELAY);
+    let converted: Vec<_> = converted.collect();
+    lane.flushes.converted.set(converted.into_iter(), now + DELAY);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {

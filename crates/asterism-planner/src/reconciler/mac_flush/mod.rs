@@ -150,7 +150,7 @@ pub(super) fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
 /// Schedules the flushes that have waited for a host's switch to apply its rows.
 fn resume(lanes: &mut Lanes, host: HostId) {
     if let Some(lane) =
-        lanes.get(host).filter(|lane| lane.lags_since.is_none() && !lane.flushes.due.is_empty())
+        lanes.get(host).filter(|lane| lane.lags_since().is_none() && !lane.flushes.due.is_empty())
     {
         let networks = lane.flushes.due.keys().copied().collect();
         lanes.invalidate(Stale::Networks(host, Scope::Networks(networks)));

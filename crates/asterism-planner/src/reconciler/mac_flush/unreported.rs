@@ -18,15 +18,16 @@ const DELAY: Duration = Duration::from_secs(1);
 /// Notes a host's tunnels without a state. A switch that reports no tunnel has no connection to its database.
 pub fn observe(lanes: &mut Lanes, host: HostId, now: Tick) {
     let Some(lane) = lanes.get_mut(host) else { return };
-    let Some(picture) = lane.picture.as_deref().filter(|picture| !picture.lags) else { return };
+    let Some(picture) = lane.picture().map(AsRef::as_ref).filter(|picture| !picture.lags) else { return };
     let is_unreported = |(network, peer): &(NetworkId, HostId)| {
         !is_carrier_network(*network)
             && View { picture, network: *network }.link(*peer) == Some(BfdState::Unreported)
     };
     let is_recalled = lane.recall.deadline().is_some();
     let is_reporting = !is_recalled && picture.tunnels().any(|(_, _, state)| state != BfdState::Unreported);
-    let tunnels = lane.coming.keys().copied().filter(|tunnel| is_reporting && is_unreported(tunnel));
-    lane.flushes.unreported.set(tunnels, now + DELAY);
+    let tunnels: Vec<_> =
+        lane.coming().keys().copied().filter(|tunnel| is_reporting && is_unreported(tunnel)).collect();
+    lane.flushes.unreported.set(tunnels.into_iter(), now + DELAY);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {

@@ -257,7 +257,7 @@ fn silent_hosts(
     let in_service =
         |host: &&Host| host.xapi.as_ref().is_some_and(|xapi| xapi.is_in_service() && xapi.is_live);
     let hosts = state.hosts_of(pool).filter(in_service);
-    let silence = |host: &Host| match lanes.get(host.id)?.evidence.session {
+    let silence = |host: &Host| match lanes.get(host.id)?.evidence().session {
         SessionEvidence::Up { .. } => None,
         SessionEvidence::Awaited { since, .. } if since > installed => Some((host.id, since + NEWCOMER)),
         SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {
@@ -272,15 +272,15 @@ fn silent_hosts(
 fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId) -> Option<TunnelStatus> {
     let not_active = |error: String| Some(TunnelStatus { is_active: false, error });
     let lane = lanes.get(host)?;
-    match &lane.evidence.session {
+    match &lane.evidence().session {
         SessionEvidence::Up { .. } => {}
         SessionEvidence::Awaited { .. } => return None,
         SessionEvidence::Down { .. } => return not_active("its OVSDB does not answer".into()),
     }
-    if let Some(conflict) = lane.conflicts.iter().find(|conflict| conflict.network() == network) {
+    if let Some(conflict) = lane.conflicts().iter().find(|conflict| conflict.network() == network) {
         return not_active(conflict.to_string());
     }
-    let bridges = lane.picture.iter().flat_map(|picture| picture.bridges.values());
+    let bridges = lane.picture().into_iter().flat_map(|picture| picture.bridges.values());
     let bridges = bridges.filter(|bridge| bridge.network == Some(network));
     let ports: Vec<_> = bridges.flat_map(|bridge| bridge.ports.values()).collect();
     let mut states = ports.iter().flat_map(|port| port.interfaces.values()).map(|it| it.bfd_state);

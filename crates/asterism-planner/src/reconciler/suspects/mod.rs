@@ -51,8 +51,8 @@ pub(super) fn mark(
         return picture;
     }
     // Comparisons do not otherwise depend on BFD, or on the member that a bond uses.
-    lane.agenda.extend(Scope::Networks(lane.suspects.tunnels.keys().map(|(network, _)| *network).collect()));
-    lane.suspects.update(Picture::after(lane.picture.as_deref(), picture), now)
+    lane.schedule(Scope::Networks(lane.suspects.tunnels.keys().map(|(network, _)| *network).collect()));
+    lane.suspects.update(Picture::after(lane.picture().map(AsRef::as_ref), picture), now)
 }
 
 impl Suspects {

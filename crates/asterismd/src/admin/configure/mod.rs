@@ -11,7 +11,7 @@ use asterism_raft::View;
 use tokio::sync::watch;
 
 use super::{read::Reader, write::Writer};
-use crate::{busy::aside, consensus::Consensus, credentials::CredentialState, pools::PoolAccess};
+use crate::{busy::run_blocking, consensus::Consensus, credentials::CredentialState, pools::PoolAccess};
 
 /// Answers `ApplyConfiguration` on the leader.
 pub struct Configurator {
@@ -38,7 +38,7 @@ impl Configurator {
         caller: Caller,
         message: v1::ApplyConfigurationRequest,
     ) -> Result<v1::AppliedConfiguration, ApiError> {
-        let mut request = aside(|| convert::configuration_request(&message))?;
+        let mut request = run_blocking(|| convert::configuration_request(&message))?;
         if request.take_over && caller.role < AccessRole::Admin {
             let problem = format!("a take-over needs the role admin; this certificate has {}", caller.role);
             crate::access::report_denied(&self.consensus, caller, "ApplyConfiguration".into()).await?;
@@ -51,21 +51,21 @@ impl Configurator {
             return Ok(v1::AppliedConfiguration { receipt, is_committed: true, ..Default::default() });
         }
         // A failed precondition takes precedence over errors from pools.
-        aside(|| Configuration::of(&view.state).require(&request.preconditions))?;
+        run_blocking(|| Configuration::of(&view.state).require(&request.preconditions))?;
         self.prepare_pools(&view, &mut request, &message.passwords).await?;
-        let Plan { batch, outcome, based_on, warnings } = aside(|| self.plan(&view, request))?;
+        let Plan { batch, outcome, based_on, warnings } = run_blocking(|| self.plan(&view, request))?;
         let is_committed = !batch.is_empty() && !message.dry_run;
         // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
         let changes = if is_committed { outcome.unwrap_or_default() } else { outcome? };
-        let mut effect = aside(|| self.reader.effect(&view.state, changes))?;
+        let mut effect = run_blocking(|| self.reader.effect(&view.state, changes))?;
         effect.warnings.extend(warnings);
 
         let mut receipt = v1::Receipt { index: view.index, revision: view.state.revision(), effect: None };
         if is_committed {
             receipt = self.writer.commit(caller, Operation::Batch(batch.into()), request_id).await?;
         } else if !batch.is_empty() {
-            let next = aside(|| view.state.after(&Operation::Batch(batch.into())))?;
-            effect.choices = aside(|| self.reader.choices(&view.state, &next));
+            let next = run_blocking(|| view.state.after(&Operation::Batch(batch.into())))?;
+            effect.choices = run_blocking(|| self.reader.choices(&view.state, &next));
         }
         Ok(v1::AppliedConfiguration { receipt: Some(receipt), based_on, is_committed, ..effect })
     }

@@ -9,7 +9,7 @@ use tracing::info;
 
 use super::{propose::Proposer, read::Reader, receipts::Receipts};
 use crate::{
-    busy::aside, consensus::Consensus, leader::LeaderWatch, live, pools::PoolAccess, traces::Traces,
+    busy::run_blocking, consensus::Consensus, leader::LeaderWatch, live, pools::PoolAccess, traces::Traces,
 };
 
 /// Commits changes on the leader.
@@ -60,14 +60,14 @@ impl Writer {
         if !unresolved.is_empty() {
             let view = self.consensus.read().await?;
             for attachment in unresolved {
-                let pools = aside(|| self.reader.pools(&view, &attachment.query()))?.pools;
+                let pools = run_blocking(|| self.reader.pools(&view, &attachment.query()))?.pools;
                 attachment.resolve(&pools)?;
             }
         }
         let mut operation = convert::operation_from_request(&request)?;
         if let Operation::RestoreNetwork { network, from } = &mut operation {
             let state = self.consensus.read().await?.state;
-            *from = aside(|| self.reader.deleted_with_vms(&state, network))?.map(Box::new);
+            *from = run_blocking(|| self.reader.deleted_with_vms(&state, network))?.map(Box::new);
         }
         self.require_free_key(&operation)?;
         Ok(operation)

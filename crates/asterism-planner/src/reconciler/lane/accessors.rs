@@ -1,0 +1,88 @@
+//! What other parts may read of a lane. Only its own methods change these fields.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use asterism_model::{HostId, NetworkId};
+
+use super::Lane;
+use crate::{Conflict, HostEvidence, LaneStatus, Phase, Picture, Tick, loop_guard::Peers, scope::Scope};
+
+impl Lane {
+    pub fn phase(&self) -> &Phase {
+        &self.phase
+    }
+
+    pub fn evidence(&self) -> &HostEvidence {
+        &self.evidence
+    }
+
+    pub fn picture(&self) -> Option<&Arc<Picture>> {
+        self.picture.as_ref()
+    }
+
+    pub fn sent_revision(&self) -> u64 {
+        self.sent_revision
+    }
+
+    pub fn withheld(&self) -> &Peers {
+        &self.withheld
+    }
+
+    pub fn readdressing(&self) -> &Peers {
+        &self.readdressing
+    }
+
+    pub fn open(&self) -> &Peers {
+        &self.open
+    }
+
+    pub fn leaving(&self) -> &Peers {
+        &self.leaving
+    }
+
+    pub fn steered(&self) -> &Peers {
+        &self.steered
+    }
+
+    pub fn agenda(&self) -> &Scope {
+        &self.agenda
+    }
+
+    pub fn conflicts(&self) -> &BTreeSet<Conflict> {
+        &self.conflicts
+    }
+
+    pub fn coming(&self) -> &BTreeMap<(NetworkId, HostId), Tick> {
+        &self.coming
+    }
+
+    pub fn lags_since(&self) -> Option<Tick> {
+        self.lags_since
+    }
+
+    /// `waits` are the networks in which it waits for a host that responds.
+    pub fn status(&self, host: HostId, revision: u64, waits: impl Iterator<Item = NetworkId>) -> LaneStatus {
+        let waits: BTreeSet<_> =
+            self.leaving.keys().chain(self.steered.keys()).copied().chain(waits).collect();
+        LaneStatus {
+            host,
+            phase: self.phase.clone(),
+            evidence: self.evidence.clone(),
+            picture: self.picture.as_ref().map(|picture| Arc::clone(picture.shown())),
+            coming: self.coming.clone(),
+            lags_since: self.lags_since,
+            settled_at: (self.is_settled() && waits.is_empty()).then_some(revision),
+            waits_in: (self.is_ready() && self.agenda.is_empty()).then_some(waits),
+            withheld: self.withheld.clone(),
+            leaving: self.leaving.clone(),
+            readdressing: self.readdressing.clone(),
+            steered: self.steered.clone(),
+            conflicts: self.conflicts.iter().map(ToString::to_string).collect(),
+            awaits_pool: self.awaits_pool.clone(),
+            last_error: self.last_error.clone(),
+        }
+    }
+}

@@ -38,6 +38,8 @@ routes! {
     move_center: POST "/v1/networks/{network}/move-center" => actions::move_center;
     /// Move the pool-center
     move_pool_center: POST "/v1/networks/{network}/move-pool-center" => actions::move_pool_center;
+    /// Return the given configuration if the network has it, else its own, or only the name if it is missing
+    compare_network: POST "/v1/networks/{network}/compare" => configuration::compare;
     /// Rename a network
     rename_network: POST "/v1/networks/{network}/rename" => actions::rename;
     /// Bring a deleted network back onto its bridges

@@ -118,3 +118,14 @@ async fn a_stream_resumes_after_the_last_event_and_shows_new_ones() {
         text.lines().filter_map(|line| line.strip_prefix("id:")?.trim().parse().ok()).collect();
     assert!(ids.len() > 2 && ids.iter().copied().eq(3..3 + ids.len() as u64), "{text}");
 }
+
+#[tokio::test]
+async fn a_comparison_differs_from_its_input_only_if_the_network_does() {
+    let (_cluster, _host, api) = start().await;
+    let compare = async || api.send("POST /v1/networks/blue/compare", network()).await.expect(200);
+    assert_eq!(compare().await, network());
+    api.send("PATCH /v1/networks/blue", json!({"resilience": "single"})).await.expect(200);
+    assert_eq!(compare().await, config(&api).await);
+    api.send("POST /v1/networks/blue/rename", json!({"to": "azure"})).await.expect(200);
+    assert_eq!(compare().await, json!({"name": "blue"}));
+}

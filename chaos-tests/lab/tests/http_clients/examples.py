@@ -45,5 +45,7 @@ class OpenTofu(Case):
         apply(1350)
         expect(200, api.patch(red, json={"mtu": 1300}))
         apply(1350)
+        expect(200, api.delete(red))
+        apply(1350)
         run("tofu", "destroy", "-auto-approve")
         expect(404, api.get(red))

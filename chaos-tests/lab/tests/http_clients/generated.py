@@ -114,6 +114,7 @@ class RoundTrip(Case):
     def delete(self):
         self.call("release_network", "blue", status=409)
         self.assertEqual(self.call("rotate_keys", wait="verified").stage, "verified")
+        self.call("compare_network", "blue", body={"name": "blue", "pools": {"p1": {"transport": "storage"}}})
         self.call("delete_network", "blue")
         self.call("restore_network", "blue")
         self.call("rename_network", "blue", body={"to": "azure"})

@@ -12,13 +12,14 @@ use asterism_api::{
 use asterism_client::{view::config_changes::ConfigChangesView, wait::goals};
 use asterism_model::config::{Configuration, Resource};
 use axum::http::StatusCode;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::{
     change::{Change, Writer},
     conditions::{Conditions, Tagged},
     parameters::{Consistency, Force, HostPath, NetworkPath},
     problem::{Problem, Result},
+    request::{Json, decode},
     resource::{self, Config, Object, Patch},
 };
 
@@ -43,6 +44,26 @@ pub async fn get<O: Object>(
     let (all, resource) = (export(&mut client, consistency).await?, object.resource());
     let config = all.get(&resource).ok_or_else(|| missing(&resource))?;
     Ok(Tagged(all.version(&resource), Config(config, PhantomData)))
+}
+
+/// For clients that find differences by comparing texts, and so can't know defaults and labels.
+pub async fn compare(
+    mut client: Client,
+    network: NetworkPath,
+    Config(body, _): Config<NetworkPath>,
+) -> Result<Json<Map<String, Value>>> {
+    let resource = network.resource();
+    let request = resource::to_request::<NetworkPath>(&resource, body.clone())?;
+    let is_same = match client.call(v1::ApplyConfigurationRequest { dry_run: true, ..request }).await {
+        Err(failure) if matches!(failure.class, Class::Refused | Class::NotFound) => false,
+        answer => answer?.changes.is_empty(),
+    };
+    let found = if is_same {
+        Some(body)
+    } else {
+        export(&mut client, v1::Consistency::Linearizable.into()).await?.get(&resource)
+    };
+    decode(found.unwrap_or_else(|| json!({"name": network.0}))).map(Json)
 }
 
 pub async fn create<O: Object>(writer: Writer, Config(body, _): Config<O>) -> Result<Change> {

@@ -50,6 +50,7 @@ test!(a_network_is_encrypted_and_its_keys_are_rotated, |setup| {
 
 test!(a_mesh_is_not_requested_from_a_cluster_that_may_ignore_the_shape, |setup| {
     create_blue(&mut setup);
+    setup.relay.edit_answers("PreviewWrite", |preview: &mut v1::WritePreview| preview.effect = None);
     setup.relay.edit_answers("GetClusterStatus", |status: &mut v1::ClusterStatus| status.feature_level = 2);
     for words in ["network create red --pool p1:storage --shape mesh", "network update blue --shape mesh"] {
         assert!(setup.exits(3, words).contains("needs feature level 3"));

@@ -40,7 +40,6 @@ impl Context {
         operation: v1::write_request::Operation,
         done: String,
     ) -> Result<()> {
-        self.require_level(operation.clone()).await?;
         let change = Change::Write(v1::WriteRequest { request_id: None, operation: Some(operation.clone()) });
         if args.dry_run {
             return self.dry_run(&args.output, change).await.map_err(explain);
@@ -49,16 +48,19 @@ impl Context {
         let goal = goals::of_operation(&operation);
         let effect = match self.preview(change).await {
             Ok(Some(preview)) => preview.effect.unwrap_or_default(),
-            Ok(None) if goals::is_removal(&goal) => v1::AppliedConfiguration {
-                disconnects: true,
-                warnings: vec![NO_PREVIEW.into()],
-                ..Default::default()
-            },
-            Err(failure) if failure.class == Class::Unavailable && args.request_id.is_none() => {
+            Err(failure)
+                if failure.is(Reason::FeatureClosed)
+                    || failure.class == Class::Unavailable && args.request_id.is_none() =>
+            {
                 return Err(failure.into());
             }
-            // The write itself reports a refusal, so that the audit trail has it.
-            Ok(None) | Err(_) => Default::default(),
+            // The write itself reports any other refusal, so that the audit trail has it.
+            unknown => {
+                self.require_level(operation.clone()).await?;
+                let disconnects = unknown.is_ok() && goals::is_removal(&goal);
+                let warnings = disconnects.then(|| NO_PREVIEW.into()).into_iter().collect();
+                v1::AppliedConfiguration { disconnects, warnings, ..Default::default() }
+            }
         };
         let goals = goals::with_removals(vec![goal], &effect.changes);
         if effect.disconnects && args.may_ask() {

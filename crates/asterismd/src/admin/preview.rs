@@ -20,35 +20,37 @@ impl AdminService {
         request: v1::PreviewWriteRequest,
     ) -> Result<v1::WritePreview, ApiError> {
         let view = self.consensus.read().await?;
-        let of_operation = |operation| run_blocking(|| self.preview_operation(&view, &operation));
-        // Changes of the controllers affect no VM.
-        let (is_change, warnings) = match request
-            .change
-            .ok_or_else(|| FieldError::new("change", "missing"))?
-        {
-            Change::Write(write) => return of_operation(self.writer.prepare(write).await?),
-            Change::AddXapiPool(pool) => return of_operation(self.pools.addition(pool).await?.0),
-            Change::ChangeXapiAccess(pool) => return of_operation(self.pools.access_change(pool).await?.0),
-            Change::RotateKeys(_) => return of_operation(self.writer.new_tunnel_keys(false)?),
-            _ if caller.role < AccessRole::Admin => {
-                let problem =
-                    format!("this change needs the role admin; this certificate has {}", caller.role);
-                return Err(ApiError::NotPermitted(problem));
-            }
-            Change::ChangeMembers(change) => self.members.preview(change).await?,
-            Change::TransferLeadership(transfer) => {
-                (self.members.preview_transfer(transfer.to).await?, Vec::new())
-            }
-            Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
-            Change::RotateSecrets(_) => self.key_rotation.preview().await?,
+        let of_operation = async |operation| {
+            self.writer.check(&operation).await?;
+            run_blocking(|| self.preview_operation(&view, &operation))
         };
+        // Changes of the controllers affect no VM.
+        let (is_change, warnings) =
+            match request.change.ok_or_else(|| FieldError::new("change", "missing"))? {
+                Change::Write(write) => return of_operation(self.writer.prepare(write).await?).await,
+                Change::AddXapiPool(pool) => return of_operation(self.pools.addition(pool).await?.0).await,
+                Change::ChangeXapiAccess(pool) => {
+                    return of_operation(self.pools.access_change(pool).await?.0).await;
+                }
+                Change::RotateKeys(_) => return of_operation(self.writer.new_tunnel_keys(false)?).await,
+                _ if caller.role < AccessRole::Admin => {
+                    let problem =
+                        format!("this change needs the role admin; this certificate has {}", caller.role);
+                    return Err(ApiError::NotPermitted(problem));
+                }
+                Change::ChangeMembers(change) => self.members.preview(change).await?,
+                Change::TransferLeadership(transfer) => {
+                    (self.members.preview_transfer(transfer.to).await?, Vec::new())
+                }
+                Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
+                Change::RotateSecrets(_) => self.key_rotation.preview().await?,
+            };
         let effect =
             run_blocking(|| based_on(&view, v1::AppliedConfiguration { warnings, ..Default::default() }));
         Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change })
     }
 
     fn preview_operation(&self, view: &View, operation: &Operation) -> Result<v1::WritePreview, ApiError> {
-        self.writer.require_no_lost_changes()?;
         let state = &view.state;
         let next = match self.writer.first_tunnel_secret(operation)? {
             Some(secret) => state.after(&secret)?.after(operation)?,

@@ -53,7 +53,7 @@ impl Proposer {
     }
 
     /// The refusal, with the replicas that prevent the change.
-    async fn closed(&self, refusal: Refusal) -> ApiError {
+    pub async fn closed(&self, refusal: Refusal) -> ApiError {
         let members = self.statuses.ask_members().await;
         let behind = behind(&members, highest(&members));
         if behind.is_empty() {

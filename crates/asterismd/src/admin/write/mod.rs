@@ -136,9 +136,16 @@ impl Writer {
         }
     }
 
+    /// The checks of [`Self::commit`], for a dry run.
+    pub async fn check(&self, operation: &Operation) -> Result<(), ApiError> {
+        self.require_no_lost_changes()?;
+        let Err(refusal) = self.consensus.state().check_open(operation) else { return Ok(()) };
+        Err(self.proposer.closed(refusal).await)
+    }
+
     /// Refuses changes while there is a loss. They might be given up together with this state, and might get
     /// ids that lost networks have on hosts.
-    pub fn require_no_lost_changes(&self) -> Result<(), ApiError> {
+    fn require_no_lost_changes(&self) -> Result<(), ApiError> {
         let Some(lost) = live::losses::on_hosts(&self.consensus.state(), &self.view.borrow()) else {
             return Ok(());
         };

@@ -87,7 +87,7 @@ e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, i
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost failures moves scale networks pools mesh web" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves scale networks kernel pools mesh web" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost failures moves scale networks pools mesh web)
+sections=(planner vms cost waits failures moves scale networks kernel pools mesh web)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -30,8 +30,10 @@ measure() {
         planner) cargo bench --profile dist --package asterism-planner --bench scale -- memory leader shapes ;;
         vms) cargo bench --profile dist --package asterism-planner --bench scale -- vms && time_vm_queries ;;
         cost) .ci/setup.sh etcd-server && cargo bench --profile dist --package asterismd --bench cost ;;
+        waits) build && cargo bench --workspace --bench waits ;;
         failures | moves | scale) run_scenarios "$1" ;;
-        networks) compare_with_ovn ;;
+        networks) .ci/setup.sh ovn-central ovn-host >&2 && compare_with_ovn in_laboratory ;;
+        kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && compare_with_ovn chaos-tests/kernel/run.sh many strongswan ;;
         pools) measure_pools ;;
         mesh) compare_shapes ;;
         web) .ci/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
@@ -58,13 +60,18 @@ find_programs() {
     echo "${ASTERISM_BIN_DIR##*/} build"
 }
 
+in_laboratory() {
+    PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/many-networks.sh "$2" "$1"
+}
+
+# compare_with_ovn COMMAND...: the command takes the number and the kind of networks, and prints a row.
 compare_with_ovn() {
-    .ci/setup.sh ovn-central ovn-host >&2 && find_programs || return
+    find_programs || return
     local count kind status=0
     chaos-tests/lab/many-networks.sh
     for count in 1 20 100; do
         for kind in ovn stars mesh; do
-            PATH=$ASTERISM_BIN_DIR:$PATH chaos-tests/lab/many-networks.sh $kind $count || status=1
+            "$@" $count $kind || status=1
         done
     done
     return $status

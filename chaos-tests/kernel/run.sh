@@ -6,12 +6,13 @@
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
 #   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions
 #   run.sh shapes [strongswan|libreswan] [ROUNDS]       the benchmark of a mesh, stars and plain tunnels
+#   run.sh many strongswan NETWORKS stars|mesh|ovn      a row of the benchmark of many networks
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $test in
-    short | plain | encrypted | mesh | shapes) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected short, plain, encrypted, mesh or shapes" >&2; exit 2 ;;
+    short | plain | encrypted | mesh | shapes | many) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, plain, encrypted, mesh, shapes or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;
@@ -19,6 +20,7 @@ case $ike in
     libreswan) suite=trixie packages=(libreswan) ;;
     *) echo "run.sh: \`$ike\` is not a supported IPsec daemon; expected strongswan or libreswan" >&2; exit 2 ;;
 esac
+[ "$test" != many ] || packages+=(ovn-central ovn-host)
 
 binaries=${ASTERISM_BIN_DIR:-${CARGO_TARGET_DIR:-target}/release}
 work=$(mktemp -d)
@@ -46,6 +48,7 @@ done
 cp chaos-tests/kernel/inside/{networks,capture,ipv6}.sh "$work/share/"
 cp "chaos-tests/kernel/inside/$test.sh" "$work/share/main"
 echo "$times" >"$work/share/times"
+echo "${4:-}" >"$work/share/kind"
 "$binaries/asterctl" pki init --dir "$work/share/certificates" --node 1=10.0.0.100 --node 2=10.0.0.100 --node 3=10.0.0.100 >/dev/null
 for host in a b c d; do "$binaries/asterctl" pki issue --host $host --dir "$work/share/certificates" >/dev/null; done
 

@@ -1,0 +1,91 @@
+//! Measures how long waiting clients keep Raft's thread from a heartbeat: `make bench ONLY=waits`.
+//!
+//! The hosts are OVSDB servers without switches, so no tunnel comes up and no wait ends. Raft's thread also
+//! answers `/healthz`, so a heartbeat would have waited as long as that answer.
+
+#![allow(clippy::print_stdout, clippy::unwrap_used)]
+
+use std::{
+    io::{Read as _, Write as _},
+    net::{SocketAddr, TcpStream},
+    thread::sleep,
+    time::{Duration, Instant},
+};
+
+use asterism_api::v1;
+use asterism_client::{
+    input::Stage,
+    wait::{Wait, goals},
+};
+use asterism_model::config::Configuration;
+use asterism_rig::{Cluster, ports};
+use asterism_testkit::ovsdb_server::Server;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+
+const HOSTS: usize = 64;
+const NETWORKS: usize = 1000;
+const MEASURED: Duration = Duration::from_secs(20);
+
+#[tokio::main]
+async fn main() {
+    let health = ports::free(1)[0];
+    let mut cluster = Cluster::start(1, &format!("metrics.listen = \"{health}\"")).await;
+    let hosts: Vec<Server> = (0..HOSTS).map(|_| Server::start()).collect();
+    let json = configuration(&hosts).to_string();
+    let all = goals::of_configuration(&serde_json::from_str::<Configuration>(&json).unwrap(), false);
+    let applied = cluster.call(v1::ApplyConfigurationRequest { json, ..Default::default() }).await.unwrap();
+    let revision = applied.receipt.unwrap().revision;
+    let wait = |stage| Wait { stage, timeout: Duration::from_secs(600), include_unreachable: true };
+    wait(Stage::Programmed).until(&mut cluster.client, revision, all.clone(), |_| ()).await.unwrap();
+    // The leader first reacts to the tunnels that do not come up.
+    sleep(MEASURED * 3);
+
+    println!("{NETWORKS} networks over {HOSTS} hosts: delay of Raft's thread, ms");
+    println!("{:>8} {:>14} {:>8} {:>8} {:>8}", "clients", "waiting for", "median", "p99", "longest");
+    let one = &all[all.len() - 1..];
+    for (clients, what, goals) in
+        [(0, "-", one), (32, "one network", one), (1, "everything", &all), (32, "everything", &all)]
+    {
+        let mut waiting = JoinSet::new();
+        for _ in 0..clients {
+            let (mut client, goals) = (cluster.client.clone(), goals.to_vec());
+            waiting.spawn(
+                async move { wait(Stage::Verified).until(&mut client, revision, goals, |_| ()).await },
+            );
+        }
+        sleep(Duration::from_secs(2));
+        let delays = delays(health);
+        assert!(waiting.try_join_next().is_none(), "a wait has ended");
+        let [median, p99, longest] =
+            [50, 99, 100].map(|percent| delays[(delays.len() - 1) * percent / 100].as_secs_f64() * 1e3);
+        println!("{clients:>8} {what:>14} {median:>8.1} {p99:>8.1} {longest:>8.1}");
+    }
+}
+
+fn configuration(servers: &[Server]) -> Value {
+    let hosts = servers.iter().zip(1..).map(|(server, number)| {
+        // In place of a switch, confirm all changes in advance.
+        server.vsctl(&["set", "Open_vSwitch", ".", "cur_cfg=1000000"]);
+        let transports = json!({"lan": {"address": format!("10.20.1.{number}")}});
+        json!({"name": format!("p/h{number}"), "ovsdb": server.endpoint().to_string(), "transports": transports})
+    });
+    let networks = (0..NETWORKS)
+        .map(|number| json!({"name": format!("n{number}"), "pools": {"p": {"transport": "lan"}}}));
+    json!({"pools": [{"name": "p"}], "hosts": Vec::from_iter(hosts), "networks": Vec::from_iter(networks)})
+}
+
+/// Sorted.
+fn delays(health: SocketAddr) -> Vec<Duration> {
+    let (start, mut delays) = (Instant::now(), Vec::new());
+    while start.elapsed() < MEASURED {
+        let asked = Instant::now();
+        let mut stream = TcpStream::connect(health).unwrap();
+        stream.write_all(b"GET /healthz HTTP/1.0\r\n\r\n").unwrap();
+        stream.read_exact(&mut [0]).unwrap();
+        delays.push(asked.elapsed());
+        sleep(Duration::from_millis(5));
+    }
+    delays.sort();
+    delays
+}

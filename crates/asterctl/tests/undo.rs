@@ -19,11 +19,18 @@ test!(the_deleted_network_that_has_vms_is_restored, |setup| {
     setup.check(expect![[r#"
         $ network delete blue
         network blue deleted (programmed, revision [..])
+        ! warning: network/blue: VMs lose this network: web on p1/a
         $ network create blue --pool p1:storage
         network blue created (programmed, revision [..])
+        ! warning: network/blue: this is a new network; only `asterctl network restore` reconnects the VMs of the deleted one: web on p1/a
         $ network restore blue
+        ! asterctl: network: `blue` exists; to restore an earlier network of this name, rename this one first
+        exit 3
         $ network delete blue
+        network blue deleted (programmed, revision [..])
         $ network restore bleu
+        ! asterctl: network: there is no deleted network `bleu`; deleted networks: blue
+        exit 4
         $ network restore blue --wait verified
         network blue restored (verified, revision [..])
     "#]]);
@@ -76,7 +83,7 @@ test!(a_leaving_xapi_pool_is_kept_without_its_password, |setup| {
     ] {
         setup.ok(&format!("{words} --wait committed"));
     }
-    assert_eq!(setup.ok("export").matches("standing: enabled").count(), 2);
+    assert_eq!(setup.ok("host list -o yaml").matches("standing: enabled").count(), 2);
 });
 
 test!(a_pool_shows_the_name_and_the_description_and_keeps_its_users_own, |setup| {

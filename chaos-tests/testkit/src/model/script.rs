@@ -81,6 +81,7 @@ fn parse_operation(verb: &str, words: &[&str], state: &NetworkState) -> Operatio
             name: parse_as(first()),
         },
         "batch" => Operation::Batch(serde_json::from_str(&words.concat()).unwrap()),
+        "json" => serde_json::from_str(&words.concat()).unwrap(),
         "session" => Operation::OpenSession,
         "denied" => Operation::RecordDenied { method: first().to_owned() },
         "claim" => Operation::ClaimEpoch { node: NodeId(parse_id(first(), 'c')) },

@@ -126,7 +126,7 @@ mod tests {
             ("storage=10.0.0", "is not an IP address"),
             ("storage=10.0.0.1,mtu=x", "is not a number"),
             ("storage=10.0.0.1,mtu=70000", "up to 65535"),
-            ("storage=10.0.0.1,speed=1", "the only option"),
+            ("storage=10.0.0.1,speed=1", "the options are"),
         ] {
             let error = read(bad).unwrap_err();
             assert!(error.contains(what) && error.contains("NAME=ADDRESS"), "{error}");

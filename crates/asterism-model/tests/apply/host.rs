@@ -44,11 +44,11 @@ fn a_host_leaves_in_two_steps_and_its_id_is_not_given_out_again() {
             host h1 p1/a Leaving system tcp:10.0.0.1:6640 lan=10.0.0.1/1500 r4
             host h2 p1/b Enabled system tcp:10.0.0.2:6640 lan=10.0.0.2/1500 r3
             > enable p1/a
-            refused: host `p1/a` is leaving; it can be added again once it is gone
+            refused: host `p1/a` is leaving; from feature level 4 on, `asterctl host undrain p1/a` keeps it
             > disable p1/a
-            refused: host `p1/a` is leaving; it can be added again once it is gone
+            refused: host `p1/a` is leaving; from feature level 4 on, `asterctl host undrain p1/a` keeps it
             > host p1/a 10.0.0.3
-            refused: host `p1/a` is leaving; it can be added again once it is gone
+            refused: host `p1/a` is leaving; from feature level 4 on, `asterctl host undrain p1/a` keeps it
             > forget h1
             r5
             > forget h1

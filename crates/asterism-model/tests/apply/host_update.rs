@@ -129,7 +129,7 @@ fn a_changed_host_must_be_what_a_new_one_must_be() {
             > remove p1/b
             r8
             > change-host p1/b 10.0.0.9
-            refused: host `p1/b` is leaving; it can be added again once it is gone
+            refused: host `p1/b` is leaving; from feature level 4 on, `asterctl host undrain p1/b` keeps it
             > show hosts
             host h1 p1/a Enabled system tcp:10.0.0.1:6640 lan=10.0.0.1/1500 san=10.1.0.1/9000 r3
             host h2 p1/b Leaving system tcp:10.0.0.2:6640 lan=10.0.0.2/1500 san=10.1.0.2/9000 r8

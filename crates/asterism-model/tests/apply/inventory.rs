@@ -383,7 +383,7 @@ fn a_pool_leaves_with_its_hosts() {
             > remove-pool x1
             r5
             > network n x1:xenbr1
-            refused: pool: `x1` is leaving; it can be added again once it is gone
+            refused: pool: `x1` is leaving; from feature level 4 on, `asterctl pool add x1` keeps it
             > inventory x1 a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2,xenbr1=10.1.0.2 c#3@10.0.0.3
             r5
             > show state

@@ -154,5 +154,5 @@ fn a_backup_of_a_newer_version_waits_for_the_level_and_an_old_one_lowers_none() 
     let refused = behind.execute(restore(&new.state));
     assert!(matches!(refused, Reply::Refused(Refusal::FeatureClosed { .. })), "{refused:?}");
     assert!(matches!(new.execute(restore(&old)), Reply::Applied { .. }));
-    assert_eq!(new.state.level(), FeatureLevel::HIGHEST);
+    assert_eq!(new.state.level().number(), 3);
 }

@@ -17,6 +17,7 @@ mod session;
 mod settings;
 mod timeline;
 mod topology;
+mod undo;
 
 use asterism_testkit::model;
 use expect_test::Expect;

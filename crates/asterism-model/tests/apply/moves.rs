@@ -209,7 +209,7 @@ fn a_move_is_asked_of_a_host_that_may_be_center_where_there_is_one() {
             > remove p1/c
             r14
             > move n1 p1/c
-            refused: host `p1/c` is leaving; it can be added again once it is gone
+            refused: host `p1/c` is leaving; from feature level 4 on, `asterctl host undrain p1/c` keeps it
             > update n1 host=p2:b prefer=p2
             r15
             > move n1 p2/a

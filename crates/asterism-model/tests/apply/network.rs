@@ -347,11 +347,11 @@ fn a_leaving_host_is_not_preferred() {
             > remove p1/a
             r3
             > network n1 p1:lan:a
-            refused: host `p1/a` is leaving; it can be added again once it is gone
+            refused: host `p1/a` is leaving; from feature level 4 on, `asterctl host undrain p1/a` keeps it
             > network n1 p1
             r4 network n1
             > update n1 host=p1:a
-            refused: host `p1/a` is leaving; it can be added again once it is gone
+            refused: host `p1/a` is leaving; from feature level 4 on, `asterctl host undrain p1/a` keeps it
         "#]],
     );
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use asterism_model::{NetworkState, Operation, Refusal, Reply, encode_state};
 use asterism_testkit::model::{World, script};
-use expect_test::expect;
+use expect_test::{expect, expect_file};
 
 /// What each case begins with: two pools, three hosts, two networks.
 const LAB: &str = "
@@ -190,6 +190,8 @@ fn reworded_refusals_say_what_is_wrong_and_what_would_be_valid() {
             pool `x1`: the inventory belongs to another pool, 00000000-0000-0000-0000-000000000007
         (xapi) network n2 x1:xenbr1 encap=geneve
             encapsulation: the XAPI of pool `x1` does not support geneve; expected vxlan or gre
+        (xapi) network n2 x2:xenbr1
+            pool: `x2` is leaving; from feature level 4 on, `asterctl pool add x2` keeps it
         (xapi) move n1 x1/b
             host `x1/b` can't be a center: its pool has disabled it, or does not list it
         (xapi) reseal 00ff
@@ -216,6 +218,8 @@ fn reworded_refusals_say_what_is_wrong_and_what_would_be_valid() {
             encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, which IPsec can't encrypt; expected vxlan or geneve
         (encrypting) update n3 encrypted=yes
             encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, which IPsec can't encrypt; expected vxlan or geneve
+        (leaving) enable p1/a
+            host `p1/a` is leaving; from feature level 4 on, `asterctl host undrain p1/a` keeps it
         (disabled) move n1 p1/b
             host `p1/b` can't be a center: it is drained; run `asterctl host undrain p1/b` first
         (c4 invited, c2 retired) invite c4 10.9.0.5:7400
@@ -230,190 +234,7 @@ fn reworded_refusals_say_what_is_wrong_and_what_would_be_valid() {
 fn the_audit_trail_keeps_the_wording_of_each_refusal() {
     let messages: Vec<String> =
         cases().iter().map(|(case, refusal)| format!("{case}\n    {}\n", refusal.audit_text())).collect();
-    expect![[r#"
-        (empty) pool p1
-            the cluster is not initialised: run `asterctl cluster init` first
-        (256 pools) pool p1
-            no more than 256 pools are supported
-        (last epoch) claim c1
-            the last epoch number is used up, and none is given out twice
-        init other
-            the cluster is initialised already, as `lab`
-        s9#1 pool p4
-            session s9 is unknown or has expired: the outcome of its requests can't be told; look, then open a new session
-        s1#5 pool p4
-            request 5 is out of sequence: expected 1, or a retry of the one before
-        pool p1
-            pool: the name `p1` is taken; choose another
-        remove-pool p9
-            pool: there is no pool `p9`; pools: p1, p2, p3
-        remove-pool p1
-            pool `p1` still has hosts: a, b; remove them first
-        remove-pool p3
-            pool `p3` is part of networks: n2; delete them or remove the pool from them first
-        enable p1/z
-            host: there is no host `p1/z`; hosts of that pool: a, b
-        enable p3/z
-            host: there is no host `p3/z`; there are no hosts of that pool
-        host p1/a 10.0.0.9
-            host: the name `p1/a` is taken; choose another
-        host p1/c 10.0.0.9 ovsdb=unix:db.sock
-            ovsdb: nobody can answer at unix:db.sock; expected tcp:IP[:PORT], ssl:IP[:PORT] or unix:/PATH of a host
-        host p1/c 10.0.0.9 ovsdb=ssl:10.0.0.1
-            ovsdb: ssl:10.0.0.1:6640 is the endpoint of host `p1/a` already; a host is in one pool only
-        host p1/c 10.0.0.1 ovsdb=tcp:10.0.0.9
-            transport `lan`: the address 10.0.0.1 is that of host `p1/a` already
-        host p1/c 127.0.0.1
-            transport `lan`: 127.0.0.1 can't carry tunnels; expected the host's own unicast address
-        host p1/c ovsdb=tcp:10.0.0.9
-            transport: a host needs at least one, as NAME=ADDRESS
-        host p1/c 10.0.0.9/100
-            transport `lan`: MTU 100 is out of range; expected 1280 to 65535 bytes
-        host p1/c san=10.1.0.9
-            transport: network `n1` needs transport `lan`, which host `p1/c` does not have; other transports: san
-        remove p1/b
-            host `p1/b` is the preferred center of networks: n1; change that first
-        update n9
-            network: there is no network `n9`; networks: n1, n2
-        network n1 p1
-            network: the name `n1` is taken; choose another
-        network n3
-            pools: a network needs at least one pool
-        network n3 p1 prefer=p2
-            pool `p2` is not part of network `n3`; its pools: p1
-        network n3 p1 p2:wan
-            transport: network `n3` needs transport `wan`, which host `p2/a` does not have; other transports: lan, san
-        network n3 p1:san p2:san
-            transport: host `p2/a` has an IPv6 address on it and others of network `n3` have not; all need the same IP version
-        network n3 p1 mtu=1500
-            mtu: the 1500 of network `n3` are more than transport `lan` of host `p1/a` carries: its MTU of 1500 less 50 bytes of vxlan leaves 1450
-        network n3 p1 encap=gre mtu=1500
-            mtu: the 1500 of network `n3` are more than transport `lan` of host `p1/a` carries: its MTU of 1500 less 42 bytes of gre leaves 1458
-        network n3 p1 mtu=500
-            mtu: 500 is too small; expected 576 bytes at least
-        network n3 p1 vni=7
-            vni: 7 is taken by network `n1`; choose another, or leave it out to have one allocated
-        update n1 set=p1 remove=p1
-            pools: `p1` is to be both set and removed; name it once
-        adopt epoch=0
-            epoch 0 is not the current one, 1: another controller leads
-        adopt based=0
-            planned upon revision 0, and the state is at 8: plan again
-        adopt n1:vni=8
-            the plan for network `n1` breaks an invariant: VNI 8 is not the one asked for
-        move n1 p1/a
-            network `n1` prefers star-center `p1/b` in that pool and would go back to it; change the preference with `asterctl network update` first
-        move n1 p1/b
-            pool `p1` of network `n1` has no star-center yet; see `asterctl explain n1` for what it waits for
-        move n2 p1/b
-            pool `p1` is not part of network `n2`; its pools: p3
-        move-pool n1 p2
-            pool `p2` of network `n1` has no star-center yet; see `asterctl explain n1` for what it waits for
-        settings bfd=99
-            bfd-budget: 99 is out of range; expected 100 to 1000000
-        settings bfd=1000001 mode=read-only
-            bfd-budget: 1000001 is out of range; expected 100 to 1000000
-        (level 3) host p1/a 10.0.0.9
-            host: the name `p1/a` is taken; choose another, or change that host with `asterctl host update p1/a`
-        (level 3) change-host p1/a wan=-/9000
-            transport: host `p1/a` has no `wan`; its transports: lan, san; a new one needs an address
-        (level 3) change-host p1/a remove=wan
-            transport: host `p1/a` has no `wan`; its transports: lan, san; a new one needs an address
-        (level 3) change-host p1/a san=10.1.0.9 remove=san
-            transport: `san` is to be both changed and removed; name it once
-        (level 3) batch {"preconditions":{"pool/p1":"absent"}}
-            pool/p1: its configuration is not the expected one; read it again and repeat the change
-        (level 3) batch {"steps":[{"resource":"pool/p1","operation":{"add_pool":{"name":"p1"}}}]}
-            pool/p1: pool: the name `p1` is taken; choose another
-        (level 3) batch {"identity":{"cluster_id":"00000000000000000000000000000009","timeline":0,"last_host_id":1,"last_network_id":0,"hosts":{},"networks":{}}}
-            identity: the id of host/p1/a conflicts with the ids of the lost cluster; restore into a newly initialised cluster
-        (xapi) change-host x1/a xenbr1=10.1.0.9
-            host `x1/a`: its pool's XAPI says where it answers and what its transports are; change them there (`xe pif-reconfigure-ip`, `xe network-param-set MTU=`), and they follow here
-        (xapi) xapi-pool x3 uuid=49
-            pool: `x1` is the same pool, 00000000-0000-0000-0000-000000000031; a pool is added once
-        (xapi) xapi-pool x1
-            pool: `x1` is the same pool, 00000000-0000-0000-0000-000000000031; a pool is added once
-        (xapi) access p1
-            pool: `p1` is a static one, without a XAPI
-        (xapi) host x1/c 10.0.0.9
-            pool `x1`: its XAPI lists its hosts; add the host to the pool there, and it appears here
-        (xapi) inventory x1 uuid=7
-            pool `x1`: an inventory of another pool, 00000000-0000-0000-0000-000000000007, is not taken for its own
-        (xapi) remove x1/a
-            host `x1/a` is listed by its pool's XAPI; eject it from the pool there, or drain it with `asterctl host drain x1/a`
-        (xapi) network n2 x1:xenbr9
-            transport: no host of pool `x1` has an address on `xenbr9`; other transports: xenbr1
-        (xapi) network n2 x1:xenbr1 encap=geneve
-            encapsulation: pool `x1` is behind a XAPI, which has no tunnels of geneve; expected vxlan or gre
-        (xapi) network n2 x2:xenbr1
-            pool: `x2` is leaving; it can be added again once it is gone
-        (xapi) move n1 x1/b
-            host `x1/b` is disabled in its pool, or not listed there, and so no center
-        (xapi) access x1 address=-
-            addresses: a pool's XAPI needs at least one
-        (xapi) reseal 00ff
-            another cluster key for secrets needs feature level 2, and the cluster is at level 1: when every replica runs a version that knows it, run `asterctl upgrade finalize`
-        (adopted) take n9 vni=13 x1:10:xapi9:xenbr1:b
-            pool `x1`: its network 00000000-0000-0000-0000-00000000000a carries network `n2` already; each is adopted once
-        (adopted) take n9 vni=13 x1:19:xapi/9:xenbr1:b
-            pool `x1`: `xapi/9` is no bridge of a pool's network; expected 1 to 15 letters and digits
-        (adopted) take n9 vni=13 center=x2 x1:19:xapi9:xenbr1:b
-            pool-center: `x2` is not one of the pools of network `n9`; its pools: x1
-        (adopted) release n1
-            network `n1` was not adopted from Xen Orchestra, and there is nobody to release it to; see `asterctl network delete`
-        (adopted) release n3
-            network `n3` was given pools since it was adopted: x2; remove them with `asterctl network update` first
-        (adopted) release n4
-            resilience: network `n4` has two uplinks on its hosts, and Xen Orchestra knows one; run `asterctl network update n4 --resilience single` first
-        (adopted) release n6
-            network `n6` still has standbys, or a center on the move; release it when `asterctl topology n6` shows none
-        (adopted) move-pool n2 x2
-            network `n2` is one star over the hosts of all of its pools; its pool-center moves only when its star has no host left
-        (adopted) update n5 mtu=1300
-            network `n5` is being released; it can't be changed any more
-        (encrypting) network n2 p1 encrypted=yes
-            encrypted: the cluster has no secret yet that the keys could come from; ask again
-        (encrypting) update n1 encrypted=yes
-            encrypted: network `n1` was adopted from Xen Orchestra, and stays as that made it; create an encrypted one and move the VMs there
-        (encrypting) move n2 p1/b
-            host `p1/b` can't be in network `n2`, which is encrypted: it does not say that its guard is in force; install IPsec and the guard there (`cluster-config/host/README.md`)
-        (encrypting) network n3 p2 encap=gre encrypted=yes
-            encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, and hosts' IPsec encrypts GRE over IPv4 alone; expected vxlan or geneve
-        (encrypting) update n3 encrypted=yes
-            encrypted: network `n3` would be GRE over IPv6 on host `p2/a`, and hosts' IPsec encrypts GRE over IPv4 alone; expected vxlan or geneve
-        (mesh) network n9 p2 shape=mesh
-            network `n9` can't be a mesh: Open vSwitch has no protected ports on p2/old; upgrade it to 2.7 or later, or use `--shape stars`
-        (mesh) update stars shape=mesh
-            network `stars` can't be a mesh: Open vSwitch has no protected ports on p2/old; upgrade it to 2.7 or later, or use `--shape stars`
-        (mesh) update mesh set=p2
-            network `mesh` can't be a mesh: Open vSwitch has no protected ports on p2/old; upgrade it to 2.7 or later, or use `--shape stars`
-        (mesh) update adopted shape=mesh
-            shape: network `adopted` was adopted and keeps its shape; move its VMs to a new network
-        (mesh) update stars shape=one_star
-            shape: only an adopted network can be one star; expected stars or mesh
-        (mesh) move mesh p1/a
-            network `mesh` is a mesh and has no centers
-        (mesh) network n9 p1 vni=9
-            vni: 9 is taken by network `mesh`; choose another, or leave it out to have one allocated
-        (mesh) host p1/last 10.0.2.1
-            network `mesh` would have 129 hosts, and a mesh has at most 128; use `--shape stars`
-        (mesh) update mesh set=x1:xenbr1
-            network `mesh` would have 129 hosts, and a mesh has at most 128; use `--shape stars`
-        (leaving) enable p1/a
-            host `p1/a` is leaving; it can be added again once it is gone
-        (twin) network n3 p1 p3:wan
-            transport: hosts p1/a, p3/a would carry network `n3` from one address, 10.0.0.1; each needs its own
-        (disabled) move n1 p1/b
-            host `p1/b` is disabled, and so no center; `asterctl host undrain p1/b` makes it one that may be
-        (preferring p1) move-pool n1 p2
-            network `n1` prefers pool-center `p1` and would go back to it; change the preference with `asterctl network update` first
-        (c4 invited, c2 retired) invite c2 10.9.0.2:7400
-            node c2 was removed from this cluster, and its id is used up; choose one that was never used
-        (c4 invited, c2 retired) invite c4 10.9.0.5:7400
-            node c4 is to join already, at 10.9.0.4:7400; remove it first, and choose another id for the new one
-        (another cluster's) restore
-            the snapshot is of another cluster, `other` (00000000000000000000000000000009); a cluster's state is restored from its own alone
-    "#]].assert_eq(&messages.concat());
+    expect_file!["audited_refusals.txt"].assert_eq(&messages.concat());
 }
 
 #[test]
@@ -479,6 +300,7 @@ fn cases() -> Vec<(String, Refusal)> {
         }
     }
     cases.extend(super::mesh::refusals());
+    cases.extend(super::undo::refusals());
     let mut leaving = World::of(&format!("{LAB}\nremove p1/a")).state;
     cases.push(("(leaving) enable p1/a".to_owned(), refuse(&mut leaving, "enable p1/a")));
     let mut twin = World::of(&format!("{LAB}\nhost p3/a lan=10.0.2.1 wan=10.0.0.1")).state;

@@ -13,7 +13,7 @@ use serde_json::Value;
 use stories::{
     ADOPTED, AUDITED, CERTIFIED, CONVERTED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, EXTENDED, HISTORY,
     MEMBERS, MOVES, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES, REFUSED_UPDATES,
-    REFUSED_XAPI, UPDATED, XAPI,
+    REFUSED_XAPI, UNDONE, UPDATED, XAPI,
 };
 
 /// A line of script for each kind of operation, each with all of its parts somewhere.
@@ -94,6 +94,9 @@ const COMMANDS: &[(&str, &str)] = &[
     ("restore_state", "restore c1 c2"),
     ("recover_cluster", "recover c1 c2 c3"),
     ("delete_network", "delete n1"),
+    ("restore_network", "undelete n1"),
+    ("rename_network", "rename n1 n2"),
+    ("limit_bfd", r#"json {"limit_bfd":{"host":7,"epoch":9,"min_ms":300}}"#),
     ("record_denied", "by=bob:viewer@fd00::9 denied Write"),
     ("add_pool_for", "s1#1 by=alice:operator@10.0.0.9 pool p9"),
     (
@@ -151,7 +154,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 15] = [
+const STATES: [Kept; 16] = [
+    Kept {
+        file: "state_level_4.json",
+        history: || model::World::of(UNDONE).state,
+        digest: "c65b629b9902327e9e55cf1d9bc32bcd5c82432968b60b09f1b3a910fbd7785a",
+    },
     Kept {
         file: "state_converted.json",
         history: || model::World::of(CONVERTED).state,
@@ -324,7 +332,7 @@ fn what_only_a_newer_version_knows_is_refused_by_name() {
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"raise_level":{"level":9}}}}"#)
                 .unwrap_err(),
-            "feature level 9 is not one that this version understands; expected 1 to 3",
+            "feature level 9 is not one that this version understands; expected 1 to 4",
         ),
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"grow_wings":{"pairs":2}}}}"#)

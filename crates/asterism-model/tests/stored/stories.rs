@@ -292,3 +292,24 @@ pub const CONVERTED: &str = "
     adopt n1:vni=7:wiring=mesh:temporary=9
     protected-ports h1 missing
 ";
+
+pub const UNDONE: &str = r#"
+    @1000 init lab id=42352
+    claim c1
+    level 4
+    pool p1
+    host p1/a 10.0.0.1
+    json {"update_host":{"host":{"pool":"p1","host":"a"},"change":{"set_transports":{"lan":{"outside":"192.0.2.1"}}}}}
+    json {"limit_bfd":{"host":1,"epoch":1,"min_ms":300}}
+    network n1 p1
+    json {"update_network":{"network":"n1","change":{"description":"Web"}}}
+    delete n1
+    undelete n1
+    rename n1 n2
+    network n3 p1
+    delete n3
+    xapi-pool x1
+    inventory x1 a#1@10.0.1.1
+    remove-pool x1
+    pool x1
+"#;

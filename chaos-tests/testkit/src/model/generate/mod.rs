@@ -323,7 +323,7 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         6 => network_spec().prop_map(Operation::CreateNetwork),
         6 => (network_name(), network_change())
             .prop_map(|(network, change)| Operation::UpdateNetwork { network, change }),
-        4 => networks::removal_or_undo(),
+        2 => network_name().prop_map(|network| Operation::DeleteNetwork { network }),
         3 => (network_name(), host_ref()).prop_map(|(network, host)| Operation::MoveCenter { network, host }),
         3 => (network_name(), pool_name())
             .prop_map(|(network, pool)| Operation::MovePoolCenter { network, pool }),

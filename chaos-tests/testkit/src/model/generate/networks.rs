@@ -1,8 +1,8 @@
 //! Generators of networks, and of changes of them.
 
 use asterism_model::{
-    Authentication, Detection, Encapsulation, NetworkChange, NetworkSpec, Operation, PoolAttachmentSpec,
-    Resilience, Shape, Vni,
+    Authentication, Detection, Encapsulation, NetworkChange, NetworkSpec, PoolAttachmentSpec, Resilience,
+    Shape, Vni,
 };
 use proptest::{collection, option, prelude::*, sample};
 
@@ -101,12 +101,4 @@ fn shape() -> impl Strategy<Value = Shape> {
 
 fn resilience() -> impl Strategy<Value = Resilience> {
     prop_oneof![Just(Resilience::Single), Just(Resilience::Dual)]
-}
-
-pub(super) fn removal_or_undo() -> impl Strategy<Value = Operation> {
-    prop_oneof![
-        2 => network_name().prop_map(|network| Operation::DeleteNetwork { network }),
-        1 => network_name().prop_map(|network| Operation::RestoreNetwork { network, from: None }),
-        1 => (network_name(), network_name()).prop_map(|(network, to)| Operation::RenameNetwork { network, to }),
-    ]
 }

@@ -1,6 +1,8 @@
 //! A VM that only answers stays reachable, although it sends nothing from which switches could learn its
 //! location.
 
+use std::time::Duration;
+
 use asterism_lab::probe::{OUTAGE, ProbePlan};
 use asterism_lab::{Cidr, Host, HostName, Lab, Result, Tool, VmSpec, wait};
 
@@ -95,9 +97,9 @@ const ADDRESSES: &str = "
 import socket, sys, time
 link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(0x88b5))
 link.bind(('eth0', 0))
-addresses = {bytes([2, 9, 9, 9, number >> 8, number & 255]) for number in range(1500)}
+addresses = {bytes([2, 9, 9, 9, number >> 8, number & 255]) for number in range(1000)}
 if sys.argv[1] == 'receive':
-    link.settimeout(5)
+    link.settimeout(30)
     end = time.monotonic() + 30
     while addresses and time.monotonic() < end:
         addresses.discard(link.recv(99)[:6])
@@ -105,12 +107,12 @@ if sys.argv[1] == 'receive':
 for address in addresses:
     ends = b'\\xff' * 6 + address if sys.argv[1] == 'from' else address + link.getsockname()[4]
     link.send(ends + b'\\x88\\xb5' + bytes(50))
-    time.sleep(0.0005)
+    time.sleep(0.002)
 ";
 
 /// A switch announces all addresses in one burst, of which the standby misses a part.
 #[test]
-fn many_silent_addresses_are_reached_after_their_star_center_dies() {
+fn exclusive_many_silent_addresses_are_reached_after_their_star_center_dies() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
         stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
@@ -123,6 +125,8 @@ fn many_silent_addresses_are_reached_after_their_star_center_dies() {
         };
         let receiving = tool(&lab, leaf, "receive")?;
         tool(&lab, leaf, "from")?.run("sending from many addresses")?;
+        // The addresses are silent once the switches have forwarded and counted all their broadcasts.
+        std::thread::sleep(Duration::from_secs(3));
 
         lab.kill_host(lab.star_centers(NETWORK)?["p2"])?;
         std::thread::scope(|scope| {

@@ -2,7 +2,8 @@
 //!
 //! The host announces its VMs on the new path once, in one burst. Of several hundred addresses, some are
 //! lost. And if the old path still works, the revalidators of the switches between the two uplinks count the
-//! packets that arrived over it before the change, and learn that path once more.
+//! packets that arrived over it before the change, and learn that path once more. The host itself can learn
+//! its own VMs on the new uplink, over which their last broadcasts came back.
 
 use std::cell::LazyCell;
 
@@ -39,9 +40,9 @@ pub fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
     switchovers.map(|at| (*at, "a bond that switched")).min()
 }
 
-/// The ports over which the VMs below a host were reached before its bond changed, on the switches that
-/// now know another path; each with its peer. These are the switches between the two uplinks: from the
-/// old one up to where the two paths meet, and down to the new one.
+/// The ports on which switches may wrongly expect the VMs below a host after its bond changed; each with its
+/// peer. These are the old path up to where it meets the new one, and the uplinks of the whole new path: an
+/// election may already have changed where the two paths meet.
 pub(super) fn outdated_ports(
     lanes: &Lanes,
     targets: &Targets<'_>,
@@ -64,11 +65,10 @@ pub(super) fn outdated_ports(
     let (old_path, new_path) = (to_root(old), to_root(new));
     let meets = |host: &HostId| new_path.contains(host);
     let met = old_path.iter().position(meets).unwrap_or_default();
-    let up =
-        old_path.iter().take(met + 1).scan(below, |from, host| Some((*host, std::mem::replace(from, *host))));
-    let down =
-        new_path.windows(2).take_while(|pair| !old_path.contains(&pair[0])).map(|pair| (pair[0], pair[1]));
-    up.chain(down).collect()
+    let hops = |path: &[HostId]| -> Vec<(HostId, HostId)> {
+        std::iter::once(&below).chain(path).copied().zip(path.iter().copied()).collect()
+    };
+    hops(&old_path[..=met]).into_iter().map(|(lower, upper)| (upper, lower)).chain(hops(&new_path)).collect()
 }
 
 /// The uplink over which a host sends.

@@ -151,6 +151,8 @@ fn edited_files_are_previewed_and_applied_as_a_whole() {
         edit(&lab, "networks.yaml", p2, "");
         edit(&lab, "pools.yaml", "- name: p2\n", "");
         write(&lab, "hosts.yaml", "");
+        apply(&lab, &["--prune"], 2, &["hosts.yaml: the file is empty"])?;
+        write(&lab, "hosts.yaml", "# none");
         apply(&lab, &["--dry-run"], 10, &["! in pool p2, VMs lose this network: ", "0 to remove"])?;
         apply(&lab, &["--prune"], 3, &["2 of 2 hosts", "--allow-mass-removal"])?;
         lab.unplug_vms(HostName::new(2, 1))?;

@@ -32,7 +32,8 @@ fn halted_vms_keep_their_interfaces_and_are_joined_again_when_their_pool_comes_b
 
         let output = lab.asterctl_ok(&["network", "update", BLUE, "--remove-pool", "p1"])?;
         assert!(
-            output.contains("pool p1 keeps it while VM ") && output.contains("have interfaces on it"),
+            output.contains("pool p1 keeps network blue while VM ")
+                && output.contains("have interfaces on it"),
             "{output}"
         );
         let status = lab.asterctl_ok(&["status"])?;

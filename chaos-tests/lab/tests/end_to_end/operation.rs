@@ -370,8 +370,8 @@ fn delete_with_a_halted_vm(site: &mut Site) -> Result<()> {
     eprintln!("{}{}", output.stderr, output.stdout);
     assert_eq!(output.code(), 0, "{output:?}");
     assert!(output.stderr.contains(&name), "the VM is named before: {output:?}");
-    assert!(output.stdout.contains(&format!("p1 keeps it while VM {name}")), "{output:?}");
-    assert!(output.stdout.contains("p2 keeps it while high availability"), "{output:?}");
+    assert!(output.stdout.contains(&format!("p1 keeps network blue while VM {name}")), "{output:?}");
+    assert!(output.stdout.contains("p2 keeps network blue while high availability"), "{output:?}");
     let found = site.lab.asterctl(&["check", "pools"])?.stdout;
     assert!(found.contains(&name) && found.contains("HA_IS_ENABLED"), "{found}");
     let left = |pool| Objects::of(&site.lab, pool);

@@ -147,7 +147,7 @@ fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
         idle.iter().filter(|host| host.pool != 1).try_for_each(|host| lab.unplug_vms(*host))?;
         let output = lab.asterctl_ok(&["network", "delete", BLUE])?;
         assert!(
-            output.contains("pool p1 keeps it while VM ")
+            output.contains("pool p1 keeps network blue while VM ")
                 && output.contains("have interfaces on it")
                 && !output.contains("p2"),
             "{output}"

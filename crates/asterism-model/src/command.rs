@@ -12,7 +12,7 @@ use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
     HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
     PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId, SettingsChange, Shape,
-    Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, XapiAccess, XapiUuid,
+    Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, Wiring, XapiAccess, XapiUuid,
     config::{Batch, NetworkIdentity},
     network::is_default,
 };
@@ -342,6 +342,18 @@ pub struct NetworkSpec {
 pub struct DeletedNetwork {
     pub spec: NetworkSpec,
     pub identity: NetworkIdentity,
+    /// From its last topology. Hosts that missed the deletion still have such tunnels.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub wiring: Wiring,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub temporary_vni: Option<Vni>,
+}
+
+impl DeletedNetwork {
+    /// A network that was not being converted.
+    pub(crate) fn new(spec: NetworkSpec, identity: NetworkIdentity) -> Self {
+        Self { wiring: Wiring::of(spec.shape), temporary_vni: None, spec, identity }
+    }
 }
 
 /// How a pool takes part in a network.

@@ -40,16 +40,21 @@ pub enum Wiring {
     Mesh,
 }
 
+impl Wiring {
+    pub(crate) fn of(shape: Shape) -> Self {
+        if shape == Shape::Mesh { Self::Mesh } else { Self::Stars }
+    }
+}
+
 impl Topology {
     /// The topology of a new network, before any center is elected.
     pub fn empty(vni: Vni, shape: Shape) -> Self {
-        let wiring = if shape == Shape::Mesh { Wiring::Mesh } else { Wiring::Stars };
         Self {
             vni,
             stars: BTreeMap::new(),
             pool_center: None,
             next_pool: None,
-            wiring,
+            wiring: Wiring::of(shape),
             temporary_vni: None,
             revision: 0,
         }

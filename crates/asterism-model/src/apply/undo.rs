@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::Applied;
 use crate::{
-    DeletedNetwork, Effect, EventKind, FeatureLevel, Host, HostRef, Management, Name, NetworkId,
-    NetworkState, PoolId, Refusal,
+    DeletedNetwork, Effect, EventKind, FeatureLevel, Host, HostRef, Management, Name, NetworkId, NetworkSpec,
+    NetworkState, PoolId, Refusal, Topology, Wiring,
     config::{NetworkConfig, NetworkIdentity},
     pool::Standing,
 };
@@ -22,16 +22,19 @@ impl NetworkState {
         let Some(network) = self.networks.get(&id).filter(|_| self.can_undo()) else { return };
         // A stored network names its transports.
         let Ok(spec) = NetworkConfig::of(self, network).spec() else { return };
-        let identity = NetworkIdentity::of(self, network);
+        let mut deleted = DeletedNetwork::new(spec, NetworkIdentity::of(self, network));
+        if let Some(topology) = self.topologies.get(&id) {
+            (deleted.wiring, deleted.temporary_vni) = (topology.wiring, topology.temporary_vni);
+        }
         if self.deleted.len() >= MAX_DELETED {
             self.deleted.remove(0);
         }
-        self.deleted.push(DeletedNetwork { spec, identity });
+        self.deleted.push(deleted);
     }
 
     /// A deleted network without the pools and preferred hosts that have been removed since.
     pub fn restorable(&self, deleted: &DeletedNetwork) -> DeletedNetwork {
-        let DeletedNetwork { mut spec, identity } = deleted.clone();
+        let mut spec = deleted.spec.clone();
         spec.pools.retain(|pool, attachment| {
             let is_there = |host: &Name| {
                 self.host_named(&HostRef { pool: pool.clone(), host: host.clone() })
@@ -41,7 +44,7 @@ impl NetworkState {
             self.pool_named(pool).is_some()
         });
         spec.preferred_pool.take_if(|pool| !spec.pools.contains_key(pool));
-        DeletedNetwork { spec, identity }
+        DeletedNetwork { spec, ..deleted.clone() }
     }
 
     pub(super) fn restore_network(&mut self, name: &Name, from: Option<&DeletedNetwork>) -> Applied {
@@ -50,7 +53,8 @@ impl NetworkState {
             return Err(Refusal::NetworkNotDeleted { name: name.clone() });
         }
         let deleted = from.cloned().or_else(|| Some(self.restorable(self.deleted_named(name).next()?)));
-        let Some(DeletedNetwork { spec, mut identity }) = deleted.filter(|it| self.has_known(it.identity.id))
+        let Some(DeletedNetwork { spec, mut identity, .. }) =
+            deleted.filter(|it| self.has_known(it.identity.id))
         else {
             let known: BTreeSet<Name> = self.deleted.iter().map(|it| it.spec.name.clone()).collect();
             return Err(Refusal::UnknownDeletedNetwork {
@@ -63,10 +67,27 @@ impl NetworkState {
         let mut next = self.clone();
         let created = next.insert_network(&spec)?;
         next.restore_network_ids(&identity, created)?;
+        next.topologies
+            .extend(self.conversion_of(identity.id, &spec).map(|topology| (identity.id, topology)));
         next.deleted.retain(|deleted| deleted.identity.id != identity.id);
         next.record(EventKind::NetworkRestored { network: name.clone() });
         *self = next;
         Ok(Effect::Network(identity.id))
+    }
+
+    /// The topology from which a restored network is converted, if hosts may still have it in another shape.
+    /// Two shapes under one VNI would deliver frames twice.
+    fn conversion_of(&self, id: NetworkId, spec: &NetworkSpec) -> Option<Topology> {
+        let &DeletedNetwork { ref identity, wiring, temporary_vni, .. } =
+            self.deleted.iter().find(|it| it.identity.id == id)?;
+        let vni = identity.vni.filter(|vni| spec.vni.is_none_or(|requested| requested == *vni))?;
+        self.check_vni(Some(vni)).and(self.check_vni(temporary_vni)).ok()?;
+        (wiring != Wiring::of(spec.shape) || temporary_vni.is_some()).then(|| Topology {
+            wiring,
+            temporary_vni,
+            revision: self.revision,
+            ..Topology::empty(vni, spec.shape)
+        })
     }
 
     /// Replaces the record of a leaving host. Networks may have changed meanwhile, so it is checked as a new

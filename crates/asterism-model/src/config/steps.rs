@@ -200,7 +200,7 @@ impl Steps<'_> {
         let operation = match exported.map(|identity| (state.networks().get(&identity.id), identity)) {
             Some((None, identity)) => Operation::RestoreNetwork {
                 network,
-                from: Some(DeletedNetwork { spec: wanted.spec()?, identity }.into()),
+                from: Some(DeletedNetwork::new(wanted.spec()?, identity).into()),
             },
             // If the other name stays, the file is a copy that defines a further network.
             Some((Some(other), _)) if self.removed.remove(&Resource::Network(other.name.clone())) => {

@@ -280,6 +280,22 @@ fn each_leader_repeats_the_flush_while_a_dead_host_delays_a_conversion() {
 }
 
 #[test]
+fn a_restored_network_continues_its_conversion() {
+    let mut world = world();
+    let dead = host(&world, "p2/d");
+    world.set_alive(dead, false);
+    convert(&mut world, "mesh");
+    for line in ["level 4", "delete n", "undelete n"] {
+        world.operate(line);
+        world.settle();
+    }
+    assert!(topology(&world).temporary_vni.is_some(), "the dead center still has a star under VNI 1");
+    world.set_alive(dead, true);
+    world.settle();
+    assert_eq!((topology(&world).key().get(), reached(&world)), (1, 6));
+}
+
+#[test]
 fn the_forecast_cuts_only_the_pair_whose_tunnel_fails() {
     let world = mesh();
     let pair = [host(&world, "p1/a"), host(&world, "p2/f")];

@@ -29,6 +29,8 @@ class Protocol(Case):
             "create_pool": {"name": "p9"},
             "create_host": {"name": "p1/h9"},
             "put_network": NETWORK,
+            "compare_network": NETWORK,
+            "rename_network": {"to": "red"},
             "put_member": {"address": "127.0.0.1:7409"},
             "move_center": {"to": "p1/h1"},
             "move_pool_center": {"to": "p1"},

@@ -72,7 +72,8 @@ fn two_histories(lab: &mut Lab) -> Result<()> {
     start(lab, &[4, 5])?;
     lab.wait_for_leader(PATIENCE)?;
     start(lab, &[1])?;
-    wait_for_output(lab, "doctor", 9, "two histories: replica 1 has")?;
+    let found = wait_for_output(lab, "doctor", 9, "two histories: replica 1 has");
+    assert!(found.is_ok(), "{found:?}\n{}", lab.controller_mut(1)?.log_tail(20));
     lab.ctl("cluster accept-data-loss --yes")?;
     // It catches up through the snapshot in which it was the only voter, and must not lead meanwhile.
     let events = wait_for_output(lab, "events", 0, "c1 is a voter")?;

@@ -51,6 +51,8 @@ pub(crate) struct State {
     pub(crate) bridges: u64,
     /// The last domain id. VMs that start concurrently need distinct ids, because port names contain them.
     pub(crate) domains: i64,
+    /// How many more `tunnel.create` must pass their check before any of them continues.
+    pub(crate) racers: usize,
     pub(crate) is_closing: bool,
 }
 

@@ -142,8 +142,8 @@ impl HostAgent for LabAgent {
         match kind {
             // The transport bridge was created with the host. The management interface has no bridge.
             BridgeKind::Uplink { device } if device == "eth0" => self.vsctl(host, &format!("--if-exists {mark}")),
-            BridgeKind::Uplink { .. } => Ok(String::new()),
-            BridgeKind::Vlan { .. } => Err(AgentError("the laboratory's hosts have no VLANs".into())),
+            // Bonds and VLANs exist only in the pool's database.
+            BridgeKind::Uplink { .. } | BridgeKind::Vlan { .. } => Ok(String::new()),
             BridgeKind::Tunnel | BridgeKind::Internal => self.vsctl(
                 host,
                 &format!(

@@ -4,7 +4,7 @@ use super::{
     Call,
     pif::{is_null, plug, unplug},
     tunnel::{create_rows, free_device},
-    void,
+    vlan, void,
 };
 use crate::{
     failure::{Answer, Failure},
@@ -101,7 +101,10 @@ fn create(call: &Call<'_>) -> Answer {
         }
         (bond, master)
     });
-    let moved: Vec<String> = members.iter().flat_map(|member| move_tunnels(pool, member, &master)).collect();
+    let moved: Vec<String> = members
+        .iter()
+        .flat_map(|member| [move_vlans(pool, member, &master), move_tunnels(pool, member, &master)].concat())
+        .collect();
     plug(pool, &master)?;
     moved.iter().try_for_each(|access| plug(pool, access))?;
     Ok(Value::text(bond))
@@ -125,13 +128,33 @@ fn move_tunnels(pool: &Pool, from: &str, to: &str) -> Vec<String> {
     })
 }
 
-/// Tunnels over the bond go back to its primary member.
+/// The same for VLANs. Tunnels over them keep the reference of the old PIF.
+fn move_vlans(pool: &Pool, from: &str, to: &str) -> Vec<String> {
+    pool.write(|database| {
+        let mut plugged = Vec::new();
+        for vlan in database.texts("PIF", from, "VLAN_slave_of") {
+            let old = database.text("VLAN", &vlan, "untagged_PIF").to_owned();
+            let network = database.text("PIF", &old, "network").to_owned();
+            let (_, new) =
+                vlan::create_rows(database, to, database.get("VLAN", &vlan, "tag").as_int(), &network);
+            for field in SETTINGS {
+                database.set("PIF", &new, field, database.get("PIF", &old, field).clone());
+            }
+            plugged.extend(database.is_true("PIF", &old, "currently_attached").then_some(new));
+            database.destroy("VLAN", &vlan);
+            database.destroy("PIF", &old);
+        }
+        plugged
+    })
+}
+
+/// VLANs and tunnels over the bond go back to its primary member.
 fn destroy(pool: &Pool, bond: &str) -> Answer {
     let (master, primary, members) = pool.read(|database| {
         let text = |field: &str| database.text("Bond", bond, field).to_owned();
         (text("master"), text("primary_slave"), database.texts("Bond", bond, "slaves"))
     });
-    let moved = move_tunnels(pool, &master, &primary);
+    let moved = [move_vlans(pool, &master, &primary), move_tunnels(pool, &master, &primary)].concat();
     if !pool.read(|database| database.is_true("PIF", &master, "management")) {
         unplug(pool, &master)?;
     }

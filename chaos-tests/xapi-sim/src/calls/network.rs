@@ -1,6 +1,6 @@
 //! Networks: rows of the database only. Bridges come with PIFs and VIFs.
 
-use super::{Call, constructor, void};
+use super::{Call, constructor, pif::plug, vif::local_pif, void};
 use crate::{
     failure::{Answer, Failure},
     value::Value,
@@ -16,6 +16,7 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     Some(match name {
         "create" => create(call),
         "destroy" => destroy(call),
+        "attach" => attach(call),
         "add_purpose" => add_purpose(call),
         "set_default_locking_mode" => set_default_locking_mode(call),
         _ => return None,
@@ -71,6 +72,14 @@ fn destroy(call: &Call<'_>) -> Answer {
         database.destroy("network", &network);
         void()
     })
+}
+
+fn attach(call: &Call<'_>) -> Answer {
+    let (network, host) = (call.object("network", 0)?, call.object("host", 1)?);
+    call.pool
+        .read(|database| local_pif(database, &network, &host))
+        .map_or(Ok(()), |pif| plug(call.pool, &pif))?;
+    void()
 }
 
 /// Refused while a VIF is attached.

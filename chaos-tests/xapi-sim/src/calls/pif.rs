@@ -17,6 +17,10 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
         "plug" => pif().and_then(|pif| plug(call.pool, &pif)).and_then(|()| void()),
         "unplug" => pif().and_then(|pif| unplug(call.pool, &pif)).and_then(|()| void()),
         "forget" => pif().and_then(|pif| forget(call.pool, &pif)),
+        "db_forget" => pif().and_then(|pif| {
+            call.pool.write(|database| database.destroy("PIF", &pif));
+            void()
+        }),
         "destroy" => pif().and_then(|pif| destroy(call.pool, &pif)),
         "reconfigure_ip" => pif().and_then(|pif| reconfigure_ip(call, &pif)),
         "reconfigure_ipv6" => pif().and_then(|pif| reconfigure_ipv6(call, &pif)),
@@ -25,27 +29,22 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     })
 }
 
-/// Creates a PIF's bridge on its host, after plugging the underlying PIF.
+/// Creates a PIF's bridge on its host, after plugging a tunnel's transport. A VLAN's NIC stays as it is.
 pub(crate) fn plug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     let host = pool.host(&pool.read(|database| database.text("PIF", pif, "host").to_owned()))?;
-    let (transport, tagged, bridge, is_vxlan) = pool.read(|database| {
+    pool.read(|database| check_transport(database, pif))?;
+    let (transport, bridge, is_vxlan) = pool.read(|database| {
         let tunnel = tunnel_of(database, pif);
         let transport =
             tunnel.as_ref().map(|tunnel| database.text("tunnel", tunnel, "transport_PIF").to_owned());
-        let vlan = database.text("PIF", pif, "VLAN_master_of");
-        let tagged =
-            Some(database.text("VLAN", vlan, "tagged_PIF").to_owned()).filter(|tagged| !tagged.is_empty());
         let is_vxlan = tunnel.is_some_and(|tunnel| database.text("tunnel", &tunnel, "protocol") == "vxlan");
-        (transport, tagged, bridge(database, pif), is_vxlan)
+        (transport, bridge(database, pif), is_vxlan)
     });
     if let Some(transport) = transport {
         if !pool.read(|database| has_address(database, &transport)) {
             return Err(Failure::new("TRANSPORT_PIF_NOT_CONFIGURED", [transport]));
         }
         plug(pool, &transport)?;
-    }
-    if let Some(tagged) = tagged {
-        plug(pool, &tagged)?;
     }
     pool.agent.bridge_up(&host, &bridge).map_err(|error| Failure::internal(error.0))?;
     if is_vxlan && let Err(error) = pool.agent.vxlan_port(&host, true) {
@@ -65,7 +64,7 @@ pub(crate) fn plug(pool: &Pool, pif: &str) -> Result<(), Failure> {
 pub(crate) fn unplug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     let host = pool.read(|database| database.text("PIF", pif, "host").to_owned());
     let agent_host = pool.host(&host)?;
-    pool.read(|database| check_unplug(database, pif))?;
+    pool.read(|database| check_transport(database, pif).and_then(|()| check_unplug(database, pif)))?;
     let accesses: Vec<String> = pool.read(|database| {
         let tunnels = database.texts("PIF", pif, "tunnel_transport_PIF_of");
         tunnels.iter().map(|tunnel| database.text("tunnel", tunnel, "access_PIF").to_owned()).collect()
@@ -75,6 +74,16 @@ pub(crate) fn unplug(pool: &Pool, pif: &str) -> Result<(), Failure> {
     }
     let bridge = pool.read(|database| bridge(database, pif).name);
     pool.agent.bridge_down(&agent_host, &bridge).map_err(|error| Failure::internal(error.0))?;
+    // xapi reads the access PIF of each VXLAN tunnel, to decide whether to close the port.
+    let is_unreadable = |database: &Database| {
+        let mut vxlan =
+            database.rows("tunnel").map(|(_, row)| row).filter(|row| row.text("protocol") == "vxlan");
+        database.text("tunnel", &tunnel_of(database, pif).unwrap_or_default(), "protocol") == "vxlan"
+            && vxlan.any(|row| !database.has("PIF", row.text("access_PIF")))
+    };
+    if pool.read(is_unreadable) {
+        return Err(Failure::new("PIF_CONFIGURATION_ERROR", [pif, ""]));
+    }
     let vxlan_ends = pool.write(|database| {
         let had = is_vxlan_used(database, &host);
         database.set("PIF", pif, "currently_attached", Value::Bool(false));
@@ -116,8 +125,15 @@ pub(crate) fn tunnel_of(database: &Database, pif: &str) -> Option<String> {
     database.texts("PIF", pif, "tunnel_access_PIF_of").into_iter().next()
 }
 
+/// Fails for the access PIF of a tunnel whose transport is gone.
+pub(crate) fn check_transport(database: &Database, pif: &str) -> Result<(), Failure> {
+    let Some(tunnel) = tunnel_of(database, pif) else { return Ok(()) };
+    let transport = database.text("tunnel", &tunnel, "transport_PIF");
+    if database.has("PIF", transport) { Ok(()) } else { Err(Failure::handle_invalid("PIF", transport)) }
+}
+
 /// An IPv6 configuration alone does not count.
-fn has_address(database: &Database, pif: &str) -> bool {
+pub(crate) fn has_address(database: &Database, pif: &str) -> bool {
     let mode = database.text("PIF", pif, "ip_configuration_mode");
     !mode.is_empty() && mode != "None"
 }

@@ -1,5 +1,7 @@
 //! Tunnels: one for each host and network, with an access PIF whose bridge the host makes when it is plugged.
 
+use std::time::Duration;
+
 use super::{
     Call,
     pif::{is_null, plug, tunnel_of, unplug},
@@ -11,6 +13,9 @@ use crate::{
     pool::Pool,
     value::Value,
 };
+
+/// How long a call waits for the others of its race.
+const RACE: Duration = Duration::from_secs(30);
 
 pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
     Some(match name {
@@ -27,10 +32,17 @@ fn create(call: &Call<'_>) -> Answer {
     call.pool.host(&host)?;
     let network = call.object("network", 1)?;
     let protocol = Some(call.text(2)).filter(|protocol| !protocol.is_empty()).unwrap_or("gre");
-    let (tunnel, access) = call.pool.write(|database| {
-        check(database, &transport, &network)?;
-        Ok(create_rows(database, &transport, &network, protocol))
+    let device = call.pool.read(|database| {
+        check(database, &transport, &network).map(|()| free_device(database, &host, "tunnel"))
     })?;
+    // xapi holds no lock between the check and the creation.
+    call.pool.change(|state| state.racers = state.racers.saturating_sub(1));
+    call.pool.wait(RACE, |state| (state.racers == 0).then_some(()));
+    let (tunnel, access) = call.pool.write(|database| {
+        let (tunnel, access) = create_rows(database, &transport, &network, protocol);
+        database.set("PIF", &access, "device", Value::text(device));
+        (tunnel, access)
+    });
     plug(call.pool, &access)?;
     Ok(Value::text(tunnel))
 }

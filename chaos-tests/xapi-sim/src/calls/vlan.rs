@@ -7,6 +7,7 @@ use super::{
     void,
 };
 use crate::{
+    database::Database,
     failure::{Answer, Failure},
     pool::Pool,
     value::Value,
@@ -40,7 +41,7 @@ pub(super) fn create(
 ) -> Result<(String, String), Failure> {
     let (vlan, untagged, is_attached) = pool.write(|database| {
         let text = |field: &str| database.text("PIF", tagged, field).to_owned();
-        let (host, device, metrics, mac) = (text("host"), text("device"), text("metrics"), text("MAC"));
+        let (host, device) = (text("host"), text("device"));
         check_not_connected(database, &host, network)?;
         if !is_null(&text("bond_slave_of")) {
             return Err(Failure::new("CANNOT_ADD_VLAN_TO_BOND_SLAVE", [tagged]));
@@ -56,33 +57,46 @@ pub(super) fn create(
             return Err(Failure::new("PIF_VLAN_EXISTS", [device]));
         }
         let is_attached = database.is_true("PIF", tagged, "currently_attached");
-        let untagged = database.create(
-            "PIF",
-            [
-                ("device", Value::text(device)),
-                ("network", Value::text(network)),
-                ("host", Value::text(host)),
-                ("MAC", Value::text(mac)),
-                ("MTU", Value::Int(-1)),
-                ("VLAN", Value::Int(tag)),
-                ("metrics", Value::text(metrics)),
-                ("currently_attached", Value::Bool(false)),
-                ("IPv6", Value::texts([""])),
-            ],
-        );
-        let fields = [
-            ("tagged_PIF", Value::text(tagged)),
-            ("untagged_PIF", Value::text(&untagged)),
-            ("tag", Value::Int(tag)),
-        ];
-        let vlan = database.create("VLAN", fields);
-        database.set("PIF", &untagged, "VLAN_master_of", Value::text(&vlan));
+        let (vlan, untagged) = create_rows(database, tagged, tag, network);
         Ok((vlan, untagged, is_attached))
     })?;
     if is_attached {
         plug(pool, &untagged)?;
     }
     Ok((vlan, untagged))
+}
+
+/// Creates the rows of a VLAN and of its PIF, unplugged. Returns both references.
+pub(super) fn create_rows(
+    database: &mut Database,
+    tagged: &str,
+    tag: i64,
+    network: &str,
+) -> (String, String) {
+    let [host, device, metrics] =
+        ["host", "device", "metrics"].map(|field| database.text("PIF", tagged, field).to_owned());
+    let untagged = database.create(
+        "PIF",
+        [
+            ("device", Value::text(device)),
+            ("network", Value::text(network)),
+            ("host", Value::text(host)),
+            ("MAC", Value::text("fe:ff:ff:ff:ff:ff")),
+            ("MTU", Value::Int(-1)),
+            ("VLAN", Value::Int(tag)),
+            ("metrics", Value::text(metrics)),
+            ("currently_attached", Value::Bool(false)),
+            ("IPv6", Value::texts([""])),
+        ],
+    );
+    let fields = [
+        ("tagged_PIF", Value::text(tagged)),
+        ("untagged_PIF", Value::text(&untagged)),
+        ("tag", Value::Int(tag)),
+    ];
+    let vlan = database.create("VLAN", fields);
+    database.set("PIF", &untagged, "VLAN_master_of", Value::text(&vlan));
+    (vlan, untagged)
 }
 
 /// Succeeds even if tunnels use the VLAN. They remain without a transport.

@@ -8,8 +8,6 @@ use super::Database;
 const DEPENDENTS: &[(&str, &str, &str)] = &[
     ("PIF", "host", "host"),
     ("PIF", "network", "network"),
-    ("tunnel", "access_PIF", "PIF"),
-    ("tunnel", "transport_PIF", "PIF"),
     ("VLAN", "untagged_PIF", "PIF"),
     ("Bond", "master", "PIF"),
     ("VIF", "VM", "VM"),
@@ -26,6 +24,12 @@ impl Database {
             let is_gone = |reference: &String| !self.has(other, self.text(class, reference, field));
             let dangling: Vec<String> = self.refs(class).into_iter().filter(is_gone).collect();
             for reference in dangling {
+                // Before xapi 26.1.17, no other tunnel is collected.
+                if *class == "PIF" {
+                    for tunnel in self.texts(class, &reference, "tunnel_access_PIF_of") {
+                        self.destroy("tunnel", &tunnel);
+                    }
+                }
                 self.destroy(class, &reference);
             }
         }

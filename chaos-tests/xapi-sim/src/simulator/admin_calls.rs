@@ -40,7 +40,9 @@ impl Simulator {
         let find = |device: &str| {
             let (database, host) = (self.database(), self.host(host));
             let mut pifs = database.texts("host", &host, "PIFs").into_iter();
-            pifs.find(|pif| database.text("PIF", pif, "device") == device)
+            pifs.find(|pif| {
+                database.text("PIF", pif, "device") == device && database.is_true("PIF", pif, "physical")
+            })
         };
         if find(second).is_none() {
             let network = format!("Pool-wide network associated with {second}");
@@ -49,16 +51,27 @@ impl Simulator {
         }
         let members = [first, second]
             .map(|device| find(device).unwrap_or_else(|| panic!("host {host} has no interface {device}")));
-        let network = match self.database().find_by_name("network", network) {
-            Some(network) => Value::text(network),
-            None => {
-                let label = ("name_label".to_owned(), Value::text(network));
-                let other_config = ("other_config".to_owned(), Value::Map(Vec::new()));
-                self.call("network.create", vec![Value::Map(vec![label, other_config])])?
-            }
-        };
+        let network = self.find_or_create_network(network)?;
         let (mac, mode, properties) = (Value::text(""), Value::text("active-backup"), Value::Map(Vec::new()));
         self.call("Bond.create", vec![network, Value::texts(members), mac, mode, properties]).map(drop)
+    }
+
+    /// Creates a VLAN on a host's PIF of the network `below`. Those of all hosts are on the network `label`.
+    ///
+    /// # Errors
+    /// The error of `VLAN.create`.
+    pub fn add_vlan(&self, host: &str, below: &str, tag: i64, label: &str) -> Result<(), Failure> {
+        let network = self.find_or_create_network(label)?;
+        self.call("VLAN.create", vec![Value::text(self.pif(host, below)), Value::Int(tag), network]).map(drop)
+    }
+
+    fn find_or_create_network(&self, label: &str) -> Answer {
+        if let Some(network) = self.database().find_by_name("network", label) {
+            return Ok(Value::text(network));
+        }
+        let label = ("name_label".to_owned(), Value::text(label));
+        let other_config = ("other_config".to_owned(), Value::Map(Vec::new()));
+        self.call("network.create", vec![Value::Map(vec![label, other_config])])
     }
 
     /// Undoes the bonds of a host.

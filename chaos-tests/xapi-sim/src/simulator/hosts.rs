@@ -128,6 +128,9 @@ impl Simulator {
         if let Some(agent_host) = pool.agent_host(&host) {
             pool.agent.started(&agent_host);
         }
+        if self.has_orphaned_tunnel(&host) {
+            return self.stop_xapi(&host, name);
+        }
         let is_master = pool.read(Database::master) == host;
         let mut disabled = if is_master { self.edit(disable_all) } else { Vec::new() };
         self.edit(|database| {
@@ -169,6 +172,9 @@ impl Simulator {
     /// seconds.
     pub fn start_toolstack(&self, name: &str) {
         let host = self.host(name);
+        if self.has_orphaned_tunnel(&host) {
+            return self.stop_xapi(&host, name);
+        }
         let disabled =
             if self.0.pool.read(Database::master) == host { self.edit(disable_all) } else { Vec::new() };
         self.start_xapi(&host);
@@ -239,15 +245,17 @@ impl Simulator {
         }
     }
 
-    /// Plugs a host's interfaces, bonds and VLANs, as xapi does when it starts. Access PIFs of tunnels are
-    /// left alone.
+    /// Plugs a host's interfaces, bonds and VLANs, as xapi does when it starts. Tunnels and VLANs without an
+    /// address are left alone.
     pub(super) fn bring_up_bridges(&self, host: &str) {
         let pool = &self.0.pool;
         let pifs = pool.read(|database| {
             let is_lazy = |pif: &String| {
                 let is_slave =
                     !["", crate::value::NULL].contains(&database.text("PIF", pif, "bond_slave_of"));
-                is_slave || pif::tunnel_of(database, pif).is_some()
+                let is_bare_vlan =
+                    database.get("PIF", pif, "VLAN").as_int() >= 0 && !pif::has_address(database, pif);
+                is_slave || is_bare_vlan || pif::tunnel_of(database, pif).is_some()
             };
             let pifs = database.texts("host", host, "PIFs");
             pifs.into_iter().filter(|pif| !is_lazy(pif)).collect::<Vec<_>>()
@@ -276,6 +284,16 @@ impl Simulator {
             }
         };
         thread::spawn(work);
+    }
+
+    /// xapi does not start with such a tunnel.
+    fn has_orphaned_tunnel(&self, host: &str) -> bool {
+        self.0.pool.read(|database| {
+            database
+                .texts("host", host, "PIFs")
+                .iter()
+                .any(|pif| pif::check_transport(database, pif).is_err())
+        })
     }
 
     fn stop_xapi(&self, host: &str, name: &str) {

@@ -209,6 +209,7 @@ fn state(spec: &PoolSpec, database: Database, hosts: &[String]) -> State {
         registered: BTreeMap::new(),
         bridges: 0,
         domains: 0,
+        racers: 0,
         is_closing: false,
     }
 }

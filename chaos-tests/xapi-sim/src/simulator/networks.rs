@@ -72,6 +72,11 @@ impl Simulator {
         Ok(())
     }
 
+    /// Makes the next two `tunnel.create` overlap, so that neither sees the tunnel of the other.
+    pub fn race_tunnel_creations(&self) {
+        self.0.pool.change(|state| state.racers = 2);
+    }
+
     /// Sets or removes a key of a network's `other_config`.
     pub fn set_network_key(&self, label: &str, key: &str, value: Option<&str>) {
         let network = self.network(label);

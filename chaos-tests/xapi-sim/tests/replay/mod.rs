@@ -13,6 +13,7 @@ mod controls;
 mod exceptions;
 mod imports;
 mod names;
+mod used_pools;
 mod version_26;
 
 use std::{fs, path::Path, sync::Arc};

@@ -119,7 +119,7 @@ fn replay(name: &str) {
 }
 
 /// A pool with four NICs in each host, as the recorded ones had.
-fn start(name: &str, seed: u64, hosts: &[u8]) -> Simulator {
+pub(super) fn start(name: &str, seed: u64, hosts: &[u8]) -> Simulator {
     let host = |number: &u8| {
         let address =
             |network: [u8; 3], host| Some((IpAddr::from([network[0], network[1], network[2], host]), 24));

@@ -11,15 +11,7 @@ const CONFIGURATION: [&str; 3] = ["export", "--only", "settings,pools,hosts,netw
 fn cluster(controllers: u8) -> Result<Lab> {
     let lab = Lab::builder().pools(2).xapi_pools(1).hosts(2).controllers(controllers).build()?;
     lab.bootstrap_cluster()?;
-    finalize(&lab)?;
     Ok(lab)
-}
-
-/// A new cluster starts at the lowest feature level if a replica is slow to answer.
-fn finalize(lab: &Lab) -> Result<()> {
-    wait::until("all features are enabled", PATIENCE, || {
-        lab.asterctl_ok(&["upgrade", "finalize"]).map(drop).map_err(|error| error.chain())
-    })
 }
 
 fn directory(lab: &Lab) -> String {
@@ -62,7 +54,7 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
             stage::create(&lab, name, &[2], &["--pool", &p1, "--wait", "verified", "--wait-timeout", "80s"])?;
             stage::add_vms(&mut lab, name, &hosts)?;
         }
-        // Moves are not exported, so the new cluster has to rebuild tunnels that it finds.
+        // Moves are not exported, so the new cluster has to read the centers from the tunnels.
         for name in ["red", "blue"] {
             lab.asterctl_ok(&["network", "move-center", name, "--to", "p2/h2", "--wait-timeout", "80s"])?;
         }
@@ -73,6 +65,10 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
         assert!(!exported.contains(XAPI_PASSWORD) && !exported.contains("sealed"), "{exported}");
         let pool_networks = lab.xapi(1)?.simulator().database().refs("network");
 
+        let centers = |lab: &Lab| ["red", "blue"].map(|name| lab.network(name).ok().map(|it| it.root));
+        let probe = stage::probe(&lab)?;
+        let (elected, since) = (centers(&lab), probe.mark());
+
         (1..=3).try_for_each(|node| lab.controller_mut(node)?.kill())?;
         for node in 1..=3 {
             let controller = lab.controller_mut(node)?;
@@ -80,7 +76,6 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
             controller.start()?;
         }
         lab.init_cluster()?;
-        finalize(&lab)?;
         apply(&lab, &["--take-over"], 3, &["pools.yaml:5:3", "ASTERISM_XAPI_PASSWORD_P1"])?;
         write(&lab, "password", XAPI_PASSWORD);
         edit(&lab, "pools.yaml", "user: root", "password_file: password");
@@ -93,6 +88,8 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
             stage::wait_for_output(&lab, &format!("verify {name}"), 0, "")?;
             lab.wait_for_ping(&format!("{name}-p1h1"), &format!("{name}-p2h2"), PATIENCE)?;
         }
+        assert_eq!(centers(&lab), elected);
+        stage::assert_no_outage(&probe, since, |_| true)?;
         assert_eq!(lab.xapi(1)?.simulator().database().refs("network"), pool_networks);
 
         let audit = lab.asterctl_ok(&["audit"])?;

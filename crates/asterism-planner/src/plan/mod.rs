@@ -112,6 +112,18 @@ impl<'a> Planner<'a> {
         if !topology.stars.keys().all(|pool| network.pools.contains_key(pool)) {
             topology.to_mut().stars.retain(|pool, _| network.pools.contains_key(pool));
         }
+        match self.succession(network, &topology).inherit() {
+            Ok(None) => {}
+            Ok(Some(inherited)) => {
+                inherited.stars.values().for_each(|star| self.load.move_star(None, Some(star)));
+                self.load.move_pool(None, inherited.pool_center.as_ref().map(|choice| choice.holder));
+                topology = Cow::Owned(inherited);
+            }
+            Err(until) => {
+                self.plan.plan_again = self.plan.plan_again.into_iter().chain([until]).min();
+                return None;
+            }
+        }
         for _ in 0..MAX_ROUNDS {
             let round = self.round(network, &mut topology);
             if !round.has_changed {

@@ -19,6 +19,7 @@ mod compare;
 mod context;
 mod event;
 mod holding;
+mod inheritance;
 mod ipsec;
 mod lane;
 mod lanes;
@@ -344,6 +345,9 @@ impl Reconciler {
     /// Updates everything that depends on a host after an event from it.
     fn follow(&mut self, host: HostId, now: Tick) {
         twins::test(&self.context.state, &mut self.lanes, host, now);
+        if let Some(lane) = self.lanes.get_mut(host) {
+            inheritance::hold(&self.context, lane, now);
+        }
         self.withholding.learn(&mut self.lanes, host, &self.context.state);
         self.lanes.invalidate(Stale::KeptFor(host));
     }

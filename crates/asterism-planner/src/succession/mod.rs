@@ -42,6 +42,7 @@
 //! cancelled and starts again.
 
 mod conversion;
+mod inheritance;
 mod pool_center;
 mod star;
 mod tunnel_states;
@@ -55,6 +56,7 @@ use crate::{
     participants::Participants,
 };
 pub use conversion::Converted;
+pub use inheritance::awaits_inheritance;
 use tunnel_states::TunnelStates;
 
 /// One network, with choices that may have been made in this plan.

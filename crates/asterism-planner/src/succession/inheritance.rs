@@ -1,0 +1,81 @@
+//! Finds the centers of a network that has tunnels but no stars, as after `apply --take-over`. An election
+//! would rebuild tunnels that work.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use asterism_model::{
+    Cause, Choice, HostId, NetworkId, NetworkState, PoolId, Resilience, Star, Timestamp, Topology, Wiring,
+    target::{tunnel_peer, uplink_name},
+};
+
+use super::Succession;
+use crate::{Picture, SessionEvidence, Tick};
+
+/// Whether a host has tunnels of a network whose centers are yet to be found.
+pub fn awaits_inheritance(state: &NetworkState, picture: &Picture) -> bool {
+    let mut starless =
+        state.networks().keys().filter(|id| state.topologies().get(id).is_none_or(lacks_stars));
+    starless.any(|network| picture.tunnels_of(*network).next().is_some())
+}
+
+fn lacks_stars(topology: &Topology) -> bool {
+    topology.wiring == Wiring::Stars && topology.stars.is_empty()
+}
+
+impl Succession<'_> {
+    /// The choices that the hosts' uplinks show; `None` if there is nothing to inherit. In each pool, most
+    /// uplinks lead to the center, and the others to the standby. Those of other pools lead to the pool-center.
+    ///
+    /// # Errors
+    /// Hosts may still answer until this time.
+    pub fn inherit(&self) -> Result<Option<Topology>, Tick> {
+        let (network, evidence) = (self.network.id, self.election.evidence);
+        let hosts = || self.members.of_network(self.network);
+        let shown = || hosts().filter_map(|host| Some((host, evidence.pictures.get(&host.id)?)));
+        if !lacks_stars(self.topology)
+            || shown().all(|(_, picture)| picture.tunnels_of(network).next().is_none())
+        {
+            return Ok(None);
+        }
+        let awaited = hosts().filter_map(|host| {
+            let SessionEvidence::Awaited { since, .. } = evidence.hosts.get(&host.id)?.session else {
+                return None;
+            };
+            Some(since + self.election.timeouts.contact)
+        });
+        if let Some(until) = awaited.filter(|until| *until > self.election.now).max() {
+            return Err(until);
+        }
+        let mut uplinks_to: BTreeMap<PoolId, BTreeMap<HostId, usize>> = BTreeMap::new();
+        let mut root_pool = None;
+        for (host, picture) in shown() {
+            let peers = uplinks(picture, network).filter_map(|peer| self.host(peer));
+            for peer in peers.filter(|peer| self.election.eligibility(peer).is_ok()) {
+                *uplinks_to.entry(peer.pool).or_default().entry(peer.id).or_default() += 1;
+                root_pool = root_pool.or((peer.pool != host.pool).then_some(peer.pool));
+            }
+        }
+        let stars = uplinks_to.into_iter().filter_map(|(pool, counts)| {
+            let mut heads = Vec::from_iter(counts.keys().copied());
+            heads.sort_by_key(|host| Reverse(counts[host]));
+            let standby = heads.get(1).copied().filter(|_| self.network.resilience == Resilience::Dual);
+            Some((pool, Star { center: first(*heads.first()?), standby, next: None, drained: None }))
+        });
+        Ok(Some(Topology {
+            stars: stars.collect(),
+            pool_center: root_pool.map(first),
+            ..self.topology.clone()
+        }))
+    }
+}
+
+fn uplinks(picture: &Picture, network: NetworkId) -> impl Iterator<Item = HostId> {
+    let ports = picture.ports_of(network).map(|(_, port)| port);
+    let ports =
+        ports.filter(move |port| port.is_protected.unwrap_or_else(|| port.name == uplink_name(network)));
+    ports.flat_map(|port| port.interfaces.values()).filter_map(move |it| tunnel_peer(network, &it.name))
+}
+
+fn first<T>(holder: T) -> Choice<T> {
+    Choice { holder, cause: Cause::First, since: Timestamp::default(), evidence: None }
+}

@@ -24,6 +24,7 @@ mod forwarding;
 mod guests;
 pub mod host_session;
 mod host_task;
+pub mod identity;
 pub mod message;
 pub mod monitor;
 pub mod observe;

@@ -110,16 +110,20 @@ fn columns_of_our_rows_are_restored_and_those_of_others_are_named() {
 }
 
 #[test]
-fn a_host_under_a_second_address_is_blocked_and_its_vms_notice_nothing() {
+fn a_host_under_a_second_address_is_refused_or_blocked_and_its_vms_notice_nothing() {
     end_to_end!(|| {
         let mut lab = star()?;
         let listen = "ip address add 10.10.1.33/16 dev mgmt0; ovs-vsctl set-manager ptcp:6640:10.10.1.33";
         stage::shell(lab.host(LEAF)?, listen).run("listening on a second address")?;
         let probe = stage::probe(&lab)?;
         let (mark, rows) = (probe.mark(), lab.host(LEAF)?.rows()?);
-        lab.ctl(
-            "host add p1/again --ovsdb tcp:10.10.1.33 --transport storage=10.20.1.4 --datapath netdev --wait committed",
-        )?;
+        let add = "host add p1/again --ovsdb tcp:10.10.1.33 --transport storage=10.20.1.4 --datapath netdev";
+        wait_for_output(&lab, &format!("{add} --dry-run"), 3, "p1/again is the same Open vSwitch as p1/h3")?;
+        // Now it does not answer while it is added.
+        let address = |verb| format!("ip address {verb} 10.10.1.33/16 dev mgmt0");
+        stage::shell(lab.host(LEAF)?, &address("delete")).run("removing the address")?;
+        lab.ctl(&format!("{add} --wait committed"))?;
+        stage::shell(lab.host(LEAF)?, &address("add")).run("restoring the address")?;
         let blocked = "p1/again: it is the same Open vSwitch as p1/h3";
         wait_for_output(&lab, "verify", 9, blocked)?;
         let (before, controller) = (lab.fences()?, lab.controller_mut(1)?);

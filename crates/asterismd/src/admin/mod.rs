@@ -106,15 +106,16 @@ impl AdminService {
         let (receipts, timer) =
             receipts(metrics.counters.clone(), progress.clone(), replica.clone(), view.clone());
         let proposer = Proposer::new(consensus.clone(), statuses.clone());
-        let writer = Writer::new(
-            consensus.clone(),
-            proposer.clone(),
-            reader.clone(),
-            view.clone(),
-            pools.clone(),
+        let writer = Writer {
+            consensus: consensus.clone(),
+            proposer: proposer.clone(),
+            reader: reader.clone(),
+            view: view.clone(),
+            credentials: credentials.clone(),
+            pools: pools.clone(),
             receipts,
             traces,
-        );
+        };
         let upgrades = Upgrades::new(consensus.clone(), proposer.clone(), statuses.clone());
         let service = Self {
             router: Router::new(node, replica.clone(), peers.clone()),

@@ -54,7 +54,9 @@ impl Configurator {
         run_blocking(|| Configuration::of(&view.state).require(&request.preconditions))?;
         self.prepare_pools(&view, &mut request, &message.passwords).await?;
         let Plan { batch, outcome, based_on, warnings } = run_blocking(|| self.plan(&view, request))?;
-        let is_committed = !batch.is_empty() && !message.dry_run;
+        let (is_change, batch) = (!batch.is_empty(), Operation::Batch(batch.into()));
+        self.writer.require_distinct_hosts(&batch).await?;
+        let is_committed = is_change && !message.dry_run;
         // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
         let changes = if is_committed { outcome.unwrap_or_default() } else { outcome? };
         let mut effect = run_blocking(|| self.reader.effect(&view.state, changes))?;
@@ -62,9 +64,9 @@ impl Configurator {
 
         let mut receipt = v1::Receipt { index: view.index, revision: view.state.revision(), effect: None };
         if is_committed {
-            receipt = self.writer.commit(caller, Operation::Batch(batch.into()), request_id).await?;
-        } else if !batch.is_empty() {
-            let next = run_blocking(|| view.state.after(&Operation::Batch(batch.into())))?;
+            receipt = self.writer.commit(caller, batch, request_id).await?;
+        } else if is_change {
+            let next = run_blocking(|| view.state.after(&batch))?;
             effect.choices = run_blocking(|| self.reader.choices(&view.state, &next));
         }
         Ok(v1::AppliedConfiguration { receipt: Some(receipt), based_on, is_committed, ..effect })

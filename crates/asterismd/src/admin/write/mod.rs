@@ -1,42 +1,33 @@
 //! Checks and commits operators' changes of the replicated state.
 
 mod tunnel_secret;
+mod twins;
 
 use asterism_api::{ApiError, FieldError, Reason, convert, labels, v1};
 use asterism_model::{Caller, NetworkSpec, Operation, RequestId};
-use tokio::time::Instant;
+use tokio::{sync::watch, time::Instant};
 use tracing::info;
 
 use super::{propose::Proposer, read::Reader, receipts::Receipts};
 use crate::{
-    busy::run_blocking, consensus::Consensus, leader::LeaderWatch, live, pools::PoolAccess, traces::Traces,
+    busy::run_blocking, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, live,
+    pools::PoolAccess, traces::Traces,
 };
 
 /// Commits changes on the leader.
 #[derive(Clone)]
 pub struct Writer {
-    consensus: Consensus,
-    proposer: Proposer,
-    reader: Reader,
-    view: LeaderWatch,
-    pools: PoolAccess,
-    receipts: Receipts,
-    traces: Traces,
+    pub(super) consensus: Consensus,
+    pub(super) proposer: Proposer,
+    pub(super) reader: Reader,
+    pub(super) view: LeaderWatch,
+    pub(super) credentials: watch::Receiver<CredentialState>,
+    pub(super) pools: PoolAccess,
+    pub(super) receipts: Receipts,
+    pub(super) traces: Traces,
 }
 
 impl Writer {
-    pub fn new(
-        consensus: Consensus,
-        proposer: Proposer,
-        reader: Reader,
-        view: LeaderWatch,
-        pools: PoolAccess,
-        receipts: Receipts,
-        traces: Traces,
-    ) -> Self {
-        Self { consensus, proposer, reader, view, pools, receipts, traces }
-    }
-
     pub async fn write(&self, caller: Caller, request: v1::WriteRequest) -> Result<v1::Receipt, ApiError> {
         let request_id = request.request_id.map(convert::request_id_from_proto);
         // A retry gets its first answer, even if a label has changed or its pool is down by now.
@@ -70,6 +61,7 @@ impl Writer {
             *from = run_blocking(|| self.reader.deleted_with_vms(&state, network))?.map(Box::new);
         }
         self.require_free_key(&operation)?;
+        self.require_distinct_hosts(&operation).await?;
         Ok(operation)
     }
 

@@ -129,3 +129,21 @@ async fn a_comparison_differs_from_its_input_only_if_the_network_does() {
     api.send("POST /v1/networks/blue/rename", json!({"to": "azure"})).await.expect(200);
     assert_eq!(compare().await, json!({"name": "blue"}));
 }
+
+#[tokio::test]
+async fn a_host_is_refused_under_a_second_address() {
+    let (_cluster, host, api) = start().await;
+    let transports = json!({"storage": {"address": "10.20.1.2"}});
+    let again = host.unix_endpoint().to_string();
+    let refusal =
+        api.send("PUT /v1/hosts/p1/h2", json!({"ovsdb": again, "transports": transports})).await.expect(400);
+    assert!(refusal.to_string().contains("p1/h2 is the same Open vSwitch as p1/h1"), "{refusal}");
+    api.get("/v1/hosts/p1/h2").await.expect(404);
+}
+
+#[tokio::test]
+async fn an_event_id_of_a_lost_history_starts_again() {
+    let (_cluster, _host, api) = start().await;
+    let answer = api.send_with("GET /v1/events", &[("last-event-id", "99999")], Value::Null).await;
+    assert_eq!(answer.expect(200)["items"][0]["sequence"], 1);
+}

@@ -78,6 +78,13 @@ pub async fn events(
 ) -> Result<Events> {
     // Past events are read before the response starts, so that a failure gets its status code.
     let mut request = v1::WatchEventsRequest { consistency, after: last.unwrap_or(after), follow: false };
+    // After a restore, the client's last event may not exist. A stale replica may just lack it yet.
+    if let Some(after) = last.and_then(|last| last.checked_sub(1))
+        && request.consistency() != v1::Consistency::Stale
+        && client.follow(v1::WatchEventsRequest { after, ..request }).await?.next().await?.is_none()
+    {
+        request.after = 0;
+    }
     let mut stream = client.follow(request).await?;
     let mut past = Vec::new();
     while let Some(event) = stream.next().await? {

@@ -5,58 +5,62 @@
 #       static_configs: [{ targets: ["10.0.0.1:9464", "10.0.0.2:9464", "10.0.0.3:9464"] }]
 #   rule_files: [alerts.yml]
 #
+# Give each further cluster its own job, whose name starts with `asterism`.
 # Each `action` names a section of docs/OPERATIONS.md, a command, or the remedy.
 groups:
   - name: asterism-cluster
     rules:
       - alert: AsterismReplicaDown
-        expr: up{job="asterism"} == 0
+        expr: up{job=~"asterism.*"} == 0
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "Replica {{ $labels.instance }} does not answer"
           action: "Run `asterctl cluster status` and restart the replica; a cluster of three tolerates no second failure"
       - alert: AsterismNoLeader
-        expr: sum(asterism_leader_active) < 1
+        # Without any replica, only `up` is left.
+        expr: (sum by (job) (asterism_leader_active) or sum by (job) (up{job=~"asterism.*"}) * 0) < 1
         for: 30s
         labels: { severity: critical }
         annotations:
           summary: "No replica leads: changes and repairs are impossible; networks keep working"
           action: "OPERATIONS: `no quorum`, or no leader"
       - alert: AsterismQuorumCritical
-        expr: count(asterism_raft_leader > 0) <= floor(max(asterism_raft_voters) / 2) + 1 and max(asterism_raft_voters) > 2
+        expr: >-
+          count by (job) (asterism_raft_leader > 0 unless on (job, instance) asterism_raft_role{role="learner"} == 1)
+          <= floor(max by (job) (asterism_raft_voters > 2) / 2) + 1
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "The quorum is lost if one more replica fails"
           action: "`asterctl check quorum-critical`"
       - alert: AsterismLeaderChanges
-        expr: sum(increase(asterism_leaderships_total[15m])) > 3
+        expr: sum by (job) (increase(asterism_leaderships_total[15m])) > 3
         labels: { severity: warning }
         annotations:
           summary: "Leadership changed more than three times in 15 minutes"
           action: "Check the disk sync times and the network between replicas"
       - alert: AsterismReplicaBehind
-        expr: max by (node) (asterism_raft_member_lag_entries) > 1000
+        expr: max by (job, node) (asterism_raft_member_lag_entries) > 1000
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "Node {{ $labels.node }} is more than 1000 entries behind"
           action: "Run `asterctl cluster status`; check the node's disk and network"
       - alert: AsterismReplicasDiverged
-        expr: max(asterism_replicas_diverged) > 0
+        expr: max by (job) (asterism_replicas_diverged) > 0
         labels: { severity: critical }
         annotations:
           summary: "The state of a replica differs from the majority's"
           action: "`asterctl check digest`; OPERATIONS: A replica's state differs"
       - alert: AsterismChangesLost
-        expr: max(asterism_lost_changes_hosts) > 0
+        expr: max by (job) (asterism_lost_changes_hosts) > 0
         labels: { severity: critical }
         annotations:
           summary: "The cluster lost acknowledged changes that {{ $value }} hosts still have; changes are blocked until an operator decides"
           action: "`asterctl doctor`; OPERATIONS: Acknowledged changes were lost"
       - alert: AsterismSlowDisk
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(asterism_raft_sync_seconds_bucket[5m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(asterism_raft_sync_seconds_bucket[5m]))) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -82,7 +86,7 @@ groups:
           summary: "{{ $labels.key }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           action: "`asterctl check certs`"
       - alert: AsterismMemory
-        expr: process_resident_memory_bytes{job="asterism"} > 1e9
+        expr: process_resident_memory_bytes{job=~"asterism.*"} > 1e9
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -105,14 +109,14 @@ groups:
           summary: "{{ $labels.host }} is held by another cluster or a newer leader"
           action: "OPERATIONS: A host is `blocked`"
       - alert: AsterismHostDiffers
-        expr: asterism_host_pending_rows > 0 and on (host) asterism_host_session_up == 1
+        expr: asterism_host_pending_rows > 0 and on (job, host) asterism_host_session_up == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.host }} has had {{ $value }} rows that differ from its target for five minutes"
           action: "`asterctl explain {{ $labels.host }}`"
       - alert: AsterismFenced
-        expr: sum by (host) (increase(asterism_host_transactions_total{outcome="fenced"}[10m])) > 0
+        expr: sum by (job, host) (increase(asterism_host_transactions_total{outcome="fenced"}[10m])) > 0
         labels: { severity: info }
         annotations:
           summary: "{{ $labels.host }} refused a write of a deposed leader"
@@ -131,6 +135,12 @@ groups:
         annotations:
           summary: "The XAPI of pool {{ $labels.pool }} does not answer; its networks keep working"
           action: "OPERATIONS: An XCP-ng pool does not answer, or is refused"
+      - alert: AsterismTunnelOrphaned
+        expr: asterism_pool_orphaned_tunnels > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Restart no host or toolstack of pool {{ $labels.pool }}: a tunnel has lost its transport"
+          action: "XCP-NG: An orphaned tunnel"
   - name: asterism-networks
     rules:
       - alert: AsterismNoCenter

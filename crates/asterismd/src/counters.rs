@@ -116,6 +116,10 @@ impl Counters {
             ClaimOutcome::Unknown(_) => "unknown",
         };
         self.claims.get_or_create(&HostOutcomeLabels { host: host.to_owned(), outcome }).inc();
+        // Prometheus sees no increase in a series that starts at 1.
+        self.transactions
+            .get_or_create(&HostOutcomeLabels { host: host.to_owned(), outcome: "fenced" })
+            .inc_by(0);
     }
 
     /// Counts a transaction and its rows.

@@ -24,7 +24,16 @@ impl FakePool {
         let hosts = inventory.hosts.iter().map(|(uuid, host)| {
             let transports = host.transports.keys().map(|name| {
                 let pif = ObjectRef(format!("pif-{name}-{}", uuid.0));
-                (name.clone(), ObservedTransport { pif, has_address: true, is_attached: true })
+                (
+                    name.clone(),
+                    ObservedTransport {
+                        pif,
+                        has_address: true,
+                        is_attached: true,
+                        is_vlan: false,
+                        is_management: false,
+                    },
+                )
             });
             let seen = ObservedPoolHost {
                 host: ObjectRef(format!("host-{}", uuid.0)),
@@ -67,7 +76,7 @@ impl FakePool {
 
     fn carry_out(&mut self, call: &PoolCall) -> Result<(), String> {
         match call {
-            PoolCall::InstallAuthority | PoolCall::ReplaceAuthority => {
+            PoolCall::InstallAuthority { .. } | PoolCall::ReplaceAuthority => {
                 self.shows.authority = ObservedAuthority::Installed;
                 self.shows.installed_authority = self.shows.own_authority;
             }
@@ -153,6 +162,7 @@ impl FakePool {
                     transport: name,
                     protocol: Some(*protocol),
                     status: BTreeMap::from([("active".into(), "false".into())]),
+                    duplicate: None,
                 };
                 network.tunnels.insert(*host, made);
             }

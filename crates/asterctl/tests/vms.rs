@@ -173,7 +173,7 @@ test!(vms_are_listed_and_found, |setup| {
     setup.check(expect![[r#"
         $ vm find nobody
         VM  NETWORK  HOST  PORT  MAC  ADDRESSES  SENT  RECEIVED
-        ! asterctl: no VM `nobody` is on a private network
+        ! asterctl: no running VM `nobody` is on a private network
         exit 4
     "#]]);
     setup.ok("host add p1/b --ovsdb unix:$DIR/absent --transport storage=10.20.1.2");

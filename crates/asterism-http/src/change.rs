@@ -1,7 +1,5 @@
 //! What all changes share: request ids, dry runs, waiting, and the response.
 
-use std::time::Duration;
-
 use asterism_api::{Class, Client, Reason, client::Unary, convert::request_id_to_proto, v1};
 use asterism_client::{
     input::{RequestIdArg, Stage},
@@ -28,7 +26,6 @@ use crate::{
 };
 
 const KIND: &str = "Change";
-const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 
 /// The result of a change or a dry run.
 #[derive(Default, Serialize, JsonSchema)]
@@ -91,7 +88,7 @@ impl Input for Writer {
             given_id: GivenRequestId::extract(request)?.0.map(|id| id.0),
             wait: wait::Wait {
                 stage: Wait::extract(request)?.0.unwrap_or(Stage::Programmed),
-                timeout: WaitTimeout::extract(request)?.0.unwrap_or(DEFAULT_WAIT),
+                timeout: WaitTimeout::extract(request)?.0,
                 include_unreachable: WaitUnreachable::extract(request)?.0,
             },
             stopped,

@@ -38,6 +38,8 @@ impl FeatureLevel {
     pub const HIGHEST: Self = Self(4);
     /// From this level on, the state remembers deleted networks, and leaving hosts and pools can be kept.
     pub const UNDO: Self = Self(4);
+    /// A tunnel object may name another PIF than its VLAN. An older leader would replace such a tunnel.
+    pub const TUNNEL_ANCHORS: Self = Self(4);
     /// From this level on, tunnels ignore guests' BFD packets.
     pub const GUESTS_BFD: Self = Self(3);
     /// From this level on, GRE over IPv6 has its own tunnel type on the kernel datapath.

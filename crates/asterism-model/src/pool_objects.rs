@@ -29,6 +29,8 @@ pub const HIDDEN_KEY_PREFIX: &str = "asterism-hidden:";
 pub const AUTHORITY_FILE: &str = "sdn-controller-ca.pem";
 /// The command that removes this CA.
 pub const UNINSTALL_AUTHORITY: &str = "xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem";
+/// The command that restores a host's OVSDB listener, without its argument `host-uuid`.
+pub const LISTEN_AGAIN: &str = "xe host-call-plugin plugin=openvswitch-config-update fn=update";
 
 /// An `OpaqueRef`: a handle that is good for one database of one pool.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -80,6 +82,8 @@ pub struct PoolTarget {
     /// Whether the hosts should accept controllers with our CA: from the pool's first network until the pool
     /// is removed.
     pub is_controlled: bool,
+    /// Whether the last CA that the pool is known to have had was ours.
+    pub had_our_authority: bool,
     pub networks: BTreeMap<NetworkId, TargetPoolNetwork>,
 }
 
@@ -122,6 +126,8 @@ pub struct TunnelStatus {
     pub is_active: bool,
     /// `error`: why not; empty when there is nothing wrong.
     pub error: String,
+    /// The host's switch has been without the network's bridge for a while.
+    pub lacks_bridge: bool,
 }
 
 /// A pool's XAPI at one moment, as far as it concerns us.
@@ -150,6 +156,18 @@ pub struct ObservedPool {
     /// What keeps PIFs plugged.
     #[serde(default)]
     pub protection: Option<PoolProtection>,
+    #[serde(default)]
+    pub traffic_rules: TrafficRules,
+}
+
+/// The firewall rules that Xen Orchestra has stored in a pool.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct TrafficRules {
+    /// The networks with rules, ours or not.
+    pub networks: BTreeSet<ObjectRef>,
+    pub on_interfaces: bool,
+    /// Xen Orchestra writes them through XAPI. Otherwise it connects to the switches, which must trust it.
+    pub uses_xapi: bool,
 }
 
 /// A pool feature that stops XAPI from unplugging PIFs, and so from removing plugged tunnels.
@@ -256,6 +274,16 @@ pub struct ObservedTunnel {
     pub protocol: Option<Encapsulation>,
     /// The unparsed `tunnel.status`.
     pub status: BTreeMap<String, String>,
+    /// The uuid of a second tunnel of this host and network. Both share one bridge.
+    #[serde(default)]
+    pub duplicate: Option<XapiUuid>,
+}
+
+impl ObservedTunnel {
+    /// Whether its transport PIF is gone. XAPI refuses all calls on it, and no longer starts on its host.
+    pub fn is_orphaned(&self) -> bool {
+        self.transport.is_none()
+    }
 }
 
 /// One host of the pool.
@@ -268,6 +296,20 @@ pub struct ObservedPoolHost {
     pub transports: BTreeMap<TransportName, ObservedTransport>,
 }
 
+impl ObservedPoolHost {
+    pub fn is_vlan(&self, transport: &TransportName) -> bool {
+        self.transports.get(transport).is_some_and(|transport| transport.is_vlan)
+    }
+
+    /// The PIF that tunnel objects name in place of a VLAN, which could [orphan](ObservedTunnel::is_orphaned)
+    /// them. XAPI only requires that it has an address; traffic follows the addresses in Open vSwitch.
+    pub fn anchor(&self) -> Option<&ObservedTransport> {
+        let usable = self.transports.values().filter(|it| it.has_address && !it.is_vlan);
+        // The management interface is never unplugged.
+        usable.min_by_key(|it| !it.is_management)
+    }
+}
+
 /// A PIF that may carry tunnels: physical, a bond's master or a VLAN; never a bond's slave, never a tunnel's
 /// own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -275,6 +317,10 @@ pub struct ObservedTransport {
     pub pif: ObjectRef,
     pub has_address: bool,
     pub is_attached: bool,
+    #[serde(default)]
+    pub is_vlan: bool,
+    #[serde(default)]
+    pub is_management: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -302,7 +348,10 @@ pub enum ObservedAuthority {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PoolCall {
     /// Installs our CA and has it copied to every host.
-    InstallAuthority,
+    InstallAuthority {
+        /// Whether a file of that name is replaced if XAPI has no record of it, and so can't tell its content.
+        replaces_file: bool,
+    },
     /// Replaces the installed CA with ours.
     ReplaceAuthority,
     /// Has the certificates copied again, for a host that is new.
@@ -350,7 +399,7 @@ pub enum PoolCall {
         host: XapiUuid,
         tunnel: ObjectRef,
     },
-    /// Plugs the access PIF, which makes the bridge on the host.
+    /// Plugs a PIF, which makes its bridge on the host.
     Plug {
         host: XapiUuid,
         pif: ObjectRef,
@@ -372,7 +421,7 @@ impl PoolCall {
             Self::CreateTunnel { host, .. } | Self::DestroyTunnel { host, .. } | Self::Plug { host, .. } => {
                 Some(*host)
             }
-            Self::InstallAuthority
+            Self::InstallAuthority { .. }
             | Self::ReplaceAuthority
             | Self::SyncCertificates
             | Self::IntroduceController
@@ -391,7 +440,7 @@ impl PoolCall {
     pub fn is_removal(&self) -> bool {
         match self {
             Self::UnmarkNetwork { .. } | Self::DestroyNetwork { .. } | Self::DestroyTunnel { .. } => true,
-            Self::InstallAuthority
+            Self::InstallAuthority { .. }
             | Self::ReplaceAuthority
             | Self::SyncCertificates
             | Self::IntroduceController
@@ -409,7 +458,7 @@ impl PoolCall {
     /// Whether hosts lack a network while it is not done.
     pub fn is_awaited_by_hosts(&self) -> bool {
         match self {
-            Self::InstallAuthority
+            Self::InstallAuthority { .. }
             | Self::ReplaceAuthority
             | Self::SyncCertificates
             | Self::IntroduceController
@@ -431,7 +480,7 @@ impl PoolCall {
     /// saved.
     pub fn is_worth_saving(&self) -> bool {
         match self {
-            Self::InstallAuthority
+            Self::InstallAuthority { .. }
             | Self::ReplaceAuthority
             | Self::IntroduceController
             | Self::CreateNetwork { .. }
@@ -453,7 +502,7 @@ impl PoolCall {
 impl fmt::Display for PoolCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::InstallAuthority => write!(f, "install {AUTHORITY_FILE}"),
+            Self::InstallAuthority { .. } => write!(f, "install {AUTHORITY_FILE}"),
             Self::ReplaceAuthority => write!(f, "replace {AUTHORITY_FILE}"),
             Self::SyncCertificates => f.write_str("copy certificates to all hosts"),
             Self::IntroduceController => f.write_str("introduce an SDN controller"),

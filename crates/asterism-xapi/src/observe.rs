@@ -12,8 +12,8 @@ use asterism_model::{
 
 use crate::{
     guests::Guests,
-    plugin::{identifying_keys, plugin_networks},
-    records::{CertificateKind, NetworkRecord, PifRecord, Records, TransportPif},
+    plugin::{identifying_keys, plugin_networks, traffic_rules},
+    records::{CertificateKind, NetworkRecord, PifRecord, PifRole, Records, TransportPif},
 };
 
 /// Data about CA certificates that supplements the records.
@@ -76,6 +76,7 @@ pub fn observe(records: &Records, authorities: &Authorities, guests: &Guests) ->
         installed_authority: installed_authority(records),
         own_authority: authorities.ours,
         protection: records.pool().and_then(|pool| pool.protection),
+        traffic_rules: traffic_rules(records),
     }
 }
 
@@ -85,15 +86,24 @@ fn tunnels(records: &Records) -> BTreeMap<&ObjectRef, BTreeMap<XapiUuid, Observe
     for (reference, tunnel) in &records.tunnels {
         let Some(access_pif) = &tunnel.access_pif else { continue };
         let Some((network, host, pif)) = ends(records, access_pif) else { continue };
-        let observed = ObservedTunnel {
+        let mut observed = ObservedTunnel {
             tunnel: reference.clone(),
             access_pif: access_pif.clone(),
             is_attached: pif.is_attached,
             transport: tunnel.transport_pif.as_ref().and_then(|pif| transport(records, pif)),
             protocol: tunnel.protocol,
             status: tunnel.status.clone(),
+            duplicate: None,
         };
-        by_network.entry(network).or_default().insert(host, observed);
+        let of_network = by_network.entry(network).or_default();
+        if let Some(other) = of_network.remove(&host) {
+            let mut both = [observed, other];
+            both.sort_by_key(|it| (it.is_orphaned(), it.is_attached));
+            let [second, first] = both;
+            let duplicate = records.tunnels.get(&second.tunnel).and_then(|it| it.uuid);
+            observed = ObservedTunnel { duplicate, ..first };
+        }
+        of_network.insert(host, observed);
     }
     by_network
 }
@@ -142,6 +152,8 @@ fn transports(pifs: &[TransportPif<'_>]) -> BTreeMap<TransportName, ObservedTran
             pif: candidate.reference.clone(),
             has_address: candidate.pif.tunnel_address().is_some(),
             is_attached: candidate.pif.is_attached,
+            is_vlan: candidate.pif.role == PifRole::Vlan,
+            is_management: candidate.pif.is_management,
         };
         Some((candidate.network.bridge.parse().ok()?, transport))
     });

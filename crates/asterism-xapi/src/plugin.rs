@@ -1,4 +1,4 @@
-//! Finds the networks of Xen Orchestra's plugin in a pool's records.
+//! Finds the networks and traffic rules of Xen Orchestra's plugin in a pool's records.
 //!
 //! The functions are pure. Early versions of the plugin used keys without a prefix, and gave no uuid to
 //! networks within one pool.
@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use asterism_model::{
     ObjectRef, ObservedTunnel, PluginNetwork, XapiUuid,
     adoption::PLUGIN_NETWORK_KEY,
-    pool_objects::{HIDDEN_KEY_PREFIX, POOL_NETWORK_KEY},
+    pool_objects::{HIDDEN_KEY_PREFIX, POOL_NETWORK_KEY, TrafficRules},
 };
 
 use crate::records::{NetworkRecord, Records};
@@ -21,6 +21,25 @@ const OLD_UUIDS: [&str; 3] =
 /// The keys with which earlier versions marked a network within one pool.
 const POOL_WIDE: [&str; 3] =
     ["xo:sdn-controller:private-pool-wide", "private_pool_wide", "private-pool-wide"];
+
+/// The keys of a network or VIF that hold a JSON list of traffic rules, in different versions.
+const RULES: [&str; 2] = ["xo:sdn-controller:of-rules", "xo:sdn-controller:traffic-rules"];
+/// The key that the plugin sets in `pool.other_config` when it connects, and never removes.
+pub(crate) const RULES_METHOD: &str = "xo:sdn-controller:of-method";
+
+pub(crate) fn has_rules(other_config: &BTreeMap<String, String>) -> bool {
+    RULES.iter().filter_map(|key| other_config.get(*key)).any(|list| !matches!(list.trim(), "" | "[]"))
+}
+
+pub(crate) fn traffic_rules(records: &Records) -> TrafficRules {
+    let networks = records.networks.iter().filter(|(_, network)| has_rules(&network.other_config));
+    let method = records.pool().and_then(|pool| pool.other_config.get(RULES_METHOD));
+    TrafficRules {
+        networks: networks.map(|(reference, _)| reference.clone()).collect(),
+        on_interfaces: records.vifs.values().any(|vif| vif.has_rules),
+        uses_xapi: method.is_some_and(|method| method == "xapi-plugin"),
+    }
+}
 
 /// The entries of `other_config` by which the plugin recognises its networks.
 pub fn identifying_keys(other_config: &BTreeMap<String, String>) -> impl Iterator<Item = (&String, &String)> {

@@ -238,7 +238,9 @@ impl<'a> Serving<'a> {
                 // Versions without CA records send no event for these calls.
                 if matches!(
                     call,
-                    PoolCall::InstallAuthority | PoolCall::ReplaceAuthority | PoolCall::SyncCertificates
+                    PoolCall::InstallAuthority { .. }
+                        | PoolCall::ReplaceAuthority
+                        | PoolCall::SyncCertificates
                 ) {
                     self.list_authorities();
                 }

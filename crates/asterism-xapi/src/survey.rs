@@ -5,7 +5,9 @@ use std::{
     net::IpAddr,
 };
 
-use asterism_model::{CertificateFingerprint, Name, PoolInventory, PoolProtection, XapiAddress, XapiUuid};
+use asterism_model::{
+    CertificateFingerprint, Name, ObservedPool, PoolInventory, PoolProtection, XapiAddress, XapiUuid,
+};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -13,10 +15,12 @@ use crate::{
     config::XapiConfig,
     error::{CallError, XapiError},
     failure::FailureKind,
+    guests::Guests,
     http::HttpError,
     inventory::{fingerprint, names},
     jsonrpc::Malformed,
-    plugin::count_plugin_networks,
+    observe::{Authorities, observe},
+    plugin::{RULES_METHOD, count_plugin_networks},
     records::{CertificateKind, Class, Fields, Records, TransportPif},
     refusals::Refusals,
     search::find_master,
@@ -49,6 +53,8 @@ pub struct PoolSurvey {
     pub traffic_rules: Option<String>,
     /// The number of Xen Orchestra's private networks that are not adopted.
     pub orchestra_networks: usize,
+    /// The objects of private networks, without the names of VMs and the state of the CA.
+    pub objects: ObservedPool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -87,9 +93,6 @@ pub struct SurveyedAuthority {
     /// `None` if this version does not report it.
     pub fingerprint: Option<CertificateFingerprint>,
 }
-
-/// The key that Xen Orchestra's plugin sets in `pool.other_config` when it connects, and never removes.
-const TRAFFIC_RULES: &str = "xo:sdn-controller:of-method";
 
 /// The required permissions. Each entry lists the names of one permission in different versions.
 const RIGHTS: &[&[&str]] = &[
@@ -212,7 +215,8 @@ fn describe(session: &Session, records: &Records, certificates: &Value) -> PoolS
         protection: pool.and_then(|pool| pool.protection),
         authorities: authorities(records, certificates),
         orchestra_networks: count_plugin_networks(records),
-        traffic_rules: pool.and_then(|pool| pool.other_config.get(TRAFFIC_RULES)).cloned(),
+        objects: observe(records, &Authorities::default(), &Guests::default()),
+        traffic_rules: pool.and_then(|pool| pool.other_config.get(RULES_METHOD)).cloned(),
         orchestra_keys: keys.filter(|key| key.starts_with("xo:")).cloned().collect(),
     }
 }

@@ -36,7 +36,7 @@ async fn main() {
     let all = goals::of_configuration(&serde_json::from_str::<Configuration>(&json).unwrap(), false);
     let applied = cluster.call(v1::ApplyConfigurationRequest { json, ..Default::default() }).await.unwrap();
     let revision = applied.receipt.unwrap().revision;
-    let wait = |stage| Wait { stage, timeout: Duration::from_secs(600), include_unreachable: true };
+    let wait = |stage| Wait { stage, timeout: Some(Duration::from_secs(600)), include_unreachable: true };
     wait(Stage::Programmed).until(&mut cluster.client, revision, all.clone(), |_| ()).await.unwrap();
     // The leader first reacts to the tunnels that do not come up.
     sleep(MEASURED * 3);

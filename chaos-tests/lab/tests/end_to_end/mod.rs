@@ -13,6 +13,7 @@ mod files;
 mod foreign;
 mod forwarding;
 mod hanging;
+mod hazards;
 mod http;
 mod inventory;
 mod leftovers;

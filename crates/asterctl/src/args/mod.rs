@@ -82,14 +82,14 @@ pub struct WriteArgs {
     pub wait: Stage,
 
     /// Time limit for --wait; on expiry the command exits with code 8 and the change continues
+    /// [default: 30s, and longer while XCP-ng pools finish tunnels]
     #[arg(
         long,
-        default_value = "30s",
         value_name = "DURATION",
         value_parser = duration,
         help_heading = "Waiting and retrying"
     )]
-    pub wait_timeout: Duration,
+    pub wait_timeout: Option<Duration>,
 
     /// Wait for unreachable hosts too; by default they are only listed
     #[arg(long, help_heading = "Waiting and retrying")]

@@ -27,6 +27,7 @@ pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
     found.extend(silent.filter_map(host));
     found.extend(facts.pools.iter().filter_map(pool));
     found.extend(facts.pools.iter().flat_map(unserved_vms));
+    found.extend(facts.pools.iter().flat_map(alarms));
     found
 }
 
@@ -183,6 +184,17 @@ fn pool(pool: &v1::Pool) -> Option<Symptom> {
     (!waits.is_empty()).then(|| {
         Symptom::new(Check::Pools, Severity::Note, about, format!("waits for: {waits}"))
             .remedy(format!("`asterctl pool show {}`", pool.name))
+    })
+}
+
+fn alarms(pool: &v1::Pool) -> impl Iterator<Item = Symptom> {
+    pool.xapi.iter().flat_map(|xapi| &xapi.status).flat_map(|status| &status.alarms).map(|alarm| {
+        let severity = match alarm.severity() {
+            v1::Severity::Blocking => Severity::Critical,
+            v1::Severity::Warning => Severity::Warning,
+            v1::Severity::Note | v1::Severity::Ok | v1::Severity::Unspecified => Severity::Note,
+        };
+        Symptom::new(Check::Pools, severity, format!("pool {}", pool.name), &alarm.text).remedy(&alarm.remedy)
     })
 }
 

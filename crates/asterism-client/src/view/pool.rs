@@ -4,7 +4,7 @@ use asterism_api::v1::{self, xapi_trust::By};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, pool_vm::PoolVmView, time, time_short, word};
+use super::{View, pool_check::CheckItemView, pool_vm::PoolVmView, time, time_short, word};
 use crate::output::table::{counted, indent, names, pairs, table};
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -86,6 +86,9 @@ pub struct PoolStatusView {
     /// VMs on networks that are deleted or don't span the pool; omitted if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unserved_vms: Vec<UnservedVmsView>,
+    /// What an operator should mend although networks work; omitted if there is nothing.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub alarms: Vec<CheckItemView>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -151,6 +154,7 @@ impl From<v1::PoolStatus> for PoolStatusView {
             version: status.version,
             event_lag_ms: status.event_lag_ms,
             waiting_for: status.waiting_for,
+            alarms: status.alarms.into_iter().map(CheckItemView::from).collect(),
             unserved_vms: status
                 .leftovers
                 .into_iter()
@@ -201,6 +205,7 @@ impl PoolStatusView {
         ];
         let warning = |it: &UnservedVmsView| ("warning", format!("{}: {}", it.problem, it.remedy));
         rows.extend(self.unserved_vms.iter().map(warning));
+        rows.extend(self.alarms.iter().map(|it| ("alarm", format!("{}; {}", it.text, it.remedy))));
         pairs(&rows)
     }
 }

@@ -2,16 +2,20 @@
 
 pub mod goals;
 mod key_rotation;
+mod limit;
 mod pool_cleanup;
 mod status;
 
 use std::{fmt::Write as _, mem, pin::pin, time::Duration};
 
 use asterism_api::{Class, Client, Failure, v1};
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
 
 pub use self::status::Listings;
-use crate::input::Stage;
+use crate::{input::Stage, output::table::counted};
 
 /// The maximum number of hosts or goals named in a progress line.
 const NAMED: usize = 4;
@@ -21,7 +25,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Debug, Clone, Copy)]
 pub struct Wait {
     pub stage: Stage,
-    pub timeout: Duration,
+    /// `None` for the default, which grows while XCP-ng pools make progress.
+    pub timeout: Option<Duration>,
     pub include_unreachable: bool,
 }
 
@@ -58,6 +63,7 @@ impl Wait {
             show(&now);
             step = now;
         };
+        let pool_calls = watch::Sender::new(0);
         let waiting = async {
             if self.stage == Stage::Committed {
                 return Ok(v1::Progress::default());
@@ -66,7 +72,7 @@ impl Wait {
                 interruption = Some(key_rotation::until_rotated(client, &mut show).await?);
             }
             loop {
-                match follow(client, request.clone(), &mut show).await {
+                match follow(client, request.clone(), &pool_calls, &mut show).await {
                     // An election may be running.
                     Err(failure) if matches!(failure.class, Class::Unavailable | Class::OutcomeUnknown) => {
                         show(failure.message)
@@ -77,9 +83,12 @@ impl Wait {
             }
         };
         let missed = format!("not {}", self.stage.as_str());
-        let ended = timeout(self.timeout, waiting)
-            .await
-            .map_err(|_| format!("{missed} within {:?}: {step}", self.timeout))?;
+        let ended = tokio::select! {
+            biased;
+            ended = waiting => Ok(ended),
+            limit = limit::expiry(self.timeout, pool_calls.subscribe()) => Err(limit),
+        };
+        let ended = ended.map_err(|limit| format!("{missed} within {limit:?}: {step}"))?;
         let mut progress = ended.map_err(|failure| format!("{missed}: {failure}"))?;
         let v1::GoalProgress { failed, deferred, empty, .. } = progress.goals.take().unwrap_or_default();
         if !failed.is_empty() {
@@ -98,21 +107,24 @@ impl Wait {
 async fn follow(
     client: &mut Client,
     mut request: v1::AwaitRequest,
+    pool_calls: &watch::Sender<u32>,
     show: &mut impl FnMut(String),
 ) -> Result<v1::Progress, Failure> {
-    let progress = stream(client, &request, show).await?;
+    let progress = stream(client, &request, pool_calls, show).await?;
     if progress.goals.is_some() || request.goals.is_empty() {
         return Ok(progress);
     }
     // An older replica has dropped the goals.
     let goals = poll(client, &mem::take(&mut request.goals), show).await?;
-    let progress = if goals.failed.is_empty() { stream(client, &request, show).await? } else { progress };
+    let progress =
+        if goals.failed.is_empty() { stream(client, &request, pool_calls, show).await? } else { progress };
     Ok(v1::Progress { goals: Some(goals), ..progress })
 }
 
 async fn stream(
     client: &mut Client,
     request: &v1::AwaitRequest,
+    pool_calls: &watch::Sender<u32>,
     show: &mut impl FnMut(String),
 ) -> Result<v1::Progress, Failure> {
     let mut stream = client.follow(request.clone()).await?;
@@ -131,6 +143,7 @@ async fn stream(
         if progress.is_reached || is_futile {
             return Ok(progress);
         }
+        pool_calls.send_replace(progress.pool_calls);
         last = Some(progress);
     }
 }
@@ -173,6 +186,20 @@ fn unreachable_hosts(progress: &v1::Progress) -> impl Iterator<Item = String> {
 
 /// The progress in one line.
 fn line(progress: &v1::Progress) -> String {
+    match progress.pool_calls {
+        0 => step(progress),
+        calls => {
+            let seconds = progress.pool_seconds.max(1);
+            format!(
+                "{} left in XCP-ng pools, about {seconds} s; {}",
+                counted(calls, "tunnel"),
+                step(progress)
+            )
+        }
+    }
+}
+
+fn step(progress: &v1::Progress) -> String {
     if let Some(goals) = progress.goals.as_ref().filter(|goals| !goals.pending.is_empty()) {
         return first_of(&goals.pending);
     }

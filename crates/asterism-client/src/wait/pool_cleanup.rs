@@ -4,16 +4,23 @@
 
 use asterism_api::v1;
 
-use super::status::GoalStatus;
+use super::{in_brackets, status::GoalStatus};
 
 /// The progress of removing the selected networks from the pools that stay.
 pub fn of_leftovers(pools: &[v1::Pool], is_selected: impl Fn(&v1::PoolLeftover) -> bool) -> Vec<GoalStatus> {
     let mut all = Vec::new();
     for v1::Pool { name, xapi, .. } in pools {
-        let status = xapi.iter().filter(|xapi| !xapi.is_leaving).flat_map(|xapi| &xapi.status);
-        for left in status.flat_map(|status| &status.leftovers).filter(|left| is_selected(left)) {
+        let Some(status) =
+            xapi.as_ref().filter(|xapi| !xapi.is_leaving).and_then(|xapi| xapi.status.as_ref())
+        else {
+            continue;
+        };
+        let error = in_brackets(&status.last_error);
+        for left in status.leftovers.iter().filter(|left| is_selected(left)) {
             all.push(match (&left.network, left.kept_by.as_str()) {
-                (network, "") => GoalStatus::InProgress(format!("pool {name} is removing network {network}")),
+                (network, "") => {
+                    GoalStatus::InProgress(format!("pool {name} is removing network {network}{error}"))
+                }
                 (network, why) => {
                     GoalStatus::Deferred(format!("pool {name} keeps network {network} while {why}"))
                 }
@@ -48,7 +55,8 @@ fn leaving(pool: &str, xapi: &v1::XapiPool, hosts: &[v1::Host]) -> GoalStatus {
     let going: Vec<&str> =
         leftovers.iter().filter(|left| left.kept_by.is_empty()).map(|left| left.network.as_str()).collect();
     if !going.is_empty() {
-        return GoalStatus::InProgress(format!("pool {pool} is removing: {}", going.join(", ")));
+        let error = in_brackets(status.map_or("", |status| &status.last_error));
+        return GoalStatus::InProgress(format!("pool {pool} is removing: {}{error}", going.join(", ")));
     }
     let keeps = |left: &v1::PoolLeftover| format!("it keeps network {} while {}", left.network, left.kept_by);
     let mut kept: Vec<String> = leftovers.iter().map(keeps).collect();

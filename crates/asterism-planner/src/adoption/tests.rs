@@ -57,6 +57,7 @@ impl Place {
                 transport: host.transports.keys().next().cloned(),
                 protocol: Some(Encapsulation::Vxlan),
                 status: BTreeMap::new(),
+                duplicate: Default::default(),
             };
             (host.xapi.as_ref().unwrap().uuid, made)
         });

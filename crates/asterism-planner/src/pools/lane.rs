@@ -16,7 +16,7 @@ use asterism_model::{
     XapiAccess, XapiUuid,
 };
 
-use super::{Blocked, Obstacle, PoolDifference};
+use super::{Backlog, Blocked, Obstacle, PoolDifference};
 use crate::{Tick, reconciler::Settings};
 
 /// How long to wait for a picture that shows a call's effect before retrying.
@@ -52,6 +52,8 @@ pub struct PoolLane {
     calls: BTreeMap<PoolCall, Progress>,
     last_ticket: u64,
     pub obstacles: Vec<Obstacle>,
+    /// Without calls that have failed.
+    pub backlog: Backlog,
     /// An inventory or an extension was proposed or refused; the next one waits until this time.
     pub(crate) reported_until: Option<Tick>,
     /// Since when the pool has shown our CA.
@@ -116,6 +118,7 @@ impl PoolLane {
             calls: BTreeMap::new(),
             last_ticket: 0,
             obstacles: Vec::new(),
+            backlog: Backlog::default(),
             reported_until: None,
             authority_since: None,
             no_authority_since: None,
@@ -162,12 +165,17 @@ impl PoolLane {
     /// The persistent problems that keep hosts from their networks, for operators.
     pub fn problems(&self) -> impl Iterator<Item = String> {
         let obstacles = self.obstacles.iter().filter(|it| it.is_awaited_by_hosts()).map(ToString::to_string);
-        let failing = self
-            .calls
-            .iter()
-            .filter(|(call, it)| call.is_awaited_by_hosts() && it.failures >= LASTING)
-            .filter_map(|(call, it)| Some(format!("{call}: {}", it.last_error.as_deref()?)));
-        obstacles.chain(failing)
+        obstacles.chain(self.failing(PoolCall::is_awaited_by_hosts))
+    }
+
+    /// The other calls that keep failing, such as removals.
+    pub fn stuck(&self) -> impl Iterator<Item = String> {
+        self.failing(|call| !call.is_awaited_by_hosts())
+    }
+
+    fn failing(&self, is_selected: fn(&PoolCall) -> bool) -> impl Iterator<Item = String> {
+        let lasting = self.calls.iter().filter(move |(call, it)| is_selected(call) && it.failures >= LASTING);
+        lasting.filter_map(|(call, it)| Some(format!("{call}: {}", it.last_error.as_deref()?)))
     }
 
     /// Calls that wait for their answer.
@@ -181,6 +189,7 @@ impl PoolLane {
         }
         let is_ours = picture.authority == ObservedAuthority::Installed;
         self.authority_since = is_ours.then(|| self.authority_since.unwrap_or(now));
+        self.given_authority.take_if(|_| picture.authority == ObservedAuthority::Other);
         let has_none = picture.authority == ObservedAuthority::Absent;
         self.no_authority_since = has_none.then(|| self.no_authority_since.unwrap_or(now));
         if !self.picture.as_ref().is_some_and(|before| has_like_conditions(before, &picture)) {
@@ -198,6 +207,7 @@ impl PoolLane {
         // Make no calls based on a possibly outdated picture.
         self.picture = None;
         self.save_at = None;
+        self.backlog = Backlog::default();
     }
 
     /// The calls that can be made now, each with its ticket.
@@ -212,6 +222,8 @@ impl PoolLane {
             progress.look(shown, asked.contains(call));
         }
         self.calls.retain(|call, progress| asked.contains(call) || progress.state != CallState::Due);
+        let is_hopeful = |call: &&PoolCall| self.calls.get(*call).is_none_or(|it| it.last_error.is_none());
+        self.backlog.count(asked.into_iter().filter(is_hopeful));
         let mut started = Vec::new();
         for call in wanted {
             let is_due = self.calls.get(&call).is_none_or(|known| known.state == CallState::Due);
@@ -253,10 +265,14 @@ impl PoolLane {
         let Some((call, progress)) = self.calls.iter_mut().find(is_of) else { return };
         let (why, is_silence) = match outcome {
             CallOutcome::Done => {
+                if let CallState::UnderWay { deadline, .. } = progress.state {
+                    self.backlog.time(call, (now + ANSWER).since(deadline));
+                }
                 progress.state = CallState::Looking { picture, until: now + SHOWN_WITHIN };
                 (progress.failures, progress.last_error) = (0, None);
                 if call.is_worth_saving() {
-                    let is_urgent = matches!(call, PoolCall::InstallAuthority | PoolCall::ReplaceAuthority);
+                    let is_urgent =
+                        matches!(call, PoolCall::InstallAuthority { .. } | PoolCall::ReplaceAuthority);
                     if is_urgent {
                         self.given_authority = self.picture.as_ref().and_then(|it| it.own_authority);
                     }

@@ -33,6 +33,8 @@ pub enum RemovalBlocker {
     Vms(UnservedVms),
     /// A host that is down has a tunnel.
     Host(XapiUuid),
+    /// XAPI can't remove this host's tunnel, whose transport is gone.
+    Orphan(XapiUuid),
     Protection(PoolProtection),
 }
 
@@ -102,7 +104,9 @@ impl Leftover<'_> {
         }
         let down = self.network.tunnels.keys().filter(|host| !is_live(observed, **host));
         let protection = self.network.tunnels.values().find_map(|tunnel| protection(observed, tunnel));
+        let orphans = self.network.tunnels.iter().filter(|(_, tunnel)| tunnel.is_orphaned());
         down.map(|host| RemovalBlocker::Host(*host))
+            .chain(orphans.map(|(host, _)| RemovalBlocker::Orphan(*host)))
             .chain(protection.map(RemovalBlocker::Protection))
             .collect()
     }
@@ -184,13 +188,21 @@ fn have_interfaces(vms: &BTreeMap<ObjectRef, ObservedVm>) -> String {
     let mut known: Vec<(VmKind, &str)> =
         vms.values().filter(|vm| !vm.label.is_empty()).map(|vm| (vm.kind, vm.label.as_str())).collect();
     known.sort_unstable();
-    let names = known.iter().take(NAMED).map(|(kind, label)| match kind {
-        VmKind::Vm => format!("VM {label}"),
-        VmKind::Snapshot => format!("snapshot {label}"),
-        VmKind::Template => format!("template {label}"),
+    let named = known.chunk_by(PartialEq::eq).take(NAMED);
+    let names = named.clone().map(|same| {
+        let (kind, label) = same[0];
+        let kind = match kind {
+            VmKind::Vm => "VM",
+            VmKind::Snapshot => "snapshot",
+            VmKind::Template => "template",
+        };
+        match same.len() {
+            1 => format!("{kind} {label}"),
+            many => format!("{many} {kind}s named {label}"),
+        }
     });
     let names = names.collect::<Vec<_>>().join(", ");
-    let rest = vms.len() - known.len().min(NAMED);
+    let rest = vms.len() - named.flatten().count();
     let who = match (names.is_empty(), rest) {
         (false, 0) => names,
         (false, rest) => format!("{names} and {rest} more"),

@@ -5,6 +5,7 @@
 //! when the state says that their network is gone. A pool that is silent, slow or wrong delays only its own
 //! objects.
 
+mod backlog;
 mod blocked;
 mod difference;
 mod extension;
@@ -12,6 +13,8 @@ mod lane;
 mod leftovers;
 mod target;
 
+pub use backlog::Backlog;
+pub(crate) use backlog::POOL_WORK;
 pub use blocked::Blocked;
 pub use difference::{Obstacle, PoolDifference, difference, down};
 pub(crate) use extension::extension;

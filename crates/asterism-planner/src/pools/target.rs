@@ -25,7 +25,8 @@ pub fn pool_target(
         .collect();
     // Hosts that stopped listening to us would keep the remains of the last network.
     let is_controlled = xapi.has_carried || !networks.is_empty();
-    Some(PoolTarget { pool, cluster, is_controlled, networks })
+    let had_our_authority = xapi.authority.as_ref().is_some_and(|known| known.other.is_none());
+    Some(PoolTarget { pool, cluster, is_controlled, had_our_authority, networks })
 }
 
 fn of_network(

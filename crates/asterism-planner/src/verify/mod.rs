@@ -4,16 +4,16 @@
 //! It considers all evidence together. A host that does not answer is broken only if no peer's BFD reports it
 //! as up. Rows that differ are drift only if no change is in progress. A new tunnel is coming up, not down.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use asterism_model::{
     Encapsulation, Host, HostId, Mode, NetworkId, NetworkState, OvsVersion, PoolId, PrivateNetwork,
-    Resilience, Shape, Uplinks,
+    Resilience, Shape, Uplinks, pool_objects::LISTEN_AGAIN,
 };
 
 use crate::{
     Conflict, Evidence, Finding, HealthTimeouts, LaneStatus, Phase, Targets, Tick, Verdict, Verdicts,
-    diff::diff_within, judge, links::Fabric, scope::Scope,
+    diff::diff_within, judge, links::Fabric, pools::POOL_WORK, scope::Scope,
 };
 
 pub use pending::pending;
@@ -209,7 +209,16 @@ impl Inspector<'_> {
             let why = self.lane(id).and_then(|lane| lane.last_error.as_ref());
             let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
             let text = format!("{label}: its OVSDB does not answer{word}{why}");
-            return self.report(severity, Kind::Unreachable, Place::host(id), text);
+            let remedy = host.xapi.as_ref().filter(|_| why.contains("refused")).map(|xapi| {
+                format!("if {label} runs, make it listen again: `{LISTEN_AGAIN} host-uuid={}`", xapi.uuid)
+            });
+            return self.report_with(
+                severity,
+                Kind::Unreachable,
+                Place::host(id),
+                text,
+                remedy.unwrap_or_default(),
+            );
         }
         if let Verdict::Dead(why) = self.verdicts.of(id) {
             let text = format!("{label}: given up: {why}");
@@ -367,10 +376,6 @@ impl Inspector<'_> {
         }
     }
 }
-
-/// How long a pool may take to create a network's bridge on a host. It connects one host after the other, for
-/// some seconds each.
-const POOL_WORK: Duration = Duration::from_secs(30);
 
 /// The subject of a finding.
 #[derive(Clone, Copy)]

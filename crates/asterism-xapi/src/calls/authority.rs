@@ -1,6 +1,9 @@
 //! Installs the cluster's CA under the name that the pool's hosts use for SDN controllers.
 
-use asterism_model::{CertificateFingerprint, ObservedAuthority, pool_objects::AUTHORITY_FILE};
+use asterism_model::{
+    CertificateFingerprint, ObservedAuthority,
+    pool_objects::{AUTHORITY_FILE, UNINSTALL_AUTHORITY},
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -28,7 +31,7 @@ enum Installed {
 
 impl Caller {
     /// Installs our CA if it is missing, and copies it to all hosts. Another controller's CA is not replaced.
-    pub(super) async fn install_authority(&self) -> Result<(), PoolCallError> {
+    pub(super) async fn install_authority(&self, replaces_file: bool) -> Result<(), PoolCallError> {
         let (pem, ours) = self.own_authority()?;
         match self.install(pem).await? {
             Installed::Done => {}
@@ -39,7 +42,16 @@ impl Caller {
                         "another CA is installed as {AUTHORITY_FILE}: expected none, or ours"
                     )));
                 }
-                ObservedAuthority::Unknown | ObservedAuthority::Absent => self.reinstall(pem).await?,
+                ObservedAuthority::Unknown | ObservedAuthority::Absent if replaces_file => {
+                    self.reinstall(pem).await?
+                }
+                ObservedAuthority::Unknown | ObservedAuthority::Absent => {
+                    return Err(PoolCallError::Precondition(format!(
+                        "the master has a file {DIRECTORY}/{AUTHORITY_FILE} that XAPI has no record of, probably \
+                         the CA of another SDN controller. To give up that CA, run `{UNINSTALL_AUTHORITY}`, which \
+                         reports an error but removes the file"
+                    )));
+                }
             },
         }
         self.sync_certificates().await

@@ -2,10 +2,11 @@
 //!
 //! XAPI has no transactions, and a response can be lost. A call therefore succeeds if its effect already
 //! exists, and checks that first where it saves work. Races between two controllers are settled by XAPI's own
-//! constraints: unique bridge names, one tunnel per host and network, one SDN controller per pool. After a
-//! timeout the outcome is unknown, since XAPI continues the call.
+//! constraints: unique bridge names, and one SDN controller per pool. Two simultaneous `tunnel.create` both
+//! succeed. After a timeout the outcome is unknown, since XAPI continues the call.
 
 mod authority;
+mod causes;
 mod controller;
 mod network;
 mod tunnel;
@@ -57,7 +58,7 @@ pub(crate) struct CallResult {
 impl Caller {
     pub(crate) async fn execute(&self, call: &PoolCall) -> CallResult {
         let done = match call {
-            PoolCall::InstallAuthority => self.install_authority().await,
+            PoolCall::InstallAuthority { replaces_file } => self.install_authority(*replaces_file).await,
             PoolCall::ReplaceAuthority => self.replace_authority().await,
             PoolCall::SyncCertificates => self.sync_certificates().await,
             PoolCall::IntroduceController => self.introduce_controller().await,
@@ -87,7 +88,7 @@ impl Caller {
                 CallResult { outcome: CallOutcome::Refused(reason), session_error: None }
             }
             Err(PoolCallError::Call(error)) => {
-                let outcome = outcome(&error);
+                let outcome = outcome(&error, &self.records);
                 let session_error = error.ends_session().then_some(error);
                 CallResult { outcome, session_error }
             }
@@ -138,9 +139,9 @@ fn is_gone(failure: &XapiFailure, object: &ObjectRef) -> bool {
 }
 
 /// A refused call had no effect, or one that the records show. Without a response, the effect is unknown.
-fn outcome(error: &CallError) -> CallOutcome {
+fn outcome(error: &CallError, records: &Records) -> CallOutcome {
     match error {
-        CallError::Failed(failure) => CallOutcome::Refused(failure.to_string()),
+        CallError::Failed(failure) => CallOutcome::Refused(causes::explain(failure, records)),
         CallError::Http(http) if http.is_not_sent() => CallOutcome::Refused(chain(http)),
         CallError::Http(http) => CallOutcome::Unknown(chain(http)),
         CallError::Malformed(malformed) => CallOutcome::Unknown(chain(malformed)),

@@ -36,7 +36,7 @@ impl Caller {
                 let existing = failure.params.get(1).map(|pif| ObjectRef(pif.clone()));
                 let existing =
                     existing.ok_or_else(|| malformed_result("tunnel.create", "the existing PIF"))?;
-                self.plug(&existing).await
+                self.plug_if_detached(&existing).await
             }
             Err(failure) => Err(CallError::Failed(failure).into()),
         }
@@ -70,13 +70,18 @@ impl Caller {
     }
 
     /// Plugs an access PIF unless it is attached: plugging makes the host reconfigure the transport's bridge.
-    pub(super) async fn plug(&self, pif: &ObjectRef) -> Result<(), PoolCallError> {
+    async fn plug_if_detached(&self, pif: &ObjectRef) -> Result<(), PoolCallError> {
         let method = "PIF.get_record";
         if let Some(record) = self.session.record(method, pif, self.deadlines.call).await?
             && PifRecord::read(&Fields::of(&record)).is_attached
         {
             return Ok(());
         }
+        self.plug(pif).await
+    }
+
+    /// Also restores the bridge of a PIF that XAPI considers attached.
+    pub(super) async fn plug(&self, pif: &ObjectRef) -> Result<(), PoolCallError> {
         Ok(self.call_on_hosts("PIF.plug", vec![json!(pif.0)]).await.map(drop)?)
     }
 

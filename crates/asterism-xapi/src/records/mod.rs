@@ -26,7 +26,7 @@ pub use fields::Fields;
 pub use guest_metrics::GuestMetricsRecord;
 pub use host::{HostMetricsRecord, HostRecord};
 pub use network::{NetworkRecord, VifRecord};
-pub use pif::PifRecord;
+pub use pif::{PifRecord, PifRole};
 pub use pool::{PoolRecord, SdnControllerRecord};
 pub use tunnel::TunnelRecord;
 pub use vm::VmRecord;

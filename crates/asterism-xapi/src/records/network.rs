@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use asterism_model::{ObjectRef, XapiUuid};
 
 use super::{Fields, Record};
+use crate::plugin::has_rules;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkRecord {
@@ -42,6 +43,8 @@ pub struct VifRecord {
     pub device: Option<u8>,
     /// In lower case.
     pub mac: String,
+    /// Whether Xen Orchestra has stored traffic rules for it.
+    pub has_rules: bool,
 }
 
 impl Record for VifRecord {
@@ -52,6 +55,7 @@ impl Record for VifRecord {
             is_attached: fields.flag("currently_attached", false),
             device: fields.text("device").parse().ok(),
             mac: fields.text("MAC").to_ascii_lowercase(),
+            has_rules: has_rules(&fields.map("other_config")),
         }
     }
 }

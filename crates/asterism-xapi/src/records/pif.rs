@@ -2,12 +2,13 @@
 
 use std::net::IpAddr;
 
-use asterism_model::ObjectRef;
+use asterism_model::{ObjectRef, XapiUuid};
 
 use super::{Fields, Record};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PifRecord {
+    pub uuid: Option<XapiUuid>,
     pub network: Option<ObjectRef>,
     pub host: Option<ObjectRef>,
     /// The static or DHCP address of the primary family (IPv4 or IPv6), or else of the other family.
@@ -17,6 +18,7 @@ pub struct PifRecord {
     pub is_ipv6_only: bool,
     /// Whether the PIF's bridge exists on the host.
     pub is_attached: bool,
+    pub is_management: bool,
     pub role: PifRole,
 }
 
@@ -52,11 +54,13 @@ impl PifRecord {
 impl Record for PifRecord {
     fn read(fields: &Fields<'_>) -> Self {
         Self {
+            uuid: fields.uuid(),
             network: fields.reference("network"),
             host: fields.reference("host"),
             address: address(fields),
             is_ipv6_only: address(fields).is_some() && fields.text("ip_configuration_mode") == "None",
             is_attached: fields.flag("currently_attached", false),
+            is_management: fields.flag("management", false),
             role: role(fields),
         }
     }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::{Encapsulation, ObjectRef};
+use asterism_model::{Encapsulation, ObjectRef, XapiUuid};
 
 use super::{Fields, Record};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TunnelRecord {
+    pub uuid: Option<XapiUuid>,
     /// The PIF on the private network. It determines the tunnel's host.
     pub access_pif: Option<ObjectRef>,
     /// Absent after its VLAN was destroyed.
@@ -21,6 +22,7 @@ pub struct TunnelRecord {
 impl Record for TunnelRecord {
     fn read(fields: &Fields<'_>) -> Self {
         Self {
+            uuid: fields.uuid(),
             access_pif: fields.reference("access_PIF"),
             transport_pif: fields.reference("transport_PIF"),
             protocol: match fields.text("protocol") {

@@ -17,6 +17,8 @@ use super::{
     trust::identity,
 };
 
+pub(super) const INSTALL: PoolCall = PoolCall::InstallAuthority { replaces_file: false };
+
 fn create(number: u32) -> PoolCall {
     PoolCall::CreateNetwork {
         key: key(number),
@@ -65,7 +67,7 @@ async fn calls_from_creation_to_deletion_are_idempotent() {
             assert_eq!(session.call(call.clone()).await, CallOutcome::Done, "{version:?} {call:?}");
             assert_eq!(session.call(call.clone()).await, CallOutcome::Done, "{version:?} again {call:?}");
         };
-        twice(PoolCall::InstallAuthority).await;
+        twice(INSTALL).await;
         twice(PoolCall::SyncCertificates).await;
         twice(PoolCall::IntroduceController).await;
         twice(create(1)).await;
@@ -228,10 +230,10 @@ async fn another_controllers_ca_is_left_alone() {
     let install = |authority| open(&XapiConfig { authority: Some(authority), ..config(&simulator, &["h1"]) });
     let session = install(theirs);
     connected(&session).await;
-    assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
+    assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
     let session = install(ours);
     picture_where(&session, "theirs", |picture| picture.observed.authority == ObservedAuthority::Other).await;
-    let outcome = session.call(PoolCall::InstallAuthority).await;
+    let outcome = session.call(INSTALL).await;
     assert!(
         reason(&outcome).contains(&format!("another CA is installed as {AUTHORITY_FILE}")),
         "{outcome:?}"
@@ -248,7 +250,7 @@ async fn a_ca_is_replaced_on_all_hosts() {
         let theirs = XapiConfig { authority: Some(theirs), ..config(&simulator, &["h1"]) };
         let session = open(&theirs);
         connected(&session).await;
-        assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
+        assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
         let ours = XapiConfig { authority: Some(ours), ..config(&simulator, &["h1"]) };
         let session = open(&ours);
         // Old versions report only names.
@@ -276,7 +278,7 @@ async fn leave_a_file_without_a_record(simulator: &Simulator) {
     let theirs = XapiConfig { authority: Some(identity().certificate), ..config(simulator, &["h1"]) };
     let session = open(&theirs);
     connected(&session).await;
-    assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
+    assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
     simulator.edit(|database| {
         let record = database.find("Certificate", "name", &Value::text(AUTHORITY_FILE)).unwrap();
         database.destroy("Certificate", &record);
@@ -286,13 +288,17 @@ async fn leave_a_file_without_a_record(simulator: &Simulator) {
 /// Such a file remains when the master's database is older than the file, or after an upgrade from a version
 /// without CA records.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ca_file_without_a_record_is_replaced() {
+async fn a_ca_file_without_a_record_is_replaced_only_on_request() {
     let simulator = start(PoolSpec { version: Version::V26_1, ..spec(2) });
     leave_a_file_without_a_record(&simulator).await;
     let session =
         open(&XapiConfig { authority: Some(identity().certificate), ..config(&simulator, &["h1"]) });
     picture_where(&session, "none", |picture| picture.observed.authority == ObservedAuthority::Absent).await;
-    assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
+    let before = simulator.certificates("h1");
+    assert!(reason(&session.call(INSTALL).await).contains("the CA of another SDN controller"));
+    assert_eq!(simulator.certificates("h1"), before);
+    let replace = PoolCall::InstallAuthority { replaces_file: true };
+    assert_eq!(session.call(replace.clone()).await, CallOutcome::Done);
     picture_where(&session, "ours", |picture| picture.observed.authority == ObservedAuthority::Installed)
         .await;
     assert_eq!(count(&simulator, "pool.certificate_uninstall"), 1);
@@ -305,7 +311,7 @@ async fn a_ca_file_without_a_record_is_replaced() {
     let session =
         open(&XapiConfig { authority: Some(identity().certificate), ..config(&simulator, &["h1"]) });
     connected(&session).await;
-    let outcome = session.call(PoolCall::InstallAuthority).await;
+    let outcome = session.call(replace).await;
     assert!(matches!(outcome, CallOutcome::Refused(_)), "{outcome:?}");
     assert!(reason(&outcome).contains("delete it on every host"), "{outcome:?}");
 }
@@ -351,7 +357,7 @@ async fn old_versions_are_polled_for_their_cas() {
     let config = XapiConfig { authority, ..config(&simulator, &["h1"]) };
     let session = open(&config);
     picture_where(&session, "none", |picture| picture.observed.authority == ObservedAuthority::Absent).await;
-    assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
+    assert_eq!(session.call(INSTALL).await, CallOutcome::Done);
     picture_where(&session, "ours", |picture| picture.observed.authority == ObservedAuthority::Installed)
         .await;
     let lists = count(&simulator, "pool.certificate_list");

@@ -170,7 +170,10 @@ async fn a_call_in_an_expired_session_is_refused_and_the_session_renewed() {
     let call =
         || PoolCall::CreateNetwork { key: key(1), label: "n".into(), bridge: "ast1".into(), mtu: 1450 };
     let outcome = session.call(call()).await;
-    assert_eq!(outcome, CallOutcome::Refused("SESSION_INVALID".to_owned()));
+    assert_eq!(
+        outcome,
+        CallOutcome::Refused("the session had ended, and is renewed (SESSION_INVALID)".to_owned())
+    );
     connected_where(&session, "renewed", |pool| pool.since > before.since).await;
     assert_eq!(session.call(call()).await, CallOutcome::Done);
 }

@@ -39,7 +39,7 @@ async fn a_removed_method_is_called_by_its_new_name() {
     let authority = Some(identity().certificate);
     let session = open(&XapiConfig { authority, ..config(&simulator, &["h1"]) });
     connected(&session).await;
-    assert_eq!(session.call(PoolCall::InstallAuthority).await, CallOutcome::Done);
+    assert_eq!(session.call(super::calls::INSTALL).await, CallOutcome::Done);
     assert_eq!(count(&simulator, "pool.install_ca_certificate"), 1);
 }
 
@@ -72,6 +72,6 @@ async fn a_pool_without_a_ca_to_install_says_so() {
     let simulator = start(spec(1));
     let session = open(&config(&simulator, &["h1"]));
     connected(&session).await;
-    let outcome = session.call(PoolCall::InstallAuthority).await;
+    let outcome = session.call(super::calls::INSTALL).await;
     assert!(reason(&outcome).contains("no CA is configured"), "{outcome:?}");
 }

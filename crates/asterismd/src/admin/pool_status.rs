@@ -8,7 +8,11 @@ use asterism_planner::pools::{self, PoolSession, RemovalBlocker};
 use asterism_xapi::{ConnectedPool, NetworkLabel, PoolSessionState};
 
 use super::pool_vms;
-use crate::{clock::Clock, leader::PoolHealth};
+use crate::{
+    clock::Clock,
+    leader::PoolHealth,
+    pools::{hazards, preflight::item},
+};
 
 /// Adds the session with the pool, and the labels of its networks.
 pub(super) fn add(
@@ -77,6 +81,16 @@ fn status(state: &NetworkState, pool: PoolId, health: &PoolHealth, clock: &Clock
     let errors: Vec<String> = Some(why).filter(|why| !why.is_empty()).into_iter().chain(troubles).collect();
     let obstacles = health.obstacles.iter().map(ToString::to_string);
     let called = |text: &str| in_names(state, health.picture.as_deref(), text);
+    let hazards =
+        health.picture.iter().flat_map(|picture| hazards::find(picture, |host| host_label(state, host)));
+    let stuck = health.stuck.iter().map(|call| {
+        item(
+            v1::Severity::Warning,
+            "call",
+            format!("it can't {}", called(call)),
+            "remove the cause; the call is retried",
+        )
+    });
     v1::PoolStatus {
         session: session.into(),
         since_ms: clock.wall_at(since).0,
@@ -88,6 +102,7 @@ fn status(state: &NetworkState, pool: PoolId, health: &PoolHealth, clock: &Clock
         leftovers: health.picture.iter().flat_map(|picture| leftovers(state, pool, picture)).collect(),
         refuses_account: refuses_account(health),
         problems: health.problems.iter().map(|text| called(text)).collect(),
+        alarms: hazards.chain(stuck).collect(),
     }
 }
 
@@ -128,6 +143,9 @@ fn why(state: &NetworkState, blocker: &RemovalBlocker) -> String {
     match blocker {
         RemovalBlocker::Vms(vms) => vms.describe_for_network(),
         RemovalBlocker::Host(host) => format!("host {} is down", host_label(state, *host)),
+        RemovalBlocker::Orphan(host) => {
+            format!("its tunnel on host {} is orphaned", host_label(state, *host))
+        }
         RemovalBlocker::Protection(protection) => protection.to_string(),
     }
 }

@@ -9,7 +9,7 @@ use asterism_model::{HostId, NetworkId, ObservedPool, PoolId, StateVersion, Xapi
 use asterism_ovsdb::traffic::TrafficMeter;
 use asterism_planner::{
     Budget, Evidence, Finding, HealthTimeouts, LaneStatus, Reconciler, Tick,
-    pools::{Blocked, Obstacle, PoolLane, PoolSession},
+    pools::{Backlog, Blocked, Obstacle, PoolLane, PoolSession},
     verify,
     vms::{Directory, VmPort, ports},
 };
@@ -68,6 +68,9 @@ pub struct PoolHealth {
     pub obstacles: Vec<Obstacle>,
     /// Why networks do not reach the pool's hosts.
     pub problems: Vec<String>,
+    /// Other calls that keep failing.
+    pub stuck: Vec<String>,
+    pub backlog: Backlog,
     /// The last failed calls, by the host that had to act.
     pub troubles: Vec<(Option<XapiUuid>, String)>,
     /// The hosts and networks that the pool currently blocks.
@@ -84,6 +87,8 @@ impl PoolHealth {
             watch,
             obstacles: lane.obstacles.clone(),
             problems: lane.problems().collect(),
+            stuck: lane.stuck().collect(),
+            backlog: lane.backlog,
             troubles: lane.troubles().map(|(host, why)| (host, why.to_owned())).collect(),
             blocked: lane.blocked(),
             under_way: lane.under_way().collect(),

@@ -41,6 +41,15 @@ pub(super) fn fill(
     seen("asterism_pool_obstacles", "On the leader: problems that block a network in the pool", &|health| {
         Some(health.obstacles.len() as f64)
     });
+    seen(
+        "asterism_pool_orphaned_tunnels",
+        "On the leader: tunnels with which a host's XAPI would not start again",
+        &|health| {
+            let tunnels =
+                health.picture.as_ref()?.networks.values().flat_map(|network| network.tunnels.values());
+            Some(tunnels.filter(|tunnel| tunnel.is_orphaned()).count() as f64)
+        },
+    );
     seen("asterism_pool_calls_under_way", "On the leader: calls that wait for their answer", &|health| {
         Some(health.under_way.len() as f64)
     });

@@ -4,6 +4,7 @@
 //! examines a pool once, [`preflight`] evaluates the result, and `problem` explains failures to operators.
 //! [`crate::leader`] changes the pools.
 
+pub mod hazards;
 mod ports;
 pub mod preflight;
 mod problem;

@@ -64,7 +64,10 @@ impl Add {
                 output::notice(&trusted);
             }
             let hosts: Vec<&str> = survey.hosts.iter().map(|host| host.name.as_str()).collect();
-            done = format!("{done}: `{}` with {}", survey.label, hosts.join(", "));
+            if !survey.label.is_empty() {
+                done = format!("{done}: `{}`", survey.label);
+            }
+            done = format!("{done} with {}", hosts.join(", "));
         }
         let goal = goals::of_resource(&Resource::Pool(self.pool));
         context.wait_and_report(&self.write, &receipt, vec![goal], done).await

@@ -11,7 +11,7 @@ use crate::{context::Context, output::OutputArgs};
 ///
 /// Names and IP addresses are known in XCP-ng pools; addresses need the guest tools.
 ///
-/// Exit code 4: no such VM is on a private network.
+/// Exit code 4: no such VM runs on a private network.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -34,7 +34,7 @@ impl Find {
         if show(context, &self.output, request).await? {
             return Ok(());
         }
-        let what = format!("no VM `{}` is on a private network", self.vm);
+        let what = format!("no running VM `{}` is on a private network", self.vm);
         Err(Failure::local(Class::NotFound, what).into())
     }
 }

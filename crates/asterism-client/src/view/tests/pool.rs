@@ -40,6 +40,7 @@ fn pool() -> v1::Pool {
         }],
         refuses_account: false,
         problems: Vec::new(),
+        alarms: Default::default(),
     };
     let xapi = v1::XapiPool {
         uuid: "00000000-0000-0000-0000-000000000009".into(),

@@ -28,7 +28,12 @@ impl Differ<'_> {
     /// controller must trust us before a network is created: one of their networks may be adopted.
     pub(super) fn compare_control(&mut self) {
         let listens = self.observed.controllers.iter().any(|controller| controller.protocol == "pssl");
+        let install = PoolCall::InstallAuthority { replaces_file: self.target.had_our_authority };
         if !self.target.is_controlled && !listens {
+            // At each start, Xen Orchestra's plugin installs its own CA in all pools that have none.
+            let is_free =
+                self.observed.authority == ObservedAuthority::Absent && down(self.observed).is_empty();
+            self.found.calls.extend((is_free && self.observed.own_authority.is_some()).then_some(install));
             return;
         }
         let known = self.known_authority();
@@ -37,7 +42,7 @@ impl Differ<'_> {
             Trust::Nobody => {
                 let down = down(self.observed);
                 if down.is_empty() {
-                    self.found.calls.push(PoolCall::InstallAuthority);
+                    self.found.calls.push(install);
                 } else {
                     self.found.obstacles.push(Obstacle::NotInstalled { down });
                 }

@@ -31,7 +31,8 @@ pub struct PoolDifference {
 pub enum Obstacle {
     #[error(
         "the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not \
-         this cluster's. If that controller is no longer used, run `{}`",
+         this cluster's. Xen Orchestra's plugin sdn-controller installs one wherever it is loaded. Unless that \
+         controller must keep managing private networks here, run `{}`",
         UNINSTALL_AUTHORITY
     )]
     OtherAuthority,
@@ -85,6 +86,10 @@ pub enum Obstacle {
     NoTransport { network: String, host: XapiUuid, transport: TransportName },
     #[error("network {network} is deleted, and stays in the pool while host {host} is down")]
     HostDown { network: String, host: XapiUuid },
+    #[error(
+        "network {network} is deleted, and stays in the pool while its tunnel on host {host} is orphaned"
+    )]
+    Orphaned { network: String, host: XapiUuid },
     #[error("{}: {}", .0, .0.remedy())]
     Unserved(UnservedVms),
     #[error("network {network} is deleted, and stays in the pool while {by}")]
@@ -134,6 +139,7 @@ impl Obstacle {
             | Self::Twice { .. }
             | Self::NoTransport { .. } => true,
             Self::HostDown { .. }
+            | Self::Orphaned { .. }
             | Self::Unserved(_)
             | Self::Protected { .. }
             | Self::Moved { .. }
@@ -155,7 +161,13 @@ pub fn difference(state: &NetworkState, target: &PoolTarget, observed: &Observed
         }
     }
     let may_hide = state.level() >= FeatureLevel::HIDDEN_NETWORKS;
-    for (id, wanted) in &target.networks {
+    // A host makes one tunnel at a time, and all hosts follow this order: networks with VMs, then begun ones.
+    let mut queue = Vec::from_iter(&target.networks);
+    queue.sort_by_key(|(id, _)| {
+        let found = ours.get(id).and_then(|found| found.first());
+        found.map_or((true, true), |(_, network)| (network.vms.is_empty(), network.tunnels.is_empty()))
+    });
+    for (id, wanted) in queue {
         match ours.remove(id).as_deref() {
             None | Some([]) => match &wanted.adoption {
                 Some(adoption) => differ.mark(*id, wanted, adoption),
@@ -242,6 +254,9 @@ impl Differ<'_> {
         for (uuid, status) in &wanted.hosts {
             let Some(host) = self.observed.hosts.get(uuid) else { continue };
             match network.tunnels.get(uuid) {
+                // A starting host copies the master's tunnels, and XAPI would accept ours as a second one.
+                None if !network.tunnels.is_empty() && self.is_starting(*uuid, host) => {}
+                Some(tunnel) if tunnel.is_orphaned() => {}
                 None => self.create_tunnel(wanted, reference, (*uuid, host)),
                 Some(tunnel) => self.compare_tunnel(wanted, (*uuid, host), tunnel, status.as_ref()),
             }
@@ -253,7 +268,9 @@ impl Differ<'_> {
         let Leftover { reference, network, .. } = leftover;
         if leftover.may_go() {
             let is_free = |(uuid, tunnel): &(&XapiUuid, &ObservedTunnel)| {
-                is_live(self.observed, **uuid) && protection(self.observed, tunnel).is_none()
+                is_live(self.observed, **uuid)
+                    && !tunnel.is_orphaned()
+                    && protection(self.observed, tunnel).is_none()
             };
             for (uuid, tunnel) in network.tunnels.iter().filter(is_free) {
                 let tunnel = tunnel.tunnel.clone();
@@ -266,6 +283,7 @@ impl Differ<'_> {
         let obstacles = leftover.kept_by(self.observed).into_iter().map(|blocker| match blocker {
             RemovalBlocker::Vms(vms) => Obstacle::Unserved(vms),
             RemovalBlocker::Host(host) => Obstacle::HostDown { network: network.label.clone(), host },
+            RemovalBlocker::Orphan(host) => Obstacle::Orphaned { network: network.label.clone(), host },
             RemovalBlocker::Protection(by) => Obstacle::Protected { network: network.label.clone(), by },
         });
         self.found.obstacles.extend(obstacles);

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    ObjectRef, ObservedPool, ObservedPoolHost, ObservedTransport, ObservedTunnel, PoolCall, PoolProtection,
-    TargetPoolNetwork, TransportName, TunnelStatus, Vni, XapiUuid,
+    FeatureLevel, ObjectRef, ObservedPool, ObservedPoolHost, ObservedTransport, ObservedTunnel, PoolCall,
+    PoolProtection, TargetPoolNetwork, TransportName, TunnelStatus, Vni, XapiUuid,
 };
 
 use super::{Differ, Obstacle};
@@ -74,6 +74,17 @@ impl<'a> Differ<'a> {
         }
     }
 
+    /// A host in maintenance is disabled too, but its tunnels are plugged.
+    pub(super) fn is_starting(&self, uuid: XapiUuid, host: &ObservedPoolHost) -> bool {
+        let mut tunnels = self.observed.networks.values().filter_map(|network| network.tunnels.get(&uuid));
+        !host.is_enabled && !tunnels.any(|tunnel| tunnel.is_attached)
+    }
+
+    /// Xen Orchestra reads the transport of an adopted network from its tunnels when it gets the network back.
+    fn uses_anchor(&self, wanted: &TargetPoolNetwork, transport: &ObservedTransport) -> bool {
+        transport.is_vlan && wanted.adoption.is_none() && self.state.level() >= FeatureLevel::TUNNEL_ANCHORS
+    }
+
     pub(super) fn create_tunnel(
         &mut self,
         wanted: &TargetPoolNetwork,
@@ -85,6 +96,7 @@ impl<'a> Differ<'a> {
         else {
             return self.miss_transport(wanted, uuid);
         };
+        let transport = host.anchor().filter(|_| self.uses_anchor(wanted, transport)).unwrap_or(transport);
         // XAPI refuses for a host that is not live.
         if host.is_live {
             self.found.calls.push(PoolCall::CreateTunnel {
@@ -110,9 +122,16 @@ impl<'a> Differ<'a> {
     ) {
         let carrier = self.carrier(&wanted.transport, (uuid, host));
         let is_on = |transport: &TransportName| tunnel.transport.as_ref() == Some(transport);
+        let anchored_vlan = match carrier {
+            Carrier::Wanted(it) | Carrier::Moved(_, it) => {
+                Some(it).filter(|it| self.uses_anchor(wanted, it) && is_anchored(host, tunnel))
+            }
+            Carrier::Nowhere => None,
+        };
         // XAPI may not have moved it yet.
-        let is_in_place =
-            is_on(&wanted.transport) || matches!(carrier, Carrier::Moved(transport, _) if is_on(transport));
+        let is_in_place = anchored_vlan.is_some()
+            || is_on(&wanted.transport)
+            || matches!(carrier, Carrier::Moved(transport, _) if is_on(transport));
         if tunnel.protocol != Some(wanted.protocol) || !is_in_place {
             match carrier {
                 // Destroying the tunnel would remove the network from the host, with no replacement.
@@ -134,8 +153,12 @@ impl<'a> Differ<'a> {
             return;
         }
         // A starting host plugs its own PIFs, and is enabled afterwards.
-        if !tunnel.is_attached && host.is_live && host.is_enabled {
-            self.found.calls.push(PoolCall::Plug { host: uuid, pif: tunnel.access_pif.clone() });
+        if host.is_live && host.is_enabled {
+            // XAPI does not notice when a bridge is removed with a second tunnel, or in Open vSwitch.
+            let is_missing = !tunnel.is_attached || status.is_some_and(|status| status.lacks_bridge);
+            let vlan = anchored_vlan.filter(|vlan| !vlan.is_attached).map(|vlan| &vlan.pif);
+            let pifs = vlan.into_iter().chain(is_missing.then_some(&tunnel.access_pif));
+            self.found.calls.extend(pifs.map(|pif| PoolCall::Plug { host: uuid, pif: pif.clone() }));
         }
         let Some(status) = status.map(|status| to_map(status, wanted.vni)) else { return };
         let differs =
@@ -145,6 +168,12 @@ impl<'a> Differ<'a> {
             self.found.calls.push(PoolCall::SetStatus { host: uuid, tunnel, status });
         }
     }
+}
+
+/// Whether a tunnel names a PIF that is no VLAN, and is plugged or can be.
+fn is_anchored(host: &ObservedPoolHost, tunnel: &ObservedTunnel) -> bool {
+    let Some(name) = tunnel.transport.as_ref().filter(|name| !host.is_vlan(name)) else { return false };
+    tunnel.is_attached || host.transports.get(name).is_some_and(|it| it.has_address)
 }
 
 /// `tunnel.status` as operators' tools read it; `key` is the VNI.

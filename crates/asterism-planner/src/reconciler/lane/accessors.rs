@@ -55,6 +55,10 @@ impl Lane {
         &self.conflicts
     }
 
+    pub fn awaits_pool(&self) -> &BTreeMap<NetworkId, Tick> {
+        &self.awaits_pool
+    }
+
     pub fn coming(&self) -> &BTreeMap<(NetworkId, HostId), Tick> {
         &self.coming
     }

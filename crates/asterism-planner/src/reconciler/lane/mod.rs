@@ -29,6 +29,7 @@ use super::{
 use crate::{
     Conflict, HostEvidence, Path, Picture, SessionEvidence, Tick,
     loop_guard::{Layouts, Peers},
+    pools::POOL_WORK,
     scope::Scope,
 };
 
@@ -442,7 +443,12 @@ impl Lane {
             | Conflict::BridgeInUse { .. }
             | Conflict::EncryptedByOther { .. } => None,
         });
-        self.awaits_pool = awaited.collect();
+        let mut awaited: BTreeMap<_, _> = awaited.collect();
+        // The pool makes one bridge after the other, so each that arrives gives the next ones new time.
+        if self.awaits_pool.keys().any(|network| !awaited.contains_key(network)) {
+            awaited.values_mut().filter(|since| now < **since + POOL_WORK).for_each(|since| *since = now);
+        }
+        self.awaits_pool = awaited;
         let blocked = self
             .conflicts
             .iter()

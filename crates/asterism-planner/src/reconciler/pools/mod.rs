@@ -28,6 +28,10 @@ const NEWCOMER: Duration = Duration::from_secs(1);
 /// How long changes of hosts' tunnels are collected before they are written to `tunnel.status`.
 const STATUS_DELAY: Duration = Duration::from_secs(1);
 
+/// How long a switch must lack a bridge before that is written to `tunnel.status`, and its PIF is plugged
+/// although XAPI considers it attached.
+const BRIDGE_DELAY: Duration = Duration::from_secs(5);
+
 /// How long a new leader waits for the first pictures of a pool's hosts before it calls the pool. A call
 /// can't be undone if the pictures show that this cluster has lost changes.
 const FIRST_LOOK: Duration = Duration::from_secs(1);
@@ -184,21 +188,27 @@ impl Pools {
             }
             return;
         }
-        let Some(picture) = self.pools.get(&pool).and_then(|lane| lane.picture.clone()) else { return };
-        let status = |host, network| tunnel_status(lanes, host, network);
-        let Some(target) = pool_target(&context.state, pool, status) else { return };
+        let Some(lane) = self.pools.get_mut(&pool) else { return };
+        let Some(picture) = lane.picture.clone() else { return };
+        let awaited =
+            context.state.hosts_of(pool).filter_map(|host| lanes.get(host.id)).flat_map(Lane::awaits_pool);
+        awaited
+            .map(|(_, since)| *since + BRIDGE_DELAY)
+            .filter(|at| *at > now)
+            .for_each(|at| lane.look_by(at));
+        let status = |host, network| tunnel_status(lanes, host, network, now);
+        let Some(mut target) = pool_target(&context.state, pool, status) else { return };
+        target.had_our_authority |= lane.given_authority.is_some();
         let mut found = difference(&context.state, &target, &picture);
         let xapi = context.state.pools().get(&pool).and_then(|pool| pool.xapi());
-        let has_had_ours = xapi.is_some_and(|xapi| xapi.authority.is_some());
-        let installed = self.pools.get(&pool).and_then(|lane| lane.authority_since);
-        let silent = match installed.filter(|_| target.is_controlled) {
+        let has_had_ours = target.had_our_authority || xapi.is_some_and(|xapi| xapi.authority.is_some());
+        let silent = match lane.authority_since.filter(|_| target.is_controlled) {
             Some(installed) => silent_hosts(lanes, &context.state, pool, installed),
             None => BTreeMap::new(),
         };
-        let Some(lane) = self.pools.get_mut(&pool) else { return };
         if has_had_ours && let Some(since) = lane.no_authority_since.filter(|since| now < *since + REPLACING)
         {
-            found.calls.retain(|call| *call != PoolCall::InstallAuthority);
+            found.calls.retain(|call| !matches!(call, PoolCall::InstallAuthority { .. }));
             lane.look_by(since + REPLACING);
         }
         lane.synced.retain(|host| silent.contains_key(host));
@@ -269,16 +279,19 @@ fn silent_hosts(
 
 /// How far a host is joined to a network, for `tunnel.status`; `None` where this leader has not looked
 /// yet.
-fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId) -> Option<TunnelStatus> {
-    let not_active = |error: String| Some(TunnelStatus { is_active: false, error });
+fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId, now: Tick) -> Option<TunnelStatus> {
+    let not_active = |error, lacks_bridge| Some(TunnelStatus { is_active: false, error, lacks_bridge });
     let lane = lanes.get(host)?;
     match &lane.evidence().session {
         SessionEvidence::Up { .. } => {}
         SessionEvidence::Awaited { .. } => return None,
-        SessionEvidence::Down { .. } => return not_active("its OVSDB does not answer".into()),
+        SessionEvidence::Down { .. } => return not_active("its OVSDB does not answer".into(), false),
     }
     if let Some(conflict) = lane.conflicts().iter().find(|conflict| conflict.network() == network) {
-        return not_active(conflict.to_string());
+        return match lane.awaits_pool().get(&network) {
+            Some(since) if now < *since + BRIDGE_DELAY => None,
+            awaited => not_active(conflict.to_string(), awaited.is_some()),
+        };
     }
     let bridges = lane.picture().into_iter().flat_map(|picture| picture.bridges.values());
     let bridges = bridges.filter(|bridge| bridge.network == Some(network));
@@ -290,7 +303,7 @@ fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId) -> Option<Tunn
         return None;
     }
     // The only host of a network has no tunnels, and misses none.
-    Some(TunnelStatus { is_active: is_active || ports.is_empty(), error: String::new() })
+    Some(TunnelStatus { is_active: is_active || ports.is_empty(), ..TunnelStatus::default() })
 }
 
 /// Keeps live hosts enabled that were enabled before. Returns whether this changed any.

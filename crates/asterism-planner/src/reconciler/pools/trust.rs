@@ -90,6 +90,8 @@ fn news(known: &XapiPool, lane: &PoolLane) -> Option<PoolReport> {
     let picture = lane.picture.as_deref()?;
     let (own, authority) = (picture.own_authority?, known.authority.as_ref());
     match picture.authority {
+        // The record entitles us to put our CA back, which a pool without a controller has not agreed to.
+        ObservedAuthority::Installed if authority.is_none() && picture.controllers.is_empty() => None,
         ObservedAuthority::Installed => {
             // A XAPI version that does not report its CA may still have the previous one.
             let is_certain = picture.installed_authority.is_some()

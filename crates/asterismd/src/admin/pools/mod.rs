@@ -5,7 +5,7 @@ mod vif_map;
 
 use asterism_api::{ApiError, FieldError, Reason, convert, v1};
 use asterism_model::{
-    Caller, Operation, Pool, PoolId, PoolReport, Refusal, SecretOwner, XapiAccess, XapiPool,
+    Caller, FeatureLevel, Operation, Pool, PoolId, PoolReport, Refusal, SecretOwner, XapiAccess, XapiPool,
 };
 use asterism_raft::View;
 use asterism_xapi::{PoolSurvey, XapiConfig};
@@ -140,7 +140,8 @@ impl XapiPools {
             Some(known) if known.is_contested(view.state.clock()) => History::Contested,
             Some(_) => History::Ours,
         };
-        let input = CheckInput { survey: &seen, ports: &ports, authority, former, history };
+        let may_anchor = view.state.level() >= FeatureLevel::TUNNEL_ANCHORS;
+        let input = CheckInput { survey: &seen, ports: &ports, authority, former, history, may_anchor };
         let items = preflight::judge(&input);
         Ok(v1::PoolCheck { survey: Some(survey_to_proto(&seen)), items })
     }

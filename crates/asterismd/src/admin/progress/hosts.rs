@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use asterism_api::v1;
-use asterism_model::{HostId, NetworkId, NetworkState, target::is_carrier_network};
+use asterism_model::{HostId, NetworkId, NetworkState, Pool, PoolId, target::is_carrier_network};
 use asterism_planner::{
     LaneStatus, SessionEvidence,
     participants::Participants,
@@ -43,7 +43,13 @@ impl Moment<'_> {
             let (host, is_unreachable) = (state.host_label(lane.host), self.is_unreachable(lane));
             v1::HostProgress { host, stage: stage.into(), is_unreachable, detail }
         };
-        let hosts = state.hosts().values().filter(|host| touched.pools.contains(&host.pool));
+        // The hosts of an XCP-ng pool start listening with its first network.
+        let listens = |pool: &&PoolId| {
+            state.pools().get(pool).and_then(Pool::xapi).is_none_or(|xapi| xapi.has_carried)
+                || state.networks().values().any(|network| network.pools.contains_key(pool))
+                || state.hosts_of(**pool).any(|host| leading.evidence.answers(host.id))
+        };
+        let hosts = touched.pools.iter().filter(listens).flat_map(|pool| state.hosts_of(*pool));
         let mut hosts: Vec<_> = hosts.filter_map(|host| leading.lane(host.id)).map(progress).collect();
         hosts.sort_by(|a, b| a.host.cmp(&b.host));
         hosts

@@ -96,6 +96,7 @@ impl Moment<'_> {
         let waited_for = hosts.iter().filter(|host| request.include_unreachable || !host.is_unreachable);
         let (stage, total) = (waited_for.map(v1::HostProgress::stage).fold(limit, Stage::min), hosts.len());
         hosts.retain(|host| host.stage() < wanted);
+        let backlogs = touched.pools.iter().filter_map(|pool| Some(self.leading.pools.get(pool)?.backlog));
         v1::Progress {
             revision: self.revision(),
             stage: stage.into(),
@@ -111,6 +112,8 @@ impl Moment<'_> {
             },
             waiting_for: hosts,
             goals: None,
+            pool_calls: backlogs.clone().map(|it| it.calls).sum(),
+            pool_seconds: backlogs.map(|it| it.time_left().as_secs()).max().unwrap_or(0),
         }
     }
 

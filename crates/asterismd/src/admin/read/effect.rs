@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_api::{ApiError, convert, v1};
 use asterism_model::{
-    DeletedNetwork, Host, Listing, Name, NetworkId, NetworkState, PoolId,
-    config::{Change, Impact, Scope},
+    DeletedNetwork, FeatureLevel, Host, Listing, Name, NetworkId, NetworkState, PoolId,
+    config::{Change, FieldChange, Impact, Resource, Scope},
 };
 use asterism_planner::vms::{Directory, VmPort, ports};
 
 use super::{Reader, require_leading};
-use crate::{admin::pool_vms, leader::LeadingView};
+use crate::{admin::pool_vms, leader::LeadingView, pools::hazards};
 
 impl Reader {
     /// The changes with their VMs, and a warning for each group of VMs that loses a network.
@@ -23,6 +23,7 @@ impl Reader {
         let mut effect = v1::AppliedConfiguration::default();
         // Built at the first use, since most changes affect no VM.
         let (mut index, mut all_silent) = (None, BTreeSet::new());
+        effect.warnings.extend(shown.leading.iter().flat_map(|leading| new_vlans(state, leading, &changes)));
         for mut change in changes {
             let mut impacts = Vec::new();
             for Impact { scope, text, disconnects } in change.impacts.drain(..) {
@@ -64,6 +65,23 @@ impl Reader {
             state.deleted_named(name).find(|it| !index.in_pools(it.identity.id, |_| true).vms.is_empty());
         Ok(found.map(|deleted| state.restorable(deleted)))
     }
+}
+
+/// One warning for each VLAN that becomes the transport of networks.
+fn new_vlans(state: &NetworkState, leading: &LeadingView, changes: &[Change]) -> BTreeSet<String> {
+    let warning = |change: &Change, FieldChange { field, after, .. }: &FieldChange| {
+        let Resource::Network(network) = &change.resource else { return None };
+        let pool = field.strip_prefix("pools.")?.strip_suffix(".transport")?;
+        let picture = leading.pools.get(&state.pool_named(&pool.parse().ok()?)?.id)?.picture.as_ref()?;
+        let may_anchor = state.level() >= FeatureLevel::TUNNEL_ANCHORS
+            && state.network_named(network).is_none_or(|network| network.adoption.is_none());
+        let found = hazards::of_transport(picture, &after.as_ref()?.parse().ok()?, may_anchor)?;
+        Some(format!("pool {pool}: {}; {}", found.text, found.remedy))
+    };
+    changes
+        .iter()
+        .flat_map(|change| change.fields.iter().filter_map(|field| warning(change, field)))
+        .collect()
 }
 
 #[derive(Default)]

@@ -7,11 +7,11 @@ use std::{collections::BTreeMap, net::IpAddr};
 use asterism_api::v1::{CheckItem, Severity};
 use asterism_model::{
     CertificateFingerprint, ETHERNET_MTU, Encapsulation, Name, OvsVersion,
-    pool_objects::{AUTHORITY_FILE, UNINSTALL_AUTHORITY},
+    pool_objects::{AUTHORITY_FILE, LISTEN_AGAIN, UNINSTALL_AUTHORITY},
 };
 use asterism_xapi::{PoolSurvey, SurveyedHost, SurveyedNetwork};
 
-use super::Port;
+use super::{Port, hazards};
 
 /// XAPI's product version that first knew VXLAN.
 const VXLAN_SINCE: (u32, u32) = (8, 2);
@@ -36,6 +36,8 @@ pub struct CheckInput<'a> {
     pub former: Option<CertificateFingerprint>,
     /// The history of the cluster's CA in the pool.
     pub history: History,
+    /// Whether tunnel objects may name another PIF in place of a VLAN.
+    pub may_anchor: bool,
 }
 
 /// What the cluster knows of a pool's CA of SDN controllers.
@@ -62,11 +64,17 @@ pub fn judge(input: &CheckInput<'_>) -> Vec<CheckItem> {
     items.extend(protection(input.survey));
     items.extend(ports(input));
     items.extend(orchestra(input.survey));
+    items.extend(hazards(input));
     items.sort_by_key(|item| std::cmp::Reverse(item.severity));
     items
 }
 
-fn item(severity: Severity, about: &str, text: impl Into<String>, remedy: impl Into<String>) -> CheckItem {
+pub fn item(
+    severity: Severity,
+    about: &str,
+    text: impl Into<String>,
+    remedy: impl Into<String>,
+) -> CheckItem {
     CheckItem { severity: severity.into(), about: about.into(), text: text.into(), remedy: remedy.into() }
 }
 
@@ -228,6 +236,19 @@ fn transports(survey: &PoolSurvey) -> Vec<CheckItem> {
     items
 }
 
+fn hazards(CheckInput { survey, may_anchor, .. }: &CheckInput<'_>) -> Vec<CheckItem> {
+    let usable = survey.networks.iter().filter(|network| network.hosts.values().any(Option::is_some));
+    let vlans =
+        usable.filter_map(|it| hazards::of_transport(&survey.objects, &it.bridge.parse().ok()?, *may_anchor));
+    vlans
+        .chain(hazards::find(&survey.objects, |uuid| names(hosts_that(survey, |host| host.uuid == uuid))))
+        .collect()
+}
+
+fn listens(survey: &PoolSurvey) -> bool {
+    survey.controllers.iter().any(|controller| controller.protocol == "pssl")
+}
+
 fn without_ipv4(network: &SurveyedNetwork) -> Option<CheckItem> {
     if network.ipv6_only.is_empty() {
         return None;
@@ -288,6 +309,12 @@ fn authority(input: &CheckInput<'_>) -> CheckItem {
     };
     let installed = input.survey.authorities.iter().find(|known| known.name == AUTHORITY_FILE);
     match installed.map(|known| known.fingerprint) {
+        None if listens(input.survey) && input.history == History::None => item(
+            Severity::Warning,
+            about,
+            "the hosts listen for an SDN controller, but XAPI has no record of its CA, as after an upgrade from 8.2",
+            format!("if its file exists, Asterism waits until you give it up: `{UNINSTALL_AUTHORITY}`"),
+        ),
         None => item(Severity::Ok, about, "no other SDN controller's CA is installed", ""),
         Some(Some(theirs)) if theirs == ours => {
             item(Severity::Ok, about, format!("the cluster's CA is installed as {AUTHORITY_FILE}"), "")
@@ -316,8 +343,8 @@ fn other_authority(history: History, theirs: CertificateFingerprint) -> CheckIte
     let (severity, text, remedy) = match history {
         History::None => {
             let remedy = format!(
-                "if its SDN controller is no longer used, run `{UNINSTALL_AUTHORITY}`; otherwise first \
-                 {BESIDE}"
+                "Xen Orchestra's plugin sdn-controller installs one wherever it is loaded. Unless that controller \
+                 must keep managing private networks here: add the pool, {BESIDE}, and run `{UNINSTALL_AUTHORITY}`"
             );
             (Severity::Blocking, format!("{there}: the hosts will not trust this cluster"), remedy)
         }
@@ -372,10 +399,9 @@ fn protection(survey: &PoolSurvey) -> Option<CheckItem> {
 /// Until a pool has a controller, its hosts do not listen, and dom0's firewall rejects connections.
 fn ports(input: &CheckInput<'_>) -> Vec<CheckItem> {
     let about = "ovsdb_port";
-    let listens = input.survey.controllers.iter().any(|controller| controller.protocol == "pssl");
     let closed: Vec<&Name> =
         input.ports.iter().filter(|(_, port)| **port != Port::Open).map(|(name, _)| name).collect();
-    match (listens, closed.is_empty()) {
+    match (listens(input.survey), closed.is_empty()) {
         (_, true) if input.ports.is_empty() => Vec::new(),
         (true, true) => vec![item(Severity::Ok, about, "every host answers on TCP 6640", "")],
         (true, false) => {
@@ -387,7 +413,10 @@ fn ports(input: &CheckInput<'_>) -> Vec<CheckItem> {
                 severity,
                 about,
                 format!("the leader can't reach TCP 6640 of {}", why.join(", ")),
-                "allow TCP 6640 from every replica to the hosts' management addresses",
+                format!(
+                    "allow TCP 6640 from every replica to the hosts' management addresses, on XenServer 9 also in \
+                     firewalld. If a host no longer listens: `{LISTEN_AGAIN} host-uuid=UUID`"
+                ),
             )]
         }
         (false, true) => {

@@ -48,11 +48,19 @@ fn pool() -> PoolSurvey {
         orchestra_keys: BTreeSet::new(),
         traffic_rules: None,
         orchestra_networks: 0,
+        objects: Default::default(),
     }
 }
 
 fn input<'a>(survey: &'a PoolSurvey, ports: &'a BTreeMap<Name, Port>) -> CheckInput<'a> {
-    CheckInput { survey, ports, authority: Some(OURS), former: None, history: History::None }
+    CheckInput {
+        survey,
+        ports,
+        authority: Some(OURS),
+        former: None,
+        history: History::None,
+        may_anchor: true,
+    }
 }
 
 fn open() -> BTreeMap<Name, Port> {

@@ -8,6 +8,7 @@ use super::*;
 use crate::{pools::pool_target, testing::state};
 
 mod trust;
+mod tunnels;
 
 const POOL: &str = "
     xapi-pool x1
@@ -39,7 +40,7 @@ impl Fixture {
     }
 
     fn difference(&self) -> PoolDifference {
-        let status = |_: HostId, _| Some(TunnelStatus { is_active: true, error: String::new() });
+        let status = |_: HostId, _| Some(TunnelStatus { is_active: true, ..TunnelStatus::default() });
         let target = pool_target(&self.state, PoolId(1), status).unwrap();
         difference(&self.state, &target, &self.pool.shows)
     }
@@ -142,7 +143,7 @@ fn label_mtu_status_and_transport_follow_the_state() {
     network.label = "renamed".into();
     network.mtu = 9000;
     network.tunnels.get_mut(&XapiUuid(1)).unwrap().status.insert("active".into(), "false".into());
-    network.tunnels.get_mut(&XapiUuid(2)).unwrap().transport = None;
+    network.tunnels.get_mut(&XapiUuid(2)).unwrap().transport = "xenbr9".parse().ok();
     fixture.check(expect![[r#"
         change network n
         set a tunnel's status on host 00000000-0000-0000-0000-000000000001
@@ -307,7 +308,7 @@ fn obstacles_are_reported() {
     shows.hosts.get_mut(&XapiUuid(2)).unwrap().transports.clear();
     fixture.check(expect![[r#"
         create network m with bridge ast2
-        ! the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not this cluster's. If that controller is no longer used, run `xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem`
+        ! the pool trusts the certificates of another SDN controller: its `sdn-controller-ca.pem` is not this cluster's. Xen Orchestra's plugin sdn-controller installs one wherever it is loaded. Unless that controller must keep managing private networks here, run `xe pool-uninstall-ca-certificate name=sdn-controller-ca.pem`
         ! the pool's hosts connect to an SDN controller at 10.9.9.9 (ssl) instead of listening: forget it with `xe sdn-controller-forget`
         ! network n: another network of the pool has bridge ast1
         3 calls in all

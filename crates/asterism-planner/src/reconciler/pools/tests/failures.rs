@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn a_call_without_visible_effect_is_repeated_and_then_fails() {
     let mut fixture = Fixture::of(CARRYING);
-    let call = PoolCall::InstallAuthority;
+    let call = PoolCall::InstallAuthority { replaces_file: false };
     fixture.show(None);
     for is_failure in [false, true] {
         // The pool reports success but never shows the effect.
@@ -67,7 +67,7 @@ fn a_host_that_is_down_keeps_the_others_from_our_ca_and_from_nothing_else() {
 #[test]
 fn a_refused_call_is_made_again_at_once_when_a_host_has_come_back() {
     let mut fixture = Fixture::of(CARRYING);
-    let call = PoolCall::InstallAuthority;
+    let call = PoolCall::InstallAuthority { replaces_file: false };
     fixture.show(None);
     let ticket = fixture.take(&call).unwrap();
     fixture.answer(ticket, CallOutcome::Refused("CANNOT_CONTACT_HOST".into()));

@@ -1,0 +1,183 @@
+//! What administrators and Xen Orchestra do in a pool harms neither the pool nor its VMs unnoticed.
+
+use std::{fs, time::Duration};
+
+use asterism_lab::{Authority, HostName, Keys, Lab, Result, wait};
+use asterism_xapi_sim::{Effect, Fault, InterfaceSpec, Simulator, Value};
+
+use super::{
+    stage::{self, PATIENCE, end_to_end, wait_for_output},
+    xapi::Objects,
+};
+
+const CA: &str = "sdn-controller-ca.pem";
+const CRITICAL: i32 = 9;
+const WARNING: i32 = 8;
+
+/// A pool of two hosts that the cluster does not know yet.
+fn pool() -> Result<(Lab, Simulator)> {
+    let lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(1).build()?;
+    let xapi = lab.xapi(1)?.simulator().clone();
+    Ok((lab, xapi))
+}
+
+fn create(lab: &Lab, name: &str, stage: &str) -> Result<String> {
+    lab.asterctl_ok(&["network", "create", name, "--pool", &lab.attachment(1), "--wait", stage])
+}
+
+fn tunnel(xapi: &Simulator, host: &str) -> String {
+    xapi.database().texts("PIF", &xapi.pif(host, "blue"), "tunnel_access_PIF_of").remove(0)
+}
+
+fn ping(lab: &mut Lab) -> Result<()> {
+    let hosts = stage::hosts(lab);
+    stage::add_vms(lab, "blue", &hosts)?;
+    lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE).map(drop)
+}
+
+#[test]
+fn a_bond_under_a_vlan_orphans_no_new_tunnel_and_an_older_one_raises_an_alarm() {
+    end_to_end!(|| {
+        let (mut lab, xapi) = pool()?;
+        for (host, number) in [("h1", 1), ("h2", 2)] {
+            let nic =
+                InterfaceSpec { device: "eth2".into(), network: "trunk".into(), address: None, mtu: 1500 };
+            xapi.add_interface(host, &nic);
+            xapi.add_vlan(host, "trunk", 32, "vlan32").unwrap();
+            xapi.set_address(host, "vlan32", Some((HostName::new(1, number).transport().into(), 24)));
+        }
+        lab.bootstrap_cluster()?;
+        wait_for_output(&lab, "pool check p1", WARNING, "is a VLAN")?;
+        wait_for_output(
+            &lab,
+            "network create blue --pool p1:network=vlan32 --wait verified",
+            0,
+            "is a VLAN",
+        )?;
+        ping(&mut lab)?;
+        let before = tunnel(&xapi, "h2");
+        xapi.bond("h2", ["eth2", "eth3"], "bond").unwrap();
+        xapi.restart_toolstack("h2");
+        assert!(xapi.ca_files("h2").is_some(), "the toolstack runs");
+        wait_for_output(&lab, "check pools", 0, "")?;
+        assert_eq!(tunnel(&xapi, "h2"), before);
+
+        // As an earlier release made it.
+        let (access, vlan) = (xapi.pif("h2", "blue"), xapi.pif("h2", "vlan32"));
+        xapi.edit(|database| database.set("tunnel", &before, "transport_PIF", Value::text(vlan)));
+        wait_for_output(&lab, "pool show p1", 0, "tunnel objects of blue name a VLAN")?;
+        xapi.unbond("h2").unwrap();
+        wait_for_output(&lab, "check pools", CRITICAL, "do not restart p1/h2 or its toolstack")?;
+        wait_for_output(&lab, "doctor", CRITICAL, &before)?;
+        lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE)?;
+        assert!(xapi.calls().iter().all(|call| call.method != "tunnel.destroy"));
+        xapi.restart_toolstack("h2");
+        assert!(xapi.ca_files("h2").is_none(), "the toolstack does not start");
+
+        xapi.edit(|database| {
+            database.destroy("tunnel", &before);
+            database.destroy("PIF", &access);
+        });
+        xapi.start_toolstack("h2");
+        Objects::whole(2).wait(&lab, 1)?;
+        wait_for_output(&lab, "check pools", 0, "").map(drop)
+    });
+}
+
+#[test]
+fn a_ca_without_a_record_stays_until_the_operator_removes_it() {
+    end_to_end!(|| {
+        let (mut lab, xapi) = pool()?;
+        let theirs = Authority::create(&lab.dir().join("their-pki"), "another", Keys::Rsa)?;
+        let theirs = fs::read_to_string(theirs.issue("plugin", &[], &[])?.ca).unwrap();
+        ["h1", "h2"].into_iter().for_each(|host| xapi.write_ca_file(host, CA, Some(&theirs)));
+        xapi.call("SDN_controller.introduce", vec![Value::text("pssl")]).unwrap();
+        lab.bootstrap_cluster()?;
+        wait_for_output(&lab, "pool check p1", WARNING, "XAPI has no record of its CA")?;
+        create(&lab, "blue", "committed")?;
+        wait_for_output(&lab, "check pools", WARNING, "the CA of another SDN controller")?;
+        assert_eq!(xapi.certificates("h1")[CA], theirs);
+        xapi.call("pool.uninstall_ca_certificate", vec![Value::text(CA)]).unwrap_err();
+        ping(&mut lab)
+    });
+}
+
+#[test]
+fn a_second_tunnel_a_lost_listener_and_a_locked_pif_are_named_with_their_remedies() {
+    end_to_end!(|| {
+        let (lab, xapi) = pool()?;
+        lab.bootstrap_cluster()?;
+        create(&lab, "blue", "verified")?;
+        let first = tunnel(&xapi, "h2");
+        let transport = xapi.database().text("tunnel", &first, "transport_PIF").to_owned();
+        xapi.race_tunnel_creations();
+        xapi.call("tunnel.destroy", vec![Value::text(first)]).unwrap();
+        let arguments = [transport, xapi.network("blue"), "vxlan".into()].map(Value::text);
+        let second = xapi.call("tunnel.create", arguments.into()).unwrap();
+        wait_for_output(&lab, "check pools", WARNING, "p1/h2 has two tunnels for network blue")?;
+        Objects { tunnels: 3, plugged: 3, ..Objects::whole(2) }.wait(&lab, 1)?;
+        xapi.call("tunnel.destroy", vec![second]).unwrap();
+        let switch = lab.host(HostName::new(1, 2))?.vsctl();
+        wait::until("the bridge is back", PATIENCE, || {
+            switch.run("br-exists ast1").map_err(|it| it.chain())
+        })?;
+        stage::wait_until_verified(&lab)?;
+
+        switch.run("del-manager")?;
+        wait_for_output(&lab, "doctor", WARNING, "plugin=openvswitch-config-update fn=update")?;
+        xapi.restart_toolstack("h2");
+
+        let pif = xapi.pif("h1", "blue");
+        let lock =
+            |is_on| xapi.edit(|database| database.set("PIF", &pif, "disallow_unplug", Value::Bool(is_on)));
+        let remedy = format!(
+            "xe pif-param-set uuid={} disallow-unplug=false",
+            xapi.database().text("PIF", &pif, "uuid")
+        );
+        lock(true);
+        wait_for_output(&lab, "network delete blue --wait-timeout 10s", 8, &remedy)?;
+        wait_for_output(&lab, "check pools", WARNING, &remedy)?;
+        lock(false);
+        Objects { networks: 0, ..Objects::whole(0) }.wait(&lab, 1)
+    });
+}
+
+#[test]
+fn xen_orchestra_finds_our_ca_at_once_and_its_ineffective_rules_are_reported() {
+    end_to_end!(|| {
+        let (lab, xapi) = pool()?;
+        lab.bootstrap_cluster()?;
+        wait::until("our CA", PATIENCE, || xapi.certificates("h2").remove(CA).ok_or_else(String::new))?;
+        assert_eq!(Objects::of(&lab, 1)?.controllers, 0);
+        create(&lab, "blue", "verified")?;
+
+        let rules = |list| xapi.set_network_key("blue", "xo:sdn-controller:of-rules", Some(list));
+        rules(r#"["{}"]"#);
+        wait_for_output(&lab, "check pools", WARNING, "it uses the direct channel")?;
+        let method = Value::map([("xo:sdn-controller:of-method", "xapi-plugin")]);
+        xapi.edit(|database| database.set("pool", &database.pool(), "other_config", method));
+        let report = wait_for_output(&lab, "pool check p1", WARNING, "rules of blue miss tunnels")?;
+        assert!(!report.contains("direct channel"), "{report}");
+        rules("[]");
+        wait_for_output(&lab, "check pools", 0, "").map(drop)
+    });
+}
+
+#[test]
+fn the_default_wait_outlasts_a_slow_pool_and_shows_an_estimate() {
+    end_to_end!(|| {
+        let (lab, xapi) = pool()?;
+        lab.bootstrap_cluster()?;
+        xapi.inject(Fault::new(Effect::Slow(Duration::from_secs(11))).of_method("tunnel.create"));
+        for name in ["a", "b", "c"] {
+            create(&lab, name, "committed")?;
+        }
+        let output =
+            lab.asterctl(&["network", "create", "d", "--pool", &lab.attachment(1), "--wait", "verified"])?;
+        assert!(
+            output.code() == 0 && output.stderr.contains("2 tunnels left in XCP-ng pools, about 1"),
+            "{output:?}"
+        );
+        Ok(())
+    });
+}

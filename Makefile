@@ -24,7 +24,7 @@ PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb rpm demo check test test-external test-all upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm npm demo check test test-external test-all upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -44,6 +44,9 @@ rpm: ## build RPM packages with the same files, in target/rpm
 	@.ci/setup.sh rpm
 	cargo build --profile $(PROFILE) --locked --package asterismd --package asterctl --bins
 	cluster-config/packaging/rpm.sh --binaries $(PACKAGED)
+
+npm: ## build the npm archive of the plugin for Xen Orchestra, in target/npm
+	cluster-config/packaging/npm.sh
 
 # With --examples, cargo selects the features that the tests need, so `make test` reuses this build.
 # Status 75 means that the machine was too busy for some steps, which the demo has said.

@@ -63,6 +63,8 @@ asterctl_files() {
     "$binaries/asterctl" completions bash >"$root/usr/share/bash-completion/completions/asterctl"
     "$binaries/asterctl" completions zsh >"$root/usr/share/zsh/vendor-completions/_asterctl"
     "$binaries/asterctl" completions fish >"$root/usr/share/fish/vendor_completions.d/asterctl.fish"
+    mkdir -p "$root/usr/share/asterctl"
+    cp -r --no-preserve=mode cluster-config/xo-server-asterism "$root/usr/share/asterctl/"
 }
 
 asterismd_files() {
@@ -77,7 +79,7 @@ asterismd_files() {
     install -m 0644 cluster-config/monitoring/* "$doc/examples/monitoring/"
     install -m 0644 cluster-config/host/* "$doc/examples/host/"
     install -m 0644 cluster-config/README.md docs/{INSTALL,OPERATIONS,XCP-NG,ENCRYPTION,METRICS}.md "$doc/"
-    install -m 0644 docs/{MESH,VMS,ROUTER,FILES,HTTP-API,WEB}.md docs/{openapi.json,web.png} "$doc/"
+    install -m 0644 docs/{MESH,VMS,ROUTER,FILES,HTTP-API,WEB,XEN-ORCHESTRA}.md docs/{openapi.json,web.png} "$doc/"
 }
 
 # fail MESSAGE [EXIT_CODE]

@@ -34,7 +34,8 @@ License: Apache-2.0
 END
     [ "$1" != asterismd ] || printf '%s\n' "Recommends: asterctl" "Requires(post): /usr/sbin/useradd, coreutils"
     printf '%s\n' %description "$description" %install "mkdir -p %{buildroot} && cp -a '$2/.' %{buildroot}" %files
-    find "$2" -type d -path "*/doc/$1*" -printf '%%dir /%P\n' -o -type f -printf '/%P\n' |
+    find "$2" -type d \( -path "*/doc/$1*" -o -path "*/share/$1*" \) -printf '%%dir /%P\n' \
+        -o -type f -printf '/%P\n' |
         sed 's,^/etc/,%config(noreplace) &,; s,.*/copyright$,%license &,'
     [ "$1" != asterismd ] || scriptlets
 }

@@ -1,0 +1,66 @@
+// The parts of Xen Orchestra (XO) and of Asterism's HTTP API that the plugin uses.
+"use strict";
+
+/**
+ * XO.
+ *
+ * @typedef {{id: string, type: string, $pool: string} & Record<string, any>} XoObject
+ * @typedef {((params: any) => unknown) & {description?: string, permission?: string, params?: Fields}} Method
+ * @typedef {Record<string, {type: string, optional?: boolean, items?: {type: string}, minLength?: number}>} Fields
+ * @typedef {{name: string, type: string, objectId?: string}} TaskProperties
+ * @typedef {{status(code: number): unknown}} RestResponse
+ *
+ * @typedef {object} Route
+ * @property {string} method
+ * @property {string} endpoint
+ * @property {(call: {req: {params: any, query: any, body?: any}, res: RestResponse}) => Promise<unknown>} callback
+ *
+ * @typedef {object} Connection XO's connection to one pool.
+ * @property {boolean} [readOnly]
+ * @property {(id: any) => {uuid: string, other_config: Record<string, string>}} getObject
+ * @property {(id: any, ...rest: unknown[]) => Promise<unknown>} deleteNetwork
+ *
+ * @typedef {object} Xo
+ * @property {Record<string, Method>} apiMethods
+ * @property {(name: string, method: Method) => () => void} addApiMethod
+ * @property {(routes: Route[], base: string) => () => void} [registerRestRoutes]
+ * @property {() => Record<string, XoObject>} getObjects
+ * @property {() => Record<string, Connection>} getAllXapis
+ * @property {(object: XoObject) => Connection} getXapi
+ * @property {{create(properties: TaskProperties): {run(work: () => unknown): Promise<unknown>}}} tasks
+ * @property {(event: string, listener: () => void) => unknown} on
+ * @property {(event: string, listener: () => void) => unknown} off
+ */
+
+/**
+ * Asterism; see docs/openapi.json.
+ *
+ * @typedef {{name: string, xapi?: {uuid: string, hosts: {name: string, uuid: string}[]} | null}} Pool
+ * @typedef {{name: string, status: {session: string} | null}} Host
+ * @typedef {{severity: string, about: string, what: string, remedy: string}} Alarm
+ * @typedef {{pools: Pool[], networks: Network[], alarms: Alarm[], stale: string | null}} Status
+ * @typedef {{from: string, to: string, state_at_from: string, state_at_to: string}} Link
+ * @typedef {{revision: number, links: Link[]}} Topology
+ *
+ * @typedef {object} Network
+ * @property {string} name
+ * @property {number} id
+ * @property {Record<string, {xapi_uuid?: string}>} pools
+ * @property {string | null} [preferred_pool]
+ * @property {{hosts_programmed: number} | null} [status]
+ * @property {{host: string, why: string}[]} [left_out]
+ * @property {{pool: string, name: string}[]} [vms]
+ * @property {{host: string, name: string}[]} [vm_interfaces]
+ */
+
+/**
+ * The plugin.
+ *
+ * @typedef {{xo: Xo, client: import("./client.js").Client, settings: import("./settings.js").Settings}} Context
+ *
+ * @typedef {object} Hook
+ * @property {() => string | undefined} install Can be repeated. Returns why it is impossible in this version of XO.
+ * @property {() => void} remove
+ */
+
+module.exports = {};

@@ -81,6 +81,7 @@ external() {
     tests cli external_
     tests daemon external_
     tests lab --test-threads 2 external_
+    check chaos-tests/xen-orchestra/run.sh
     # An older and a newer Open vSwitch than that of Debian 12.
     for release in bullseye trixie; do
         check chaos-tests/lab/open-vswitch.sh $release centers::

@@ -77,11 +77,17 @@ impl Caller {
         {
             return Ok(());
         }
-        self.plug(pif).await
+        self.force_plug(pif).await
     }
 
-    /// Also restores the bridge of a PIF that XAPI considers attached.
+    /// A PIF that the records show as attached has lost its bridge. Any other may have been plugged since,
+    /// as by the `tunnel.create` that has just ended.
     pub(super) async fn plug(&self, pif: &ObjectRef) -> Result<(), PoolCallError> {
+        let was_attached = self.records.pifs.get(pif).is_some_and(|pif| pif.is_attached);
+        if was_attached { self.force_plug(pif).await } else { self.plug_if_detached(pif).await }
+    }
+
+    async fn force_plug(&self, pif: &ObjectRef) -> Result<(), PoolCallError> {
         Ok(self.call_on_hosts("PIF.plug", vec![json!(pif.0)]).await.map(drop)?)
     }
 

@@ -70,14 +70,11 @@ fn replace_lost(world: &mut World) -> Result<(), String> {
         if world.spares.is_empty() {
             return Err(format!("c{node} has lost its data, and no spare controller is left"));
         }
-        let new = world.spares.remove(0);
+        // After an error, the next round repeats the same request.
+        let new = world.spares[0];
         world.start(new).map_err(|error| error.chain())?;
-        let replaced = nemesis::replace(world, node, new);
-        if let Err((false, why)) = replaced {
-            world.lab.controller_mut(new).and_then(|one| one.kill()).map_err(|error| error.chain())?;
-            world.spares.insert(0, new);
-            return Err(why);
-        }
+        nemesis::replace(world, node, new).map_err(|(_, why)| why)?;
+        world.spares.remove(0);
         world.lost.remove(&node);
         world.succeed(node, new);
     }

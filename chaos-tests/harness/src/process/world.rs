@@ -296,7 +296,12 @@ impl World {
     /// Only if the pools do not match the options.
     pub fn save_pools(&self) -> Result<()> {
         (1..=self.options.xapi_pools).try_for_each(|pool| {
-            self.lab.xapi(pool)?.simulator().back_up();
+            let xapi = self.lab.xapi(pool)?.simulator();
+            let database = xapi.database();
+            // Nobody would enable a host that a restored database shows as disabled.
+            if database.refs("host").iter().all(|host| database.is_true("host", host, "enabled")) {
+                xapi.back_up();
+            }
             Ok(())
         })
     }

@@ -3,7 +3,10 @@
 
 use asterism_lab::Result;
 
-use super::{super::world::World, Injected, Installed, Nemesis, blackout::has_disks, target};
+use super::{
+    super::world::World, Injected, Installed, Nemesis, blackout::has_disks, revert::others_are_faulted,
+    target,
+};
 use crate::sim::Rng;
 
 pub(super) const DAMAGE: Nemesis = Nemesis {
@@ -26,6 +29,9 @@ pub(super) fn can_replace(world: &World) -> Result<(), String> {
 fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     if world.spares.len() <= world.lost.len() || !world.lost.is_empty() {
         return Ok(Injected::Skipped("no spare controller is left".into()));
+    }
+    if others_are_faulted(world) {
+        return Ok(Injected::Skipped("another controller has a fault".into()));
     }
     let node = target!(world.pick_follower(rng));
     world.lab.controller_mut(node)?.kill()?;

@@ -27,7 +27,7 @@ pub(super) const WIPE: Nemesis = Nemesis {
 };
 
 /// If two of three controllers lose data at once, an operator must intervene.
-fn others_are_faulted(world: &World) -> bool {
+pub(super) fn others_are_faulted(world: &World) -> bool {
     world.free_controllers().len() < world.members().len()
 }
 
@@ -94,6 +94,7 @@ fn empty(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// The copy is synced, as a machine's snapshot is: a power cut may follow.
 fn copy(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
@@ -102,8 +103,9 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
         if entry.path().is_dir() {
             copy(&entry.path(), &target)?
         } else {
-            fs::copy(entry.path(), target).map(drop)?
+            fs::copy(entry.path(), &target)?;
+            fs::File::open(target)?.sync_all()?
         }
     }
-    Ok(())
+    fs::File::open(to)?.sync_all()
 }

@@ -22,10 +22,10 @@ pub fn libvirt(network: &NetworkView) -> Result<String> {
 
 /// A shell command for a node of Proxmox VE.
 pub fn proxmox(network: &NetworkView) -> Result<String> {
-    let (bridge, mtu) = (bridge(network)?, network.mtu);
+    let bridge = bridge(network)?;
     Ok(format!(
-        r#"# Run on the VM's node. NIC is an unused interface of the VM, such as net1.
-qm set "${{VMID:?}}" "--${{NIC:?}}" virtio,bridge={bridge},mtu={mtu}
+        r#"# Run on the VM's node. NIC is an unused interface of the VM, such as net1. mtu=1 inherits the bridge's MTU.
+qm set "${{VMID:?}}" "--${{NIC:?}}" virtio,bridge={bridge},mtu=1
 "#
     ))
 }
@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn commands_use_the_bridge_of_the_pools_that_were_not_adopted() {
         let command = proxmox(&network(&[("xcp", "xapi3"), ("p1", "ast1")])).unwrap();
-        assert!(command.ends_with("qm set \"${VMID:?}\" \"--${NIC:?}\" virtio,bridge=ast1,mtu=1450\n"));
+        assert!(command.ends_with("qm set \"${VMID:?}\" \"--${NIC:?}\" virtio,bridge=ast1,mtu=1\n"));
         let why = |bridges| libvirt(&network(bridges)).unwrap_err().to_string();
         assert!(why(&[("xcp", "xapi3")]).contains("only XCP-ng pools"));
         assert!(why(&[]).contains("version"));

@@ -5,9 +5,9 @@ use clap::{Parser, Subcommand};
 use crate::{
     commands::{
         adopt::Adopt, apply::Apply, audit::Audit, check::CheckCluster, cluster, completions::Completions,
-        doctor::Doctor, events::Events, explain::Explain, export::Export, health::Health, host, leader,
-        manual::Manual, member, network, pki, plan::Plan, pool, proxy::ServeProxy, release::Release, secrets,
-        snapshot, status::Status, support_bundle::SupportBundle, top::Top, topology::ShowTopology,
+        context, doctor::Doctor, events::Events, explain::Explain, export::Export, health::Health, host,
+        leader, manual::Manual, member, network, pki, plan::Plan, pool, proxy::ServeProxy, release::Release,
+        secrets, snapshot, status::Status, support_bundle::SupportBundle, top::Top, topology::ShowTopology,
         trace::Trace, upgrade, verify::Verify, vm, web::Web, whatif::WhatIf,
     },
     connection::ConnectionArgs,
@@ -16,9 +16,9 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  export ASTERISM_ENDPOINTS=10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400
   asterctl pki init --node 1=10.0.0.1 --node 2=10.0.0.2 --node 3=10.0.0.3
-  export ASTERISM_CA=certificates/ca.pem ASTERISM_CERT=certificates/admin.pem ASTERISM_KEY=certificates/admin.key
+  asterctl context save prod --endpoints 10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400 \\
+    --ca certificates/ca.pem --cert certificates/admin.pem --key certificates/admin.key
   asterctl cluster init --member 1=10.0.0.1:7400 --member 2=10.0.0.2:7400 --member 3=10.0.0.3:7400
   asterctl status
   asterctl top
@@ -27,7 +27,7 @@ Examples:
   asterctl host add p1/a --ovsdb tcp:10.10.1.1 --transport storage=10.20.1.1,mtu=9000
   asterctl pool check --xapi https://10.30.0.1 --trust-on-first-use
   asterctl pool add xcp --xapi https://10.30.0.1 --trust-on-first-use
-  asterctl network create blue --pool p1:storage --pool p2:storage --encapsulation vxlan
+  asterctl network create blue --pool p1:storage --encapsulation vxlan
   asterctl export > cluster.yaml
   asterctl apply -f cluster.yaml --dry-run
   asterctl vm find web
@@ -104,6 +104,9 @@ pub enum Noun {
     /// Create, renew and show certificates, without contacting a replica
     #[command(subcommand)]
     Pki(pki::Verb),
+    /// Save and select the endpoints and certificates of clusters
+    #[command(subcommand, alias = "contexts")]
+    Context(context::Verb),
     Export(Export),
     Apply(Apply),
     Adopt(Adopt),

@@ -1,14 +1,14 @@
 //! Connection options: endpoints, certificates and timeout.
 
 use std::{
-    path::{Path, PathBuf},
+    path::{Path, PathBuf, absolute},
     time::Duration,
 };
 
 use anyhow::Result;
 use asterism_api::{Class, Client, ClientConfig, Security, client::ATTEMPT_TIMEOUT};
 use asterism_http::Identity;
-use asterism_model::chain;
+use asterism_model::{Name, chain};
 use asterism_pki::{Certificate, Holder, PkiError, files};
 use clap::Args;
 
@@ -17,12 +17,17 @@ use crate::{
     exit::{Problem, usage},
     health::OwnCertificate,
     output,
+    saved_contexts::{SavedContext, SavedContexts},
     view::time,
 };
 
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Connection")]
 pub struct ConnectionArgs {
+    /// Saved context for the following options, as far as they are not given [default: the one in use]
+    #[arg(long, global = true, env = "ASTERISM_CONTEXT", value_name = "NAME")]
+    context: Option<Name>,
+
     /// Replicas to contact; one of them is enough
     #[arg(long, global = true, env = "ASTERISM_ENDPOINTS", value_name = "HOST:PORT", value_delimiter = ',')]
     pub endpoints: Vec<String>,
@@ -45,6 +50,52 @@ pub struct ConnectionArgs {
 }
 
 impl ConnectionArgs {
+    /// Takes the missing options from the selected context.
+    pub fn with_context(self) -> Result<Self> {
+        let has_endpoints = !self.endpoints().is_empty();
+        if self.context.is_none() && has_endpoints && self.files().is_ok() {
+            return Ok(self);
+        }
+        let saved = SavedContexts::read()?;
+        let Some(name) = self.context.as_ref().or(saved.current.as_ref()) else { return Ok(self) };
+        let context = saved.get(name)?;
+        if self.context.is_some() && has_endpoints && self.endpoints() != context.endpoints {
+            output::notice(&format!("warning: --endpoints or ASTERISM_ENDPOINTS overrides context {name}"));
+        }
+        Ok(self.or(Some(context)))
+    }
+
+    pub fn or(self, context: Option<&SavedContext>) -> Self {
+        let Some(SavedContext { endpoints, ca, cert, key }) = context.cloned() else { return self };
+        Self {
+            endpoints: if self.endpoints().is_empty() { endpoints } else { self.endpoints },
+            ca: self.ca.or(Some(ca)),
+            cert: self.cert.or(Some(cert)),
+            key: self.key.or(Some(key)),
+            ..self
+        }
+    }
+
+    /// Checks the options, and makes them independent of the working directory.
+    pub fn to_saved(&self) -> Result<SavedContext> {
+        self.client()?;
+        let [ca, cert, key] = self.files()?.map(absolute);
+        Ok(SavedContext { endpoints: self.endpoints(), ca: ca?, cert: cert?, key: key? })
+    }
+
+    /// A list that a script put together may end with a comma.
+    fn endpoints(&self) -> Vec<String> {
+        self.endpoints.iter().map(|endpoint| endpoint.trim().to_owned()).filter(|it| !it.is_empty()).collect()
+    }
+
+    fn files(&self) -> Result<[&Path; 3]> {
+        Ok([
+            given(self.ca.as_deref(), "--ca", "ASTERISM_CA")?,
+            given(self.cert.as_deref(), "--cert", "ASTERISM_CERT")?,
+            given(self.key.as_deref(), "--key", "ASTERISM_KEY")?,
+        ])
+    }
+
     /// The name and expiry of the client certificate; `None` if it can't be read, which [`Self::client`]
     /// reports.
     pub fn own_certificate(&self) -> Option<OwnCertificate> {
@@ -70,14 +121,14 @@ impl ConnectionArgs {
 
     /// Creates a client without connecting.
     pub fn client(&self) -> Result<Client> {
-        if self.endpoints.iter().all(|endpoint| endpoint.trim().is_empty()) {
-            return Err(usage("no endpoints; use --endpoints HOST:PORT,... or set ASTERISM_ENDPOINTS"));
+        if self.endpoints().is_empty() {
+            return Err(usage(
+                "no endpoints; use --endpoints HOST:PORT,... or set ASTERISM_ENDPOINTS; `asterctl context save` keeps them",
+            ));
         }
         let security = self.security()?;
-        // A list that a script put together may end with a comma.
-        let endpoints = self.endpoints.iter().map(|endpoint| endpoint.trim()).filter(|it| !it.is_empty());
         let client = Client::new(ClientConfig {
-            endpoints: endpoints.map(str::to_owned).collect(),
+            endpoints: self.endpoints(),
             security,
             timeout: self.timeout,
             attempt_timeout: ATTEMPT_TIMEOUT,
@@ -95,9 +146,7 @@ impl ConnectionArgs {
 
     /// Reads and checks the CA, certificate and key, and converts them to normalised PEM.
     fn security(&self) -> Result<Security> {
-        let ca = given(self.ca.as_deref(), "--ca", "ASTERISM_CA")?;
-        let cert = given(self.cert.as_deref(), "--cert", "ASTERISM_CERT")?;
-        let key_file = given(self.key.as_deref(), "--key", "ASTERISM_KEY")?;
+        let [ca, cert, key_file] = self.files()?;
         let ca = files::read_certificates(ca).map_err(|error| unusable("--ca", &error))?;
         let key = files::read_key(key_file).map_err(|error| unusable("--key", &error))?;
         let chain = files::read_chain(cert, Some(&key)).map_err(|error| unusable("--cert", &error))?;

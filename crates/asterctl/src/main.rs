@@ -14,21 +14,23 @@ mod connection;
 mod context;
 mod exit;
 mod files;
+mod help;
 mod output;
 mod proxy;
 mod remarks;
+mod saved_contexts;
 mod top;
 mod web;
 
 use std::process::ExitCode;
 
 use asterism_client::{health, view};
-use clap::{CommandFactory, FromArgMatches};
+use clap::FromArgMatches;
 
 use cli::Cli;
 
 fn main() -> ExitCode {
-    let matches = Cli::command().try_get_matches().unwrap_or_else(|error| exit::refuse_arguments(&error));
+    let matches = help::command().try_get_matches().unwrap_or_else(|error| exit::refuse_arguments(&error));
     let as_json = output::is_json(&matches);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit::refuse_arguments(&error));
     match run(cli) {

@@ -16,6 +16,7 @@ macro_rules! test {
 }
 
 mod changes;
+mod contexts;
 mod health;
 mod networks;
 mod package;

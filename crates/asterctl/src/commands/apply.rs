@@ -29,7 +29,7 @@ Examples:
   asterctl apply -f cluster/ --dry-run        # exit code 10 if changes are pending
   asterctl apply -f cluster/ --prune --wait verified
   asterctl apply -f cluster/ --take-over      # restore a lost cluster into a new one
-  echo 'networks: [{name: blue, pools: {p1: {transport: storage}}}]' | asterctl apply -f -")]
+  ssh admin@jump cat cluster.yaml | asterctl apply -f -")]
 pub struct Apply {
     /// File, directory with .yaml, .yml and .json files at any depth, or - for stdin
     #[arg(short, long = "file", value_name = "FILE|DIR|-", required = true, num_args = 1..)]

@@ -6,6 +6,7 @@ pub mod audit;
 pub mod check;
 pub mod cluster;
 pub mod completions;
+pub mod context;
 pub mod doctor;
 pub mod events;
 pub mod explain;
@@ -45,48 +46,47 @@ use crate::{
 
 pub async fn run(cli: Cli) -> Result<()> {
     let Cli { connection, noun } = cli;
+    let completed = || connection.clone().with_context();
+    let connect = || Context::connect(&completed()?);
     match noun {
         // These commands need no existing cluster.
         Noun::Completions(completions) => completions.run(),
         Noun::Manual(manual) => manual.run(),
         Noun::Pki(verb) => verb.run(),
+        Noun::Context(verb) => verb.run(connection),
         Noun::Cluster(cluster::Verb::Init(init)) => init.run(connection).await,
 
-        Noun::Cluster(cluster::Verb::Status(status)) => status.run(&mut Context::connect(&connection)?).await,
-        Noun::Cluster(cluster::Verb::AcceptDataLoss(accept)) => {
-            accept.run(&mut Context::connect(&connection)?).await
-        }
-        Noun::Cluster(cluster::Verb::Settings(settings)) => {
-            settings.run(&mut Context::connect(&connection)?).await
-        }
-        Noun::Top(top) => top.run(&connection).await,
-        Noun::Status(status) => status.run(&mut Context::connect(&connection)?).await,
-        Noun::Web(web) => web.run(&connection).await,
-        Noun::Health(health) => health.run(&mut Context::connect(&connection)?).await,
-        Noun::Check(check) => check.run(&mut Context::connect(&connection)?).await,
-        Noun::Doctor(doctor) => doctor.run(&mut Context::connect(&connection)?).await,
-        Noun::SupportBundle(bundle) => bundle.run(&connection).await,
-        Noun::Proxy(proxy) => proxy.run(&connection).await,
-        Noun::Member(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Leader(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Upgrade(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Secrets(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Snapshot(verb) => verb.run(&connection).await,
-        Noun::Pool(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Host(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Vm(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Network(verb) => verb.run(&mut Context::connect(&connection)?).await,
-        Noun::Export(export) => export.run(&mut Context::connect(&connection)?).await,
-        Noun::Apply(apply) => apply.run(&mut Context::connect(&connection)?).await,
-        Noun::Adopt(adopt) => adopt.run(&mut Context::connect(&connection)?).await,
-        Noun::Release(release) => release.run(&mut Context::connect(&connection)?).await,
-        Noun::Topology(topology) => topology.run(&mut Context::connect(&connection)?).await,
-        Noun::Plan(plan) => plan.run(&mut Context::connect(&connection)?).await,
-        Noun::Explain(explain) => explain.run(&mut Context::connect(&connection)?).await,
-        Noun::Verify(verify) => verify.run(&mut Context::connect(&connection)?).await,
-        Noun::Trace(trace) => trace.run(&mut Context::connect(&connection)?).await,
-        Noun::Whatif(whatif) => whatif.run(&mut Context::connect(&connection)?).await,
-        Noun::Audit(audit) => audit.run(&mut Context::connect(&connection)?).await,
-        Noun::Events(events) => events.run(&mut Context::connect(&connection)?).await,
+        Noun::Cluster(cluster::Verb::Status(status)) => status.run(&mut connect()?).await,
+        Noun::Cluster(cluster::Verb::AcceptDataLoss(accept)) => accept.run(&mut connect()?).await,
+        Noun::Cluster(cluster::Verb::Settings(settings)) => settings.run(&mut connect()?).await,
+        Noun::Top(top) => top.run(&completed()?).await,
+        Noun::Status(status) => status.run(&mut connect()?).await,
+        Noun::Web(web) => web.run(&completed()?).await,
+        Noun::Health(health) => health.run(&mut connect()?).await,
+        Noun::Check(check) => check.run(&mut connect()?).await,
+        Noun::Doctor(doctor) => doctor.run(&mut connect()?).await,
+        Noun::SupportBundle(bundle) => bundle.run(&completed()?).await,
+        Noun::Proxy(proxy) => proxy.run(&completed()?).await,
+        Noun::Member(verb) => verb.run(&mut connect()?).await,
+        Noun::Leader(verb) => verb.run(&mut connect()?).await,
+        Noun::Upgrade(verb) => verb.run(&mut connect()?).await,
+        Noun::Secrets(verb) => verb.run(&mut connect()?).await,
+        Noun::Snapshot(verb) => verb.run(&completed()?).await,
+        Noun::Pool(verb) => verb.run(&mut connect()?).await,
+        Noun::Host(verb) => verb.run(&mut connect()?).await,
+        Noun::Vm(verb) => verb.run(&mut connect()?).await,
+        Noun::Network(verb) => verb.run(&mut connect()?).await,
+        Noun::Export(export) => export.run(&mut connect()?).await,
+        Noun::Apply(apply) => apply.run(&mut connect()?).await,
+        Noun::Adopt(adopt) => adopt.run(&mut connect()?).await,
+        Noun::Release(release) => release.run(&mut connect()?).await,
+        Noun::Topology(topology) => topology.run(&mut connect()?).await,
+        Noun::Plan(plan) => plan.run(&mut connect()?).await,
+        Noun::Explain(explain) => explain.run(&mut connect()?).await,
+        Noun::Verify(verify) => verify.run(&mut connect()?).await,
+        Noun::Trace(trace) => trace.run(&mut connect()?).await,
+        Noun::Whatif(whatif) => whatif.run(&mut connect()?).await,
+        Noun::Audit(audit) => audit.run(&mut connect()?).await,
+        Noun::Events(events) => events.run(&mut connect()?).await,
     }
 }

@@ -62,7 +62,7 @@ impl Init {
             connection.endpoints =
                 self.members.iter().map(|member| member.address.to_string()).take(1).collect();
         }
-        let mut context = Context::connect(&connection)?;
+        let mut context = Context::connect(&connection.with_context()?)?;
         let answer = context.client.call(request).await.map_err(|failure| match failure.class {
             Class::OutcomeUnknown => failure
                 .with_hint(format_args!("run it again with --cluster-id {cluster_id} to learn the outcome")),

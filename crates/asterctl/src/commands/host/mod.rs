@@ -17,10 +17,11 @@ use crate::context::Context;
 pub enum Verb {
     #[command(alias = "create")]
     Add(add::Add),
+    #[command(alias = "ls")]
     List(list::List),
     Show(show::Show),
     Update(update::Update),
-    #[command(alias = "delete")]
+    #[command(aliases = ["delete", "rm"])]
     Remove(remove::Remove),
     #[command(alias = "disable")]
     Drain(drain::Drain),

@@ -20,6 +20,7 @@ use crate::context::Context;
 pub enum Verb {
     #[command(alias = "add")]
     Create(create::Create),
+    #[command(alias = "ls")]
     List(list::List),
     Show(show::Show),
     Update(update::Update),
@@ -27,7 +28,7 @@ pub enum Verb {
     MoveCenter(move_center::MoveCenter),
     MovePoolCenter(move_pool_center::MovePoolCenter),
     RotateKeys(rotate_keys::RotateKeys),
-    #[command(alias = "remove")]
+    #[command(aliases = ["remove", "rm"])]
     Delete(delete::Delete),
     Restore(restore::Restore),
 }

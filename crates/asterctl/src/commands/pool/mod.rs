@@ -18,12 +18,13 @@ use crate::{args::AccessArgs, context::Context};
 pub enum Verb {
     #[command(alias = "create")]
     Add(Box<add::Add>),
+    #[command(alias = "ls")]
     List(list::List),
     Show(show::Show),
     Update(Box<update::Update>),
     Check(Box<check::Check>),
     VifMap(vif_map::VifMap),
-    #[command(alias = "delete")]
+    #[command(aliases = ["delete", "rm"])]
     Remove(remove::Remove),
 }
 

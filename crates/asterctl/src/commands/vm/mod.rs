@@ -16,6 +16,7 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
+    #[command(alias = "ls")]
     List(list::List),
     Find(find::Find),
     Events(events::Events),

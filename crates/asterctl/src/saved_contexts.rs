@@ -1,0 +1,71 @@
+//! The file of named contexts. Each has the endpoints of a cluster, and the paths of certificates for it.
+
+use std::{collections::BTreeMap, env, fs, io::ErrorKind, path::PathBuf};
+
+use anyhow::{Context as _, Result};
+use asterism_file::{Existing, Readers};
+use asterism_model::Name;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    exit::usage,
+    output::{self, table::names},
+};
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct SavedContexts {
+    pub current: Option<Name>,
+    pub contexts: BTreeMap<Name, SavedContext>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SavedContext {
+    pub endpoints: Vec<String>,
+    pub ca: PathBuf,
+    pub cert: PathBuf,
+    pub key: PathBuf,
+}
+
+const FILE: &str = "contexts.json";
+
+impl SavedContexts {
+    pub fn read() -> Result<Self> {
+        let Some(path) = directory().map(|directory| directory.join(FILE)) else {
+            return Ok(Self::default());
+        };
+        let parsed = match fs::read(&path) {
+            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| error.to_string()),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
+            Err(error) => Err(error.to_string()),
+        };
+        parsed.map_err(|error| usage(format!("{}: {error}; correct or delete this file", path.display())))
+    }
+
+    pub fn write(&self) -> Result<()> {
+        let directory =
+            directory().ok_or_else(|| usage("no place for contexts; set HOME or XDG_CONFIG_HOME"))?;
+        fs::create_dir_all(&directory).with_context(|| format!("creating {}", directory.display()))?;
+        output::file(
+            &directory.join(FILE),
+            &serde_json::to_vec_pretty(self)?,
+            Readers::Owner,
+            Existing::Replace,
+        )
+    }
+
+    pub fn get(&self, name: &Name) -> Result<&SavedContext> {
+        self.contexts.get(name).ok_or_else(|| {
+            let known = Vec::from_iter(self.contexts.keys().map(Name::as_str));
+            let hint = match known[..] {
+                [] => "`asterctl context save` creates one".to_owned(),
+                _ => format!("expected one of: {}", names(&known)),
+            };
+            usage(format!("there is no context `{name}`; {hint}"))
+        })
+    }
+}
+
+fn directory() -> Option<PathBuf> {
+    let given = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    Some(given.or_else(|| Some(env::home_dir()?.join(".config")))?.join("asterism"))
+}

@@ -1,0 +1,40 @@
+//! Saved contexts, in place of flags and variables.
+
+test!(a_context_supplies_what_flags_and_variables_leave_open, |setup| {
+    let run = |directory: &std::path::Path, code: i32, words: &str| {
+        let mut command = setup.command(words);
+        command.env_clear().env("XDG_CONFIG_HOME", setup.path("config")).current_dir(directory);
+        let output = command.output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{words}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    let exits = |code, words: &str| run("/".as_ref(), code, words);
+    let (files, endpoint) = ("--ca ca.pem --cert admin.pem --key admin.key", &setup.relay.address);
+    assert!(exits(2, "pool ls").contains("asterctl context save"));
+    exits(7, &format!("context save prod --endpoints {endpoint} {files}"));
+    run(&setup.path(""), 0, &format!("context save prod --endpoints {endpoint} {files}"));
+    exits(0, "pool ls");
+
+    // A new context takes nothing from the one in use.
+    let closed = asterism_rig::ports::free(1)[0];
+    exits(2, &format!("context save lab --endpoints {closed}"));
+    run(&setup.path(""), 0, &format!("context save lab --endpoints {closed} {files}"));
+    exits(5, "pool ls --timeout 200ms");
+    exits(0, "--context prod pool ls");
+    assert!(
+        exits(0, &format!("--context lab pool ls --endpoints {endpoint}")).contains("overrides context lab")
+    );
+    exits(0, &format!("context save lab --endpoints {endpoint}"));
+    exits(0, "pool ls");
+
+    assert!(exits(2, "context use test").contains("expected one of: lab, prod"));
+    exits(0, "context rm lab");
+    exits(2, "pool ls");
+    exits(0, "context use prod");
+    let listed: serde_json::Value = exits(0, "context list -o json").parse().unwrap();
+    assert!(listed["items"][0]["name"] == "prod" && listed["items"][0]["is_current"] == true, "{listed}");
+
+    std::fs::write(setup.path("config/asterism/contexts.json"), "{").unwrap();
+    assert!(exits(2, "pool ls").contains("contexts.json"));
+    run(&setup.path(""), 0, &format!("pool ls --endpoints {endpoint} {files}"));
+});

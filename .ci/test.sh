@@ -80,6 +80,7 @@ external() {
     check env SIMULATION_SEEDS=3000 chrt --idle 0 "${seeds[@]}" fresh:: -- --nocapture &
     tests cli external_
     tests daemon external_
+    check chaos-tests/releases/system-files.sh
     tests lab --test-threads 2 external_
     check chaos-tests/xen-orchestra/run.sh
     # An older and a newer Open vSwitch than that of Debian 12.

@@ -45,7 +45,8 @@ pub fn command() -> Command {
     lay_out(root, &body)
 }
 
-/// clap wraps `after_help`, but not the text of a template. A template loses nested braces, which a test notices.
+/// clap wraps `after_help`, but not the text of a template. A template loses nested braces, which a test
+/// notices.
 fn lay_out(command: Command, body: &str) -> Command {
     let examples = command.get_after_help().unwrap_or_default();
     let template = format!("{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{body}\n\n{examples}");

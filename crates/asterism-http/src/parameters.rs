@@ -91,7 +91,7 @@ parameters! {
     /// The stage that the change must reach before the response. Default: `programmed`.
     Wait(Option<Stage>) = optional(Query, "wait", stage),
         {"type": "string", "enum": STAGES.map(Stage::as_str)};
-    /// The time limit for `wait`, at most `10m`. Default: `30s`, and longer while XCP-ng pools finish tunnels.
+    /// The time limit for `wait`, at most `10m`. Default: `30s`, more while XCP-ng pools finish tunnels.
     WaitTimeout(Option<Duration>) = optional(Query, "wait_timeout", wait_timeout), {"type": "string"};
     /// Wait for unreachable hosts too.
     WaitUnreachable(bool) = or_default(Query, "wait_unreachable", boolean), {"type": "boolean"};

@@ -39,6 +39,7 @@ pub mod observed;
 pub mod ovs_version;
 pub mod pasted;
 pub mod pool;
+mod pool_call;
 pub mod pool_objects;
 pub mod pool_report;
 pub mod refusal;
@@ -88,10 +89,11 @@ pub use observed::{
 };
 pub use ovs_version::OvsVersion;
 pub use pool::{Datapath, ETHERNET_MTU, Host, Pool, Transport, Uplinks};
+pub use pool_call::{CallOutcome, PoolCall};
 pub use pool_objects::{
-    CallOutcome, ObjectRef, ObservedAuthority, ObservedController, ObservedPool, ObservedPoolHost,
-    ObservedPoolNetwork, ObservedTransport, ObservedTunnel, ObservedVm, PluginNetwork, PoolAdoption,
-    PoolCall, PoolNetworkKey, PoolProtection, PoolTarget, TargetPoolNetwork, TunnelStatus, VmKind,
+    ObjectRef, ObservedAuthority, ObservedController, ObservedPool, ObservedPoolHost, ObservedPoolNetwork,
+    ObservedTransport, ObservedTunnel, ObservedVm, PluginNetwork, PoolAdoption, PoolNetworkKey,
+    PoolProtection, PoolTarget, TargetPoolNetwork, TunnelStatus, VmKind,
 };
 pub use pool_report::{PoolAuthority, PoolReport};
 pub use refusal::{Listing, Refusal};

@@ -24,7 +24,8 @@ fn lacks_stars(topology: &Topology) -> bool {
 
 impl Succession<'_> {
     /// The choices that the hosts' uplinks show; `None` if there is nothing to inherit. In each pool, most
-    /// uplinks lead to the center, and the others to the standby. Those of other pools lead to the pool-center.
+    /// uplinks lead to the center, and the others to the standby. Those of other pools lead to the
+    /// pool-center.
     ///
     /// # Errors
     /// Hosts may still answer until this time.

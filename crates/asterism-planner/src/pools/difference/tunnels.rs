@@ -80,7 +80,8 @@ impl<'a> Differ<'a> {
         !host.is_enabled && !tunnels.any(|tunnel| tunnel.is_attached)
     }
 
-    /// Xen Orchestra reads the transport of an adopted network from its tunnels when it gets the network back.
+    /// Xen Orchestra reads the transport of an adopted network from its tunnels when it gets the network
+    /// back.
     fn uses_anchor(&self, wanted: &TargetPoolNetwork, transport: &ObservedTransport) -> bool {
         transport.is_vlan && wanted.adoption.is_none() && self.state.level() >= FeatureLevel::TUNNEL_ANCHORS
     }

@@ -47,7 +47,7 @@ fn external_libvirt_attaches_a_vm_by_the_name_of_the_network() {
         })?;
 
         virsh("destroy web", "")?;
-        wait_for_output(&lab, &format!("vm find {UUID}"), 4, "no VM").map(drop)
+        wait_for_output(&lab, &format!("vm find {UUID}"), 4, "no running VM").map(drop)
     });
 }
 

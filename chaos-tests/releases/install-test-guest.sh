@@ -27,6 +27,12 @@ run_test() {
     [ -z "$(dpkg --verify asterismd asterctl)" ]
     [ "$(property ActiveState)" = inactive ]
     create_cluster
+    check_read_only
+
+    echo "an upgrade keeps the operator's mode"
+    chmod 0710 /etc/asterism
+    install_packages new --reinstall
+    [ "$(stat -c %a /etc/asterism)" = 710 ]
 
     echo "systemd restarts a killed node"
     kill -KILL "$(property MainPID)"
@@ -39,6 +45,7 @@ run_test() {
     create_cluster
     roll "restart, which writes table files" old --reinstall
     roll upgrade new --reinstall
+    check_read_only
     roll "restart, which compacts table files" new --reinstall
     roll downgrade old --reinstall --allow-downgrades
     roll "upgrade again" new --reinstall
@@ -65,6 +72,12 @@ create_cluster() {
     asterctl cluster init --member 1=127.0.0.1:7401 --member 2=127.0.0.1:7402 --member 3=127.0.0.1:7403 >/dev/null
     pool_count=0
     write_and_check
+}
+
+# The daemon can change neither its directories nor the keys that it owns.
+check_read_only() {
+    [ "$(stat -c '%U:%G %a' /etc/asterism{,/certificates} | uniq)" = "root:asterism 750" ]
+    nsenter --mount --target "$(property MainPID)" test ! -w /etc/asterism/certificates/cluster.key
 }
 
 load_units() {

@@ -15,7 +15,7 @@ build() {
     depends=$(libraries "$root/usr/bin/$name")
     mv "$root/usr/share/doc/$name"/{changelog.gz,changelog.Debian.gz}
     if [ "$name" = asterismd ]; then
-        # postinst calls useradd.
+        # postinst calls useradd on a system without systemd-sysusers.
         depends+=", passwd"
         echo /etc/default/asterismd >"$root/DEBIAN/conffiles"
         install -m 0755 $packaging/{postinst,prerm,postrm} "$root/DEBIAN/"

@@ -73,6 +73,7 @@ asterismd_files() {
     mkdir -p "$root/usr/share/man/man8"
     "$binaries/asterismd" --manual | gzip -9n >"$root/usr/share/man/man8/asterismd.8.gz"
     install -D -m 0644 cluster-config/asterismd.service "$root/usr/lib/systemd/system/asterismd.service"
+    install -D -m 0644 $packaging/sysusers.conf "$root/usr/lib/sysusers.d/asterismd.conf"
     install -D -m 0644 $packaging/default "$root/etc/default/asterismd"
     install -d "$doc/examples/monitoring" "$doc/examples/host"
     install -m 0644 cluster-config/*.toml cluster-config/firewall.nft "$doc/examples/"

@@ -32,7 +32,7 @@ Release: ${version##*-}
 Summary: ${summary[$1]}
 License: Apache-2.0
 END
-    [ "$1" != asterismd ] || printf '%s\n' "Recommends: asterctl" "Requires(post): /usr/sbin/useradd, coreutils"
+    [ "$1" != asterismd ] || printf '%s\n' "Recommends: asterctl" "Requires(post): /usr/sbin/useradd, coreutils, grep, sed"
     printf '%s\n' %description "$description" %install "mkdir -p %{buildroot} && cp -a '$2/.' %{buildroot}" %files
     find "$2" -type d \( -path "*/doc/$1*" -o -path "*/share/$1*" \) -printf '%%dir /%P\n' \
         -o -type f -printf '/%P\n' |
@@ -40,18 +40,29 @@ END
     [ "$1" != asterismd ] || scriptlets
 }
 
-# The scripts are those of the Debian package. RPM passes the number of installed versions instead of dpkg's action.
+# RPM passes the number of installed versions instead of dpkg's action. The calls of systemctl are what %systemd_post and
+# %systemd_preun do; a build machine with Debian lacks these macros. %systemd_postun does nothing.
 scriptlets() {
-    scriptlet post postinst 1 'configure ""' 'configure older'
-    scriptlet preun prerm 0 remove upgrade
-    scriptlet postun postrm 0 purge upgrade
+    cat <<'END'
+%preun
+if [ "$1" = 0 ] && command -v systemctl >/dev/null; then
+    systemctl --no-reload disable asterismd.service || :
+    [ ! -d /run/systemd/system ] || systemctl stop asterismd.service || :
+fi
+%post
+if [ "$1" = 1 ] && command -v systemctl >/dev/null; then
+    systemctl --no-reload preset asterismd.service || :
+fi
+END
+    debian_script postinst 1 'configure ""' 'configure older'
+    echo %postun
+    debian_script postrm 0 purge upgrade
 }
 
-# scriptlet SECTION SCRIPT COUNT ARGUMENTS_FOR_THAT_COUNT ARGUMENTS_FOR_AN_UPGRADE
-scriptlet() {
-    echo "%$1"
-    echo "if [ \"\$1\" = $3 ]; then set -- $4; else set -- $5; fi"
-    sed '1d; s/%/%%/g' "$packaging/$2"
+# debian_script SCRIPT COUNT ARGUMENTS_FOR_THAT_COUNT ARGUMENTS_FOR_AN_UPGRADE
+debian_script() {
+    echo "if [ \"\$1\" = $2 ]; then set -- $3; else set -- $4; fi"
+    sed '1d; s/%/%%/g' "$packaging/$1"
 }
 
 command -v rpmbuild >/dev/null ||

@@ -46,6 +46,8 @@ fn external_the_packages_install_their_programs_run_and_an_upgrade_keeps_what_wa
     );
 
     check_metadata(&root);
+    let users = fs::read_to_string(root.join("usr/lib/sysusers.d/asterismd.conf")).unwrap();
+    assert!(users.starts_with("u asterism "), "{users}");
 
     // The same again, as an upgrade: what the operator changed stays.
     let environment = root.join("etc/default/asterismd");
@@ -75,7 +77,11 @@ fn external_the_rpm_packages_have_the_files_the_dependencies_and_the_scripts() {
         ("--configfiles", "/etc/default/asterismd\n"),
         ("--licensefiles", "/usr/share/doc/asterismd/copyright\n"),
         ("--requires", "libssl.so"),
-        ("--scripts", "useradd --system"),
+        ("--list", "/usr/lib/sysusers.d/asterismd.conf\n"),
+        ("--scripts", "systemd-sysusers asterismd.conf"),
+        ("--scripts", "stat -c '%U:%G %a'"),
+        ("--scripts", "systemctl --no-reload preset asterismd.service"),
+        ("--scripts", "systemctl stop asterismd.service"),
     ] {
         let answer = stdout(
             Command::new("rpm")

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests the alert rules with promtool, and the order of the systemd units among those of a cloud image.
-# Debian's packages are only unpacked, since they would start services.
+# Tests the alert rules and a scrape with promtool, and the order of the systemd units among those of a cloud image.
+# Needs a debug build. Debian's packages are only unpacked, since they would start services.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -13,6 +13,26 @@ if [ -n "$(apt-cache show promtool 2>/dev/null)" ]; then packages+=(promtool); e
 for package in "$root"/*.deb; do dpkg-deb --extract "$package" "$root"; done
 
 "$root/usr/bin/promtool" test rules chaos-tests/releases/alerts.yml
+
+check_scrape() (
+    programs=${CARGO_TARGET_DIR:-target}/debug address=127.74.$((RANDOM % 256)).1
+    "$programs/asterctl" pki init --dir "$root/certificates" --node "1=$address" >/dev/null
+    cat >"$root/asterismd.toml" <<END
+node_id = 1
+cluster = "scrape"
+data_dir = "data"
+listen = "$address:27400"
+advertise = "$address:27400"
+metrics.listen = "$address:27401"
+tls = { ca = "certificates/ca.pem", cert = "certificates/node1.pem", key = "certificates/node1.key" }
+END
+    ASTERISM_LOG=error "$programs/asterismd" dev --dir "$root" >/dev/null &
+    trap 'kill $!; wait' EXIT
+    get=(curl --silent --fail --noproxy '*' --retry 30 --retry-delay 1 --retry-connrefused)
+    "${get[@]}" "http://$address:27401/readyz"
+    "${get[@]}" "http://$address:27401/metrics" | "$root/usr/bin/promtool" check metrics
+)
+check_scrape
 
 mkdir "$root/units"
 cp cluster-config/asterismd.service cluster-config/host/asterism-guard.service "$root/units"

@@ -9,7 +9,8 @@ use anyhow::Context as _;
 use asterism_model::address::listen_address;
 use http_body_util::Full;
 use hyper::{
-    Method, Request, Response, StatusCode, body::Bytes, header, server::conn::http1, service::service_fn,
+    HeaderMap, Method, Request, Response, StatusCode, body::Bytes, header, server::conn::http1,
+    service::service_fn,
 };
 use hyper_util::rt::TokioIo;
 use tokio::{
@@ -30,6 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
 
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
 
 /// Parses the configured listen address; `None` disables the listener.
@@ -78,7 +80,7 @@ async fn accept(listener: TcpListener, metrics: Metrics) {
 
 async fn answer(stream: TcpStream, metrics: Metrics) {
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
-        let response = respond(request.method(), request.uri().path(), &metrics);
+        let response = respond(request.method(), request.uri().path(), request.headers(), &metrics);
         async move { Ok::<_, Infallible>(response) }
     });
     let connection = http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(stream), service);
@@ -87,12 +89,12 @@ async fn answer(stream: TcpStream, metrics: Metrics) {
     }
 }
 
-fn respond(method: &Method, path: &str, metrics: &Metrics) -> Response<Full<Bytes>> {
+fn respond(method: &Method, path: &str, headers: &HeaderMap, metrics: &Metrics) -> Response<Full<Bytes>> {
     if method != Method::GET && method != Method::HEAD {
         return response(StatusCode::METHOD_NOT_ALLOWED, TEXT, "only GET\n".into());
     }
     match path {
-        "/metrics" => response(StatusCode::OK, OPENMETRICS, run_blocking(|| metrics.sheet().to_text())),
+        "/metrics" => run_blocking(|| scrape(headers, metrics)),
         "/healthz" => response(StatusCode::OK, TEXT, "alive\n".into()),
         "/readyz" => match metrics.readiness() {
             Ok(how) => response(StatusCode::OK, TEXT, format!("ready: {how}\n")),
@@ -100,6 +102,29 @@ fn respond(method: &Method, path: &str, metrics: &Metrics) -> Response<Full<Byte
         },
         _ => response(StatusCode::NOT_FOUND, TEXT, "not found; use /metrics, /healthz or /readyz\n".into()),
     }
+}
+
+fn scrape(headers: &HeaderMap, metrics: &Metrics) -> Response<Full<Bytes>> {
+    let wish = quality(headers, "application/openmetrics-text");
+    let mut response = if wish > 0.0 && wish >= quality(headers, "text/plain") {
+        response(StatusCode::OK, OPENMETRICS, metrics.sheet().to_text())
+    } else {
+        response(StatusCode::OK, PROMETHEUS, metrics.sheet().to_prometheus_text())
+    };
+    response.headers_mut().insert(header::VARY, header::ACCEPT.into());
+    response
+}
+
+/// The highest weight with which `Accept` names this media type; 0 if it does not.
+fn quality(headers: &HeaderMap, kind: &str) -> f32 {
+    let lines = headers.get_all(header::ACCEPT).iter().filter_map(|line| line.to_str().ok());
+    let weights = lines.flat_map(|line| line.split(',')).filter_map(|range| {
+        let range = range.to_ascii_lowercase();
+        let mut parts = range.split(';').map(str::trim);
+        parts.next().filter(|named| *named == kind)?;
+        parts.find_map(|part| part.strip_prefix("q=")).unwrap_or("1").parse().ok()
+    });
+    weights.fold(0.0, f32::max)
 }
 
 fn response(status: StatusCode, kind: &'static str, body: String) -> Response<Full<Bytes>> {

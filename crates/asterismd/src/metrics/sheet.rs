@@ -1,4 +1,4 @@
-//! One scrape's metrics, from their definitions to OpenMetrics text.
+//! One scrape's metrics, from their definitions to text.
 
 use std::{collections::BTreeMap, sync::atomic::AtomicU64};
 
@@ -98,5 +98,25 @@ impl Sheet {
         let mut out = String::new();
         text::encode(&mut out, &self.registry).expect("writing to a string does not fail");
         out
+    }
+
+    /// Prometheus' text format 0.0.4. It has the same samples, but describes a counter under its full name.
+    pub fn to_prometheus_text(&self) -> String {
+        let mut out = String::new();
+        for line in self.to_text().lines().filter(|line| *line != "# EOF") {
+            match self.split_after_counter(line) {
+                Some((start, rest)) => out.extend([start, "_total", rest, "\n"]),
+                None => out.extend([line, "\n"]),
+            }
+        }
+        out
+    }
+
+    /// Splits a line that describes a counter after the counter's name.
+    fn split_after_counter<'a>(&self, line: &'a str) -> Option<(&'a str, &'a str)> {
+        let described = line.strip_prefix("# HELP ").or_else(|| line.strip_prefix("# TYPE "))?;
+        let (name, _) = described.split_once(' ')?;
+        let end = line.len() - described.len() + name.len();
+        (self.definitions.get(name)?.kind == "counter").then(|| line.split_at(end))
     }
 }

@@ -80,7 +80,8 @@ async fn the_documentation_lists_each_metric_there_is() {
     let stage = Stage::new().await;
     let mut text = String::from(
         "# Metrics\n\n\
-         With `[metrics] listen`, a replica serves these metrics at `http://ADDRESS/metrics`, as OpenMetrics text. A metric that\n\
+         With `[metrics] listen`, a replica serves these metrics at `http://ADDRESS/metrics`: as OpenMetrics if the\n\
+         client's `Accept` header prefers that, otherwise in Prometheus' text format. A metric that\n\
          begins with \"On the leader\" has values on the leader only; scrape all replicas. Dashboard\n\
          and alert rules are in [cluster-config/monitoring](../cluster-config/monitoring). A test generates this page\n\
          (`UPDATE_EXPECT=1 cargo nextest run -p asterismd metrics`).\n\n\
@@ -142,8 +143,31 @@ async fn the_listener_answers_scrapers_and_balancers_and_nobody_else() {
     let ready = ask(address, "GET /readyz").await;
     assert!(ready.starts_with("HTTP/1.1 200") && ready.contains("ready: node c1"), "{ready}");
     assert!(ask(address, "GET /healthz").await.starts_with("HTTP/1.1 200"));
-    let scrape = ask(address, "GET /metrics").await;
-    assert!(scrape.contains("application/openmetrics-text") && scrape.ends_with("# EOF\n"), "{scrape}");
+    for (accept, is_open) in [
+        ("", false),
+        ("accept: */*\r\n", false),
+        ("accept: text/plain\r\n", false),
+        ("accept: application/openmetrics-text; q=0\r\n", false),
+        ("accept: application/openmetrics-text;q=0.2, text/plain\r\n", false),
+        ("accept: application/openmetrics-text;version=1.0.0;q=0.5,text/plain;q=0.3,*/*;q=0.2\r\n", true),
+        ("accept: text/html\r\naccept: Application/OpenMetrics-Text\r\n", true),
+    ] {
+        let scrape = ask_with(address, "GET /metrics", accept).await;
+        let (kind, suffix) = if is_open {
+            ("application/openmetrics-text", "")
+        } else {
+            ("text/plain; version=0.0.4", "_total")
+        };
+        for part in [
+            kind,
+            &format!("# HELP asterism_choices{suffix} Changes"),
+            &format!("# TYPE asterism_choices{suffix} counter\nasterism_choices_total 0\n"),
+            "# TYPE asterism_hosts gauge\n",
+        ] {
+            assert!(scrape.contains(part), "{accept}{part} is missing in:\n{scrape}");
+        }
+        assert_eq!(scrape.ends_with("# EOF\n"), is_open, "{accept}");
+    }
     assert!(ask(address, "POST /metrics").await.starts_with("HTTP/1.1 405"));
     assert!(ask(address, "GET /etc/passwd").await.starts_with("HTTP/1.1 404"));
     serving.abort();
@@ -173,8 +197,12 @@ async fn dashboard_and_alerts_name_metrics_that_exist() {
 }
 
 async fn ask(address: SocketAddr, line: &str) -> String {
+    ask_with(address, line, "").await
+}
+
+async fn ask_with(address: SocketAddr, line: &str, headers: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
-    let request = format!("{line} HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\r\n");
+    let request = format!("{line} HTTP/1.1\r\nhost: test\r\n{headers}connection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.unwrap();

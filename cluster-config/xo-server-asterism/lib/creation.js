@@ -34,7 +34,7 @@ async function verify(client, change, name) {
     throw error.status === 412 ? new Failure(409, `name: network ${name} already exists; expected a new name`) : error;
   });
   if (!outcome.isReached) throw unverified(name, outcome.warnings);
-  // Hosts start to listen only with their pool's first network, so the wait may have skipped them.
+  // Hosts start to listen only with their pool's first network, so an older leader's wait may have skipped them.
   let seen = await survey(client, name);
   if (seen.missed.length > 0) await change.until(async () => (seen = await survey(client, name)).missed.length === 0);
   const { network, missed } = seen;
@@ -59,7 +59,7 @@ async function survey(client, name) {
 }
 
 /**
- * The stage `verified` skips hosts that are silent or left out, even if they are a whole pool.
+ * The stage `verified` skips a pool whose hosts are all left out. An older leader also skips a silent pool.
  * @param {Network} network
  * @param {Host[]} hosts
  */

@@ -61,6 +61,21 @@ test!(by_http, |setup| {
     check(setup, request).await;
 });
 
+test!(a_silent_pool_prevents_verification_and_each_request_that_removes_it_waits_for_it, |setup| {
+    setup.add_pool("p1", &["a"]);
+    setup.add_pool("p2", &[]);
+    setup.ok("host add p2/a --ovsdb unix:$DIR/absent --transport storage=10.20.2.1");
+    setup.ok("network create blue --pool p1:storage --pool p2:storage");
+    let message = setup.exits(8, "network update blue --mtu 1400 --wait verified --wait-timeout 3s");
+    assert!(message.contains("no host of pool p2 answers, so blue can't be verified"), "{message}");
+
+    let removal = ("", "networks/blue", json!({"pools": {"p2": null}}), "");
+    for _ in 0..2 {
+        let (result, text) = request(&setup, &removal, &[("wait", "verified")]).unwrap();
+        assert!(result["stage"] == "verified" && text.contains("host p2/a does not answer"), "{text}");
+    }
+});
+
 async fn check(mut setup: Setup, way: Way) {
     setup.add_pool("p1", &["a", "b", "c"]);
     setup.add_pool("p2", &["a"]);

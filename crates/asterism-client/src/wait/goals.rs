@@ -22,8 +22,7 @@ pub fn of_operation(operation: &Operation) -> v1::Goal {
         Operation::RemoveHost(it) => named("host", &it.host, REMOVED),
         Operation::CreateNetwork(it) => named("network", &it.name, None),
         Operation::UpdateNetwork(it) => v1::Goal {
-            withdrawal: (!it.remove_pools.is_empty())
-                .then(|| v1::Withdrawal { network_id: 0, pools: it.remove_pools.clone() }),
+            withdrawal: withdrawal_from(it.remove_pools.clone()),
             ..named("network", &it.network, (it.shape != 0).then_some(Wanted::Shape(it.shape)))
         },
         Operation::DeleteNetwork(it) => named("network", &it.network, REMOVED),
@@ -50,7 +49,13 @@ pub fn of_entry(resource: &Resource, fields: &Value, is_whole: bool) -> v1::Goal
         Resource::Settings => settings(has("bfd_budget") || has("mode")),
         Resource::Host(_) => goal(resource, (fields["standing"] == "disabled").then_some(DRAINED)),
         Resource::Network(_) => {
-            goal(resource, (is_whole || has("shape")).then_some(Wanted::Shape(shape.into())))
+            // In a patch, null removes a pool.
+            let named = fields["pools"].as_object().into_iter().flatten();
+            let left = named.filter(|(_, it)| it.is_null()).map(|(pool, _)| pool.clone());
+            v1::Goal {
+                withdrawal: withdrawal_from(left.collect()),
+                ..goal(resource, (is_whole || has("shape")).then_some(Wanted::Shape(shape.into())))
+            }
         }
         Resource::Cluster | Resource::Pool(_) => of_resource(resource),
     }
@@ -83,6 +88,10 @@ pub fn with_removals(mut goals: Vec<v1::Goal>, changes: &[v1::ResourceChange]) -
 /// Whether the goal takes something away from hosts.
 pub fn is_removal(goal: &v1::Goal) -> bool {
     goal.wanted == REMOVED || goal.withdrawal.is_some()
+}
+
+fn withdrawal_from(pools: Vec<String>) -> Option<v1::Withdrawal> {
+    (!pools.is_empty()).then_some(v1::Withdrawal { network_id: 0, pools })
 }
 
 fn settings(changes_tunnels: bool) -> v1::Goal {

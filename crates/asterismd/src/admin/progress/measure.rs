@@ -1,5 +1,7 @@
 //! Measures how far a change has got: its goals, its hosts, and what `verify` finds.
 
+use std::collections::BTreeMap;
+
 use asterism_api::{
     convert,
     v1::{self, Stage, goal::Wanted},
@@ -89,6 +91,8 @@ impl Moment<'_> {
         } else if !silent.is_empty() {
             let names: Vec<&str> = silent.iter().map(|network| network.name.as_str()).collect();
             (Stage::Programmed, format!("no host of {} answers, so it can't be verified", names.join(", ")))
+        } else if let Some(why) = records(state, &touched.networks).find_map(|it| self.silent_pool(it)) {
+            (Stage::Programmed, why)
         } else {
             (Stage::Verified, String::new())
         };
@@ -121,6 +125,24 @@ impl Moment<'_> {
     fn is_silent(&self, network: &PrivateNetwork) -> bool {
         let mut hosts = self.view.state.participants_of(network).peekable();
         hosts.peek().is_some() && !hosts.any(|host| self.leading.evidence.answers(host.id))
+    }
+
+    /// Names a pool in which a network has hosts, but none that answers.
+    fn silent_pool(&self, network: &PrivateNetwork) -> Option<String> {
+        let (state, mut answers) = (&self.view.state, BTreeMap::new());
+        for host in state.participants_of(network) {
+            *answers.entry(host.pool).or_insert(false) |= self.leading.evidence.answers(host.id);
+        }
+        let (pool, _) = answers.into_iter().find(|(_, answers)| !answers)?;
+        let cause = self.leading.pools.get(&pool).and_then(|health| {
+            Some(format!(": {}", in_names(state, health.picture.as_deref(), health.problems.first()?)))
+        });
+        Some(format!(
+            "no host of pool {} answers, so {} can't be verified{}",
+            state.pool_label(pool),
+            network.name,
+            cause.unwrap_or_default()
+        ))
     }
 
     /// Why a network is on no host yet, if one of its pools knows.

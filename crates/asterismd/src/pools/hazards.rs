@@ -76,11 +76,14 @@ fn network_rules(pool: &ObservedPool) -> Option<CheckItem> {
     Some(item(Severity::Warning, "orchestra", text, remedy))
 }
 
+/// No XAPI object shows which certificate the plugin uses, so this also warns if the hosts accept it.
 fn direct_channel(pool: &ObservedPool) -> Option<CheckItem> {
     let rules = &pool.traffic_rules;
     let text = "Xen Orchestra lists traffic rules that may have no effect: it uses the direct channel, and hosts \
                 with this cluster's CA refuse its own certificate";
-    let remedy = "set `useDirectChannel = false` for its plugin sdn-controller, and restart xo-server";
+    let remedy = "set `useDirectChannel = false` for its plugin sdn-controller, and restart xo-server. The \
+                  rules also work with a certificate from `asterctl pki issue --orchestra`, which Asterism \
+                  can't see";
     let has_rules = rules.on_interfaces || !rules.networks.is_empty();
     (has_rules && !rules.uses_xapi).then(|| item(Severity::Warning, "orchestra", text, remedy))
 }

@@ -147,13 +147,27 @@ impl Lab {
     /// # Errors
     /// When it does not start.
     pub fn add_host(&mut self, pool: u8) -> Result<HostName> {
+        let name = self.add_starting_host(pool)?;
+        if let Some(xapi) = self.xapi.get(&pool) {
+            let label = crate::xapi::label(name);
+            xapi.simulator().finish_join(&label);
+            xapi.simulator().set_enabled(&label, true);
+        }
+        Ok(name)
+    }
+
+    /// Like [`Lab::add_host`], but a XAPI host stays disabled, and has not copied its master's tunnels yet.
+    ///
+    /// # Errors
+    /// When it cannot be created.
+    pub fn add_starting_host(&mut self, pool: u8) -> Result<HostName> {
         let name = self.free_name(pool)?;
         let listen = self.listen.of(name)?;
         let host = Host::build(name, &self.fabric, &self.dir.join(name.flat()), listen)?;
         self.hosts.insert(name, host);
         introduce_all(&mut self.hosts)?;
         if let Some(xapi) = self.xapi.get(&pool) {
-            xapi.join(self.host(name)?)?;
+            xapi.begin_join(self.host(name)?)?;
         }
         Ok(name)
     }

@@ -156,6 +156,10 @@ impl HostAgent for LabAgent {
     }
 
     fn bridge_down(&self, host: &AgentHost, bridge: &str) -> std::result::Result<(), AgentError> {
+        // `bridge_up` could not create it again.
+        if bridge == crate::TRANSPORT_BRIDGE {
+            return Ok(());
+        }
         self.vsctl(host, &format!("--if-exists del-br {bridge}")).map(drop)
     }
 

@@ -71,10 +71,10 @@ impl XapiPool {
     }
 
     /// A host joins, disabled at first.
-    pub(crate) fn join(&self, host: &Host) -> Result<()> {
+    pub(crate) fn begin_join(&self, host: &Host) -> Result<()> {
         self.agent.learn(host)?;
         let what = || format!("{} joins its pool", host.name());
-        let joined = self.simulator.add_host(&spec(host)?);
+        let joined = self.simulator.begin_join(&spec(host)?);
         joined.map_err(|error| LabError::Xapi { what: what(), source: Box::new(error) })
     }
 }

@@ -1,9 +1,9 @@
 //! What administrators and Xen Orchestra do in a pool harms neither the pool nor its VMs unnoticed.
 
-use std::{fs, time::Duration};
+use std::{fs, thread, time::Duration};
 
-use asterism_lab::{Authority, HostName, Keys, Lab, Result, wait};
-use asterism_xapi_sim::{Effect, Fault, InterfaceSpec, Simulator, Value};
+use asterism_lab::{Authority, HostName, Keys, Lab, Result, XAPI_PASSWORD, wait};
+use asterism_xapi_sim::{Effect, Failure, Fault, InterfaceSpec, Simulator, Value};
 
 use super::{
     stage::{self, PATIENCE, end_to_end, wait_for_output},
@@ -11,6 +11,7 @@ use super::{
 };
 
 const CA: &str = "sdn-controller-ca.pem";
+const TRANSPORT: &str = "Pool-wide network associated with eth0";
 const CRITICAL: i32 = 9;
 const WARNING: i32 = 8;
 
@@ -27,6 +28,23 @@ fn create(lab: &Lab, name: &str, stage: &str) -> Result<String> {
 
 fn tunnel(xapi: &Simulator, host: &str) -> String {
     xapi.database().texts("PIF", &xapi.pif(host, "blue"), "tunnel_access_PIF_of").remove(0)
+}
+
+fn is_plugged(xapi: &Simulator, host: &str, network: &str) -> bool {
+    xapi.database().is_true("PIF", &xapi.pif(host, network), "currently_attached")
+}
+
+/// Waits until the pool has the network, with this number of tunnels.
+fn wait_for_tunnels(xapi: &Simulator, network: &str, count: usize) -> Result<()> {
+    wait::until(format!("{network} has {count} tunnels"), PATIENCE, || {
+        let database = xapi.database();
+        let found = database
+            .refs("network")
+            .into_iter()
+            .find(|it| database.text("network", it, "name_label") == network);
+        let found = found.map(|it| database.texts("network", &it, "PIFs").len());
+        if found == Some(count) { Ok(()) } else { Err(format!("{found:?}")) }
+    })
 }
 
 fn ping(lab: &mut Lab) -> Result<()> {
@@ -143,6 +161,78 @@ fn a_second_tunnel_a_lost_listener_and_a_locked_pif_are_named_with_their_remedie
 }
 
 #[test]
+fn a_transport_is_plugged_again_but_joining_and_disabled_hosts_are_left_alone() {
+    end_to_end!(|| {
+        let (mut lab, xapi) = pool()?;
+        lab.bootstrap_cluster()?;
+        create(&lab, "blue", "verified")?;
+        Objects::whole(2).wait(&lab, 1)?;
+        xapi.set_enabled("h2", false);
+        xapi.unplug_pif("h2", TRANSPORT).unwrap();
+        lab.add_starting_host(1)?;
+        wait_for_output(&lab, "topology blue", 0, "h3")?;
+
+        // This repair also shows that the leader has compared the pool since it knows of the other hosts.
+        xapi.unplug_pif("h1", TRANSPORT).unwrap();
+        wait::until("h1 is plugged again", PATIENCE, || {
+            is_plugged(&xapi, "h1", "blue").then_some(()).ok_or_else(String::new)
+        })?;
+        assert!(is_plugged(&xapi, "h1", TRANSPORT) && !is_plugged(&xapi, "h2", TRANSPORT));
+        assert_eq!(Objects::of(&lab, 1)?.tunnels, 2);
+
+        xapi.finish_join("h3");
+        xapi.set_enabled("h3", true);
+        xapi.set_enabled("h2", true);
+        Objects::whole(3).wait(&lab, 1)?;
+        assert!(is_plugged(&xapi, "h2", TRANSPORT));
+        ping(&mut lab)?;
+        lab.wait_for_ping("blue-p1h1", "blue-p1h3", PATIENCE)?;
+        wait_for_output(&lab, "check pools", 0, "").map(drop)
+    });
+}
+
+#[test]
+fn a_nameless_pool_and_halted_vms_are_described_plainly_and_pruning_waits_for_the_pool() {
+    end_to_end!(|| {
+        let (lab, xapi) = pool()?;
+        lab.init_cluster()?;
+        let file = |name: &str, text: &str| {
+            let path = lab.dir().join(name);
+            fs::write(&path, text).unwrap();
+            path.display().to_string()
+        };
+        xapi.edit(|database| database.set("pool", &database.pool(), "name_label", Value::text("")));
+        let url = format!("https://{}", HostName::new(1, 1).management());
+        let password = file("password", XAPI_PASSWORD);
+        let add = ["pool", "add", "p1", "--xapi", &url, "--password-file", &password, "--trust-on-first-use"];
+        let added = lab.asterctl(&add)?;
+        assert!(added.stdout.starts_with("pool p1 added with h1, h2 ("), "{added:?}");
+        assert!(!added.stderr.contains("does not answer"), "{added:?}");
+
+        create(&lab, "blue", "verified")?;
+        for _ in 0..3 {
+            xapi.create_vm("old", &["blue"]);
+        }
+        let only_blue = file("blue.yaml", &lab.asterctl_ok(&["export"])?);
+        create(&lab, "green", "programmed")?;
+        // The hosts lose their bridges at once; only the pool still has work to do.
+        let busy = Effect::Fail(Failure::new("OTHER_OPERATION_IN_PROGRESS", ["network"]));
+        xapi.inject(Fault::new(busy).of_method("network.destroy"));
+        let prune = ["apply", "-f", &only_blue, "--prune", "--allow-mass-removal"];
+        let early = lab.asterctl(&[&prune[..], &["--wait-timeout", "3s"]].concat())?;
+        assert!(early.code() == 8 && early.stderr.contains("pool p1 is removing network green"), "{early:?}");
+        xapi.heal();
+        lab.asterctl_ok(&prune)?;
+        let left = Objects::of(&lab, 1)?;
+        assert_eq!((left.networks, left.tunnels), (1, 2));
+
+        wait_for_output(&lab, "vm find old", 4, "no running VM `old`")?;
+        lab.asterctl_ok(&["network", "delete", "blue", "--wait", "committed"])?;
+        wait_for_output(&lab, "pool show p1", 0, "3 VMs named old have interfaces").map(drop)
+    });
+}
+
+#[test]
 fn xen_orchestra_finds_our_ca_at_once_and_its_ineffective_rules_are_reported() {
     end_to_end!(|| {
         let (lab, xapi) = pool()?;
@@ -164,7 +254,7 @@ fn xen_orchestra_finds_our_ca_at_once_and_its_ineffective_rules_are_reported() {
 }
 
 #[test]
-fn the_default_wait_outlasts_a_slow_pool_and_shows_an_estimate() {
+fn a_slow_pool_serves_vms_first_and_the_default_wait_outlasts_it_with_an_estimate() {
     end_to_end!(|| {
         let (lab, xapi) = pool()?;
         lab.bootstrap_cluster()?;
@@ -172,12 +262,18 @@ fn the_default_wait_outlasts_a_slow_pool_and_shows_an_estimate() {
         for name in ["a", "b", "c"] {
             create(&lab, name, "committed")?;
         }
+        wait_for_tunnels(&xapi, "c", 0)?;
+        xapi.create_vm("web", &["c"]);
+        let order = thread::spawn(move || {
+            wait_for_tunnels(&xapi, "c", 2)?;
+            wait_for_tunnels(&xapi, "b", 0)
+        });
         let output =
             lab.asterctl(&["network", "create", "d", "--pool", &lab.attachment(1), "--wait", "verified"])?;
         assert!(
             output.code() == 0 && output.stderr.contains("2 tunnels left in XCP-ng pools, about 1"),
             "{output:?}"
         );
-        Ok(())
+        order.join().unwrap()
     });
 }

@@ -34,6 +34,16 @@ impl Simulator {
     /// # Errors
     /// If its ports or its certificate cannot be set up.
     pub fn join_host(&self, spec: &HostSpec) -> Result<(), StartError> {
+        self.begin_join(spec)?;
+        self.finish_join(&spec.name);
+        Ok(())
+    }
+
+    /// The first part of [`Self::join_host`]: the host lives, and has no tunnels yet.
+    ///
+    /// # Errors
+    /// If its ports or its certificate cannot be set up.
+    pub fn begin_join(&self, spec: &HostSpec) -> Result<(), StartError> {
         let pool = &self.0.pool;
         let date = pool.clock.date();
         let host = pool.change(|state| {
@@ -55,9 +65,14 @@ impl Simulator {
         }
         self.edit(|database| rows::set_live(database, &host, true));
         self.bring_up_bridges(&host);
-        self.edit(|database| copy_tunnels(database, &host));
-        configure_controller(pool, &host);
         Ok(())
+    }
+
+    /// The rest of [`Self::join_host`]. As in xapi's race, the copies ignore tunnels that were made meanwhile.
+    pub fn finish_join(&self, name: &str) {
+        let host = self.host(name);
+        self.edit(|database| copy_tunnels(database, &host));
+        configure_controller(&self.0.pool, &host);
     }
 
     /// The CA certificates in a host's file system, as PEM by their names.

@@ -120,8 +120,30 @@ async fn report_divergence(consensus: &Consensus, node: NodeId, index: u64) -> b
 
 impl From<v1::ReplicaStatus> for ReplicaDigests {
     fn from(status: v1::ReplicaStatus) -> Self {
-        let digests = status.digests.into_iter().map(|digest| (digest.index, digest.digest));
+        // A refused replica may have another history, and with it the only copy of acknowledged changes.
+        let digests = status
+            .digests
+            .into_iter()
+            .filter(|_| status.refusal.is_empty())
+            .map(|digest| (digest.index, digest.digest));
         let version = format!("{}, level {}", status.version, status.feature_level);
         Self { version, digests: digests.collect() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_with_another_history_does_not_stop_as_damaged() {
+        let status = |digest: &str, refusal: &str| {
+            let digests = vec![v1::StateDigest { index: 15, digest: digest.into() }];
+            ReplicaDigests::from(v1::ReplicaStatus { digests, refusal: refusal.into(), ..Default::default() })
+        };
+        for (refusal, stops) in [("", true), ("two histories", false)] {
+            let all = (1..).map(NodeId).zip([status("a", refusal), status("b", ""), status("b", "")]);
+            assert_eq!(matches!(judge(NodeId(1), &all.collect()), Agreement::OddOneOut { .. }), stops);
+        }
     }
 }

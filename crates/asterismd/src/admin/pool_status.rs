@@ -65,7 +65,8 @@ fn refuses_account(health: &PoolHealth) -> bool {
 fn status(state: &NetworkState, pool: PoolId, health: &PoolHealth, clock: &Clock) -> v1::PoolStatus {
     let (session, since, why) = match &health.session {
         PoolSession::Up { since } => (v1::Session::Connected, *since, String::new()),
-        PoolSession::Down { since, .. } if is_first_attempt(health) => {
+        // The leader's loop learns of a new session a moment later.
+        PoolSession::Down { since, .. } if is_first_attempt(health) || connected(health).is_some() => {
             (v1::Session::Connecting, *since, String::new())
         }
         PoolSession::Down { since, why } => (v1::Session::Lost, *since, why.clone()),

@@ -208,7 +208,8 @@ async fn a_pool_that_was_added_shows_its_hosts_and_its_health_and_goes_again() {
     replica.call(add(access(&pool.url("h1"), PASSWORD, first_use()))).await.unwrap();
     let is_read = |xapi: &v1::XapiPool| {
         let is_labelled = xapi.transports.iter().all(|transport| !transport.label.is_empty());
-        !xapi.master.is_empty() && !xapi.transports.is_empty() && is_labelled
+        let is_connecting = xapi.status.as_ref().is_some_and(|it| it.session() == v1::Session::Connecting);
+        !xapi.master.is_empty() && !xapi.transports.is_empty() && is_labelled && !is_connecting
     };
     let shown = replica.pool_where("xcp", "the pool is read", is_read).await;
     assert_eq!(shown.hosts, ["xcp/h1", "xcp/h2"]);
@@ -360,8 +361,10 @@ async fn a_master_that_loses_its_power_after_the_first_network_is_repaired() {
     until_true("the database is written to disk", is_saved).await;
 
     // As if it had not been.
-    pool.restart_master_with(before);
-    assert!(!installed(&pool));
+    replica.pause(1, || {
+        pool.restart_master_with(before);
+        assert!(!installed(&pool));
+    });
     until_true("all is made again", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
 }
 

@@ -29,7 +29,7 @@ pub(super) fn fill(
     );
     sheet.gauge(
         "asterism_bfd_budget_packets_per_second",
-        "BFD packets a second that a host may send: `asterctl cluster settings --bfd-budget`",
+        "BFD packets a second that a host may send: `asterctl settings --bfd-budget`",
         f64::from(state.settings().bfd_budget),
     );
     let lost = leading.map(|leading| ([], leading.lost_changes.len() as f64));

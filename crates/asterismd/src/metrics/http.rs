@@ -105,8 +105,7 @@ fn respond(method: &Method, path: &str, headers: &HeaderMap, metrics: &Metrics) 
 }
 
 fn scrape(headers: &HeaderMap, metrics: &Metrics) -> Response<Full<Bytes>> {
-    let wish = quality(headers, "application/openmetrics-text");
-    let mut response = if wish > 0.0 && wish >= quality(headers, "text/plain") {
+    let mut response = if quality(headers, "application/openmetrics-text") >= quality(headers, "text/plain") {
         response(StatusCode::OK, OPENMETRICS, metrics.sheet().to_text())
     } else {
         response(StatusCode::OK, PROMETHEUS, metrics.sheet().to_prometheus_text())

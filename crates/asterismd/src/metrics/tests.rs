@@ -80,8 +80,8 @@ async fn the_documentation_lists_each_metric_there_is() {
     let stage = Stage::new().await;
     let mut text = String::from(
         "# Metrics\n\n\
-         With `[metrics] listen`, a replica serves these metrics at `http://ADDRESS/metrics`: as OpenMetrics if the\n\
-         client's `Accept` header prefers that, otherwise in Prometheus' text format. A metric that\n\
+         With `[metrics] listen`, a replica serves these metrics at `http://ADDRESS/metrics`: as OpenMetrics, or if the\n\
+         client's `Accept` header prefers `text/plain`, in Prometheus' text format. A metric that\n\
          begins with \"On the leader\" has values on the leader only; scrape all replicas. Dashboard\n\
          and alert rules are in [cluster-config/monitoring](../cluster-config/monitoring). A test generates this page\n\
          (`UPDATE_EXPECT=1 cargo nextest run -p asterismd metrics`).\n\n\
@@ -144,10 +144,10 @@ async fn the_listener_answers_scrapers_and_balancers_and_nobody_else() {
     assert!(ready.starts_with("HTTP/1.1 200") && ready.contains("ready: node c1"), "{ready}");
     assert!(ask(address, "GET /healthz").await.starts_with("HTTP/1.1 200"));
     for (accept, is_open) in [
-        ("", false),
-        ("accept: */*\r\n", false),
+        ("", true),
+        ("accept: */*\r\n", true),
         ("accept: text/plain\r\n", false),
-        ("accept: application/openmetrics-text; q=0\r\n", false),
+        ("accept: application/openmetrics-text; q=0, text/plain\r\n", false),
         ("accept: application/openmetrics-text;q=0.2, text/plain\r\n", false),
         ("accept: application/openmetrics-text;version=1.0.0;q=0.5,text/plain;q=0.3,*/*;q=0.2\r\n", true),
         ("accept: text/html\r\naccept: Application/OpenMetrics-Text\r\n", true),

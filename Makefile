@@ -14,8 +14,8 @@ EMULATION := mmdebstrap genext2fs
 VM_TOOLS := libvirt-daemon libvirt-daemon-driver-qemu optional:libvirt-daemon-driver-network libvirt-clients \
 	qemu-system-x86 ipxe-qemu dnsmasq-base keepalived busybox
 
-# For the tests of `asterctl web`, the HTTP API and the packages.
-CLIENTS := chromium chromium-driver python3-venv dpkg-dev rpm
+# For the tests of `asterctl web`, the HTTP API, the packages, and of certificates after years.
+CLIENTS := chromium chromium-driver python3-venv dpkg-dev rpm libfaketime
 # For .ci/lint-scripts.sh.
 LINTERS := shellcheck python3-venv
 
@@ -24,7 +24,7 @@ PROFILE := dist
 PACKAGED := $(or $(CARGO_TARGET_DIR),target)/$(patsubst dev,debug,$(PROFILE))
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build deb rpm npm demo check test test-external test-all upgrade-test install-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
+.PHONY: help setup build deb rpm npm demo check test test-external test-all upgrade-test install-test first-ping-test e2e-kernel lint audit fmt bench cost chaos chaos-long chaos-self-test fuzz
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -73,6 +73,10 @@ upgrade-test: setup ## test a rolling upgrade and rollback while VMs send traffi
 install-test: deb ## as root: install, upgrade and purge the packages on new Debian 12 and 13 systems; BUILD=1 builds them there, README=1 runs demo and test there
 	@.ci/setup.sh mmdebstrap systemd-container
 	chaos-tests/releases/install-test.sh $(if $(BUILD),--build) $(if $(README),--readme) $(or $(FROM),bd983e3) $(or $(RELEASES),bookworm trixie)
+
+first-ping-test: deb ## as root: follow README on new Debian systems, from the packages to a ping between two VMs
+	@.ci/setup.sh mmdebstrap systemd-container
+	chaos-tests/releases/first-ping.sh $(RELEASE)
 
 audit: ## compare Cargo.lock with RustSec's advisories; ADVISORY_DB=DIR names a clone of them
 	.ci/audit.sh $(ADVISORY_DB)

@@ -10,19 +10,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-# Debian 13 does not boot with cgroups of version 1.
-export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1
+source chaos-tests/releases/containers.sh
 
 main() {
     local mode="" older release
     case ${1:-} in --build | --readme) mode=$1 && shift ;; esac
     [[ $# -ge 2 && $1 != -* ]] || fail "usage: install-test.sh [--build | --readme] OLDER_COMMIT RELEASE..."
-    [ "$(id -u)" -eq 0 ] || fail "systemd-nspawn needs root"
     older=$(chaos-tests/releases/older.sh "$1")
     shift
-    scratch=$(mktemp -d -p "${TMPDIR:-/var/tmp}") cgroup=
-    trap clean_up EXIT
-    create_cgroup
+    prepare_containers
     for release in "$@"; do
         local root=$scratch/$release packages=target/deb mirror
         mirror=$(chaos-tests/releases/debian-mirror.sh "$release")
@@ -69,35 +65,6 @@ StandardOutput=append:/srv/log
 END
     container "$1" --private-network --boot -- --unit=install-test.service >"$scratch/console" 2>&1 || cat "$scratch/console"
     cat "$1/srv/log" && [ -e "$1/srv/passed" ]
-}
-
-# container ROOT [OPTION...] COMMAND...
-container() (
-    local options=(--quiet --register=no --link-journal=no --timezone=off --console=read-only --bind-ro=/etc/hosts)
-    if [ -n "$cgroup" ]; then
-        echo $BASHPID >"$(mktemp -d -p "$cgroup")/cgroup.procs"
-        options+=(--keep-unit)
-    fi
-    exec systemd-nspawn "${options[@]}" --directory "$@" </dev/null
-)
-
-# A host's systemd gives each container a cgroup. Without systemd, the containers get one below this script's cgroup.
-create_cgroup() {
-    [ ! -d /run/systemd/system ] || return 0
-    local mount
-    mount=$(findmnt --types cgroup2 --first-only --noheadings --output TARGET) || fail "cgroup2 is not mounted"
-    cgroup=$(mktemp -d --suffix=-asterism -p "$mount$(sed -n 's/^0:://p' /proc/self/cgroup)")
-}
-
-clean_up() {
-    rm -rf --one-file-system "$scratch"
-    # On a host with both versions of cgroups, systemd-nspawn creates the same cgroup in version 1.
-    [ -z "$cgroup" ] || find /sys/fs/cgroup -depth -type d -path "*/${cgroup##*/}*" -delete
-}
-
-fail() {
-    echo "install-test.sh: $*" >&2
-    exit 1
 }
 
 main "$@"

@@ -25,5 +25,5 @@ no_secret_is_left() {
 
 # Reduce BFD traffic. Otherwise the switches use two thirds of the emulated CPUs and starve the IPsec daemons.
 leave_processors_to_ipsec() {
-    asterctl cluster settings --bfd-budget 100 >/dev/null
+    asterctl settings --bfd-budget 100 >/dev/null
 }

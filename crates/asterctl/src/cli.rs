@@ -16,35 +16,22 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  asterctl pki init --node 1=10.0.0.1 --node 2=10.0.0.2 --node 3=10.0.0.3
-  asterctl context save prod --endpoints 10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400 \\
-    --ca certificates/ca.pem --cert certificates/admin.pem --key certificates/admin.key
-  asterctl cluster init --member 1=10.0.0.1:7400 --member 2=10.0.0.2:7400 --member 3=10.0.0.3:7400
   asterctl status
-  asterctl top
-  asterctl web
   asterctl pool add p1
-  asterctl host add p1/a --ovsdb tcp:10.10.1.1 --transport storage=10.20.1.1,mtu=9000
-  asterctl pool check --xapi https://10.30.0.1 --trust-on-first-use
+  asterctl host prepare p1/a --address 10.10.1.1 | ssh root@10.10.1.1 sh
+  asterctl host add p1/a --ovsdb ssl:10.10.1.1 --transport storage=10.20.1.1
   asterctl pool add xcp --xapi https://10.30.0.1 --trust-on-first-use
-  asterctl network create blue --pool p1:storage --encapsulation vxlan
-  asterctl export > cluster.yaml
-  asterctl apply -f cluster.yaml --dry-run
-  asterctl vm find web
-  asterctl topology blue
-  asterctl topology blue -o svg > blue.svg
-  asterctl verify
-  asterctl trace web db
-  asterctl whatif --kill host:p1/a
-  asterctl host drain p1/a
-  asterctl member replace 2 4=10.0.0.4:7400 > asterismd.toml
-  asterctl snapshot save asterism.snapshot
+  asterctl network create blue --pool p1 --wait verified
+  asterctl doctor                  # What is wrong?
+  asterctl trace web db            # Why can't these VMs communicate?
+  asterctl events --since 12h      # What happened?
+  asterctl whatif p1/a             # What if this host fails?
 
 ";
 
 /// Manage private networks across pools of Open vSwitch hosts.
 ///
-/// Send a command to any replica. Data goes to stdout, messages go to stderr.
+/// Send a command to any controller. Data goes to stdout, messages go to stderr.
 #[derive(Debug, Parser)]
 #[command(
     name = "asterctl",
@@ -71,11 +58,11 @@ pub enum Noun {
     Check(CheckCluster),
     Doctor(Doctor),
     SupportBundle(SupportBundle),
-    /// Create the cluster, show its replicas, change cluster-wide settings
+    /// Create a cluster by hand, show its controllers, accept a loss of data
     #[command(subcommand)]
     Cluster(cluster::Verb),
-    /// List, add, replace, remove or drain controller replicas
-    #[command(subcommand, aliases = ["members", "node", "nodes"])]
+    /// List, add, replace, remove or drain controllers
+    #[command(subcommand, aliases = ["controller", "controllers", "members", "node", "nodes"])]
     Member(member::Verb),
     /// Show or transfer leadership
     #[command(subcommand)]
@@ -101,12 +88,13 @@ pub enum Noun {
     /// Find VMs on private networks
     #[command(subcommand, alias = "vms")]
     Vm(vm::Verb),
-    /// Create, renew and show certificates, without contacting a replica
+    /// Issue, renew, revoke and show certificates
     #[command(subcommand)]
     Pki(pki::Verb),
     /// Save and select the endpoints and certificates of clusters
     #[command(subcommand, alias = "contexts")]
     Context(context::Verb),
+    Settings(cluster::Settings),
     Export(Export),
     Apply(Apply),
     Adopt(Adopt),
@@ -139,7 +127,7 @@ mod tests {
     fn every_command_has_examples() {
         fn check(command: &clap::Command, path: &str) {
             let path = format!("{path} {}", command.get_name());
-            let mut verbs = command.get_subcommands().peekable();
+            let mut verbs = command.get_subcommands().filter(|verb| !verb.is_hide_set()).peekable();
             if verbs.peek().is_none() {
                 let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
                 assert!(help.contains(path.trim()), "`{path}` has no example: {help:?}");

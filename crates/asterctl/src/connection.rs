@@ -8,7 +8,7 @@ use std::{
 use anyhow::Result;
 use asterism_api::{Class, Client, ClientConfig, Security, client::ATTEMPT_TIMEOUT};
 use asterism_http::Identity;
-use asterism_model::{Name, chain};
+use asterism_model::{HostPort, Name, chain};
 use asterism_pki::{Certificate, Holder, PkiError, files};
 use clap::Args;
 
@@ -28,13 +28,13 @@ pub struct ConnectionArgs {
     #[arg(long, global = true, env = "ASTERISM_CONTEXT", value_name = "NAME")]
     context: Option<Name>,
 
-    /// Replicas to contact; one of them is enough
+    /// Controllers to contact; one of them is enough. The default port is 7400
     #[arg(long, global = true, env = "ASTERISM_ENDPOINTS", value_name = "HOST:PORT", value_delimiter = ',')]
     pub endpoints: Vec<String>,
 
-    /// CA certificate that signed the replicas' certificates, PEM
+    /// CA certificate that signed the controllers' certificates, PEM
     #[arg(long, global = true, env = "ASTERISM_CA", value_name = "FILE")]
-    ca: Option<PathBuf>,
+    pub ca: Option<PathBuf>,
 
     /// Client certificate, PEM
     #[arg(long, global = true, env = "ASTERISM_CERT", value_name = "FILE")]
@@ -44,9 +44,9 @@ pub struct ConnectionArgs {
     #[arg(long, global = true, env = "ASTERISM_KEY", value_name = "FILE")]
     key: Option<PathBuf>,
 
-    /// Time limit for reaching any replica
+    /// Time limit for reaching any controller
     #[arg(long, global = true, value_name = "DURATION", default_value = "10s", value_parser = crate::args::duration)]
-    timeout: Duration,
+    pub timeout: Duration,
 }
 
 impl ConnectionArgs {
@@ -85,7 +85,11 @@ impl ConnectionArgs {
 
     /// A list that a script put together may end with a comma.
     fn endpoints(&self) -> Vec<String> {
-        self.endpoints.iter().map(|endpoint| endpoint.trim().to_owned()).filter(|it| !it.is_empty()).collect()
+        self.endpoints
+            .iter()
+            .map(|endpoint| HostPort::with_default_port(endpoint.trim()))
+            .filter(|it| !it.is_empty())
+            .collect()
     }
 
     fn files(&self) -> Result<[&Path; 3]> {
@@ -115,7 +119,7 @@ impl ConnectionArgs {
             .into())
     }
 
-    fn certificate(&self) -> Option<Certificate> {
+    pub fn certificate(&self) -> Option<Certificate> {
         Some(files::read_chain(self.cert.as_ref()?, None).ok()?.own().clone())
     }
 

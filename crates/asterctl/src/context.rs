@@ -3,23 +3,18 @@
 use anyhow::{Result, anyhow};
 use asterism_api::Client;
 
-use crate::{
-    connection::ConnectionArgs,
-    exit::Problem,
-    health::{Facts, OwnCertificate},
-    output,
-};
+use crate::{connection::ConnectionArgs, exit::Problem, health::Facts, output};
 
 /// The client of one command.
 pub struct Context {
     pub client: Client,
-    certificate: Option<OwnCertificate>,
+    pub connection: ConnectionArgs,
 }
 
 impl Context {
     pub fn connect(connection: &ConnectionArgs) -> Result<Self> {
         let client = connection.client()?.on_delay(output::notice);
-        Ok(Self { client, certificate: connection.own_certificate() })
+        Ok(Self { client, connection: connection.clone() })
     }
 
     /// The status of the cluster, and the caller's certificate.
@@ -28,7 +23,7 @@ impl Context {
     /// No replica answers.
     pub async fn facts(&mut self) -> Result<Facts> {
         let facts = Facts::gather(&mut self.client).await?;
-        Ok(Facts { own: self.certificate.clone(), ..facts })
+        Ok(Facts { own: self.connection.own_certificate(), ..facts })
     }
 }
 

@@ -19,7 +19,7 @@ Exit codes:
   2  invalid arguments
   3  refused, with the reason; nothing changed
   4  not found: no pool, host or network of that name; nothing changed
-  5  unavailable: no replica answers, no leader, or no quorum; nothing changed
+  5  unavailable: no controller answers, no leader, or no quorum; nothing changed
   6  unknown outcome: no answer in time, the change may have been made;
      repeat the command with the --request-id from the message
   7  not permitted: the certificate is not trusted, or its role does not allow it

@@ -1,13 +1,13 @@
 //! The layout of `--help`: commands grouped by task, and examples that can be pasted.
 
-use std::fmt::Write as _;
+use std::{ffi::OsString, fmt::Write as _};
 
 use clap::{Command, CommandFactory as _};
 
 use crate::cli::Cli;
 
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Daily work", &["status", "network", "pool", "host", "vm", "web", "top"]),
+    ("Daily work", &["status", "network", "pool", "host", "vm", "settings", "web", "top"]),
     (
         "Diagnosis",
         &[
@@ -43,6 +43,19 @@ pub fn command() -> Command {
     }
     let _ = write!(body, "{heading}Options:{heading:#}\n{{options}}");
     lay_out(root, &body)
+}
+
+/// Accepts `version`, and `-o FORMAT` before the command. Each command has its own formats, so the option
+/// can't be global.
+pub fn reordered(mut words: Vec<OsString>) -> Vec<OsString> {
+    let end = words.iter().position(|word| word == "--").unwrap_or(words.len());
+    match words.get(1).and_then(|word| word.to_str()) {
+        Some("version") => words[1] = "--version".into(),
+        Some("-o" | "--output") if end > 3 => words[1..end].rotate_left(2),
+        Some(word) if word.starts_with("--output=") => words[1..end].rotate_left(1),
+        _ => {}
+    }
+    words
 }
 
 /// clap wraps `after_help`, but not the text of a template. A template loses nested braces, which a test

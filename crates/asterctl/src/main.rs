@@ -6,6 +6,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod args;
+mod authority;
 mod change;
 mod cli;
 mod clock;
@@ -30,7 +31,9 @@ use clap::FromArgMatches;
 use cli::Cli;
 
 fn main() -> ExitCode {
-    let matches = help::command().try_get_matches().unwrap_or_else(|error| exit::refuse_arguments(&error));
+    let matches = help::command()
+        .try_get_matches_from(help::reordered(std::env::args_os().collect()))
+        .unwrap_or_else(|error| exit::refuse_arguments(&error));
     let as_json = output::is_json(&matches);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| exit::refuse_arguments(&error));
     match run(cli) {

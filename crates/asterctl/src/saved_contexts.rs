@@ -30,7 +30,7 @@ const FILE: &str = "contexts.json";
 
 impl SavedContexts {
     pub fn read() -> Result<Self> {
-        let Some(path) = directory().map(|directory| directory.join(FILE)) else {
+        let Ok(path) = directory().map(|directory| directory.join(FILE)) else {
             return Ok(Self::default());
         };
         let parsed = match fs::read(&path) {
@@ -42,8 +42,7 @@ impl SavedContexts {
     }
 
     pub fn write(&self) -> Result<()> {
-        let directory =
-            directory().ok_or_else(|| usage("no place for contexts; set HOME or XDG_CONFIG_HOME"))?;
+        let directory = directory()?;
         fs::create_dir_all(&directory).with_context(|| format!("creating {}", directory.display()))?;
         output::file(
             &directory.join(FILE),
@@ -65,7 +64,8 @@ impl SavedContexts {
     }
 }
 
-fn directory() -> Option<PathBuf> {
+pub fn directory() -> Result<PathBuf> {
     let given = env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    Some(given.or_else(|| Some(env::home_dir()?.join(".config")))?.join("asterism"))
+    let base = given.or_else(|| Some(env::home_dir()?.join(".config")));
+    Ok(base.ok_or_else(|| usage("no place for contexts; set HOME or XDG_CONFIG_HOME"))?.join("asterism"))
 }

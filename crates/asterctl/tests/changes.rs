@@ -111,8 +111,8 @@ test!(a_usage_error_sends_no_request, |setup| {
         $ network update blue
         ! asterctl: nothing to change; see `asterctl network update --help`
         exit 2
-        $ pool list --endpoints nowhere
-        ! asterctl: endpoint: `nowhere` is not HOST:PORT; expected HOST:PORT, for example 10.0.0.1:7400, node1.example:7400 or [fd00::1]:7400
+        $ pool list --endpoints nowhere:x
+        ! asterctl: endpoint: `nowhere:x` [..]HOST:PORT[..]
         exit 2
         $ pool list --ca /nonexistent/ca.pem
         ! asterctl: --ca: reading /nonexistent/ca.pem: No such file or directory (os error 2)

@@ -15,9 +15,11 @@ macro_rules! test {
     };
 }
 
+mod certificates;
 mod changes;
 mod contexts;
 mod health;
+mod joining;
 mod networks;
 mod package;
 mod pki;

@@ -133,3 +133,14 @@ test!(hosts_behind_nat_may_share_only_their_inside_address, |setup| {
     setup.ok("apply -f $DIR/nat.yaml");
     assert_eq!(setup.ok("export"), export);
 });
+
+test!(unambiguous_short_forms_are_accepted, |setup| {
+    setup.add_pool("p1", &["a"]);
+    setup.ok("network create blue --pool p1,prefer=a");
+    assert!(setup.ok("-o json network show blue").contains(r#""transport": "storage""#));
+    assert_eq!(setup.ok("whatif p1/a"), setup.ok("whatif --kill host:p1/a"));
+    assert_eq!(setup.ok("settings"), setup.ok("cluster settings"));
+    assert!(setup.ok("doctor").contains("over `tcp:` controls p1/a"));
+    setup.ok("host update p1/a --transport backup=10.30.1.1");
+    assert!(setup.exits(2, "network create red --pool p1").contains("one of backup, storage"));
+});

@@ -182,7 +182,7 @@ test!(vms_are_listed_and_found, |setup| {
         VM   NETWORK  HOST  PORT      MAC                ADDRESSES  SENT  RECEIVED
         100  blue     p1/a  tap100i0  -                  -          -     -
         web  blue     p1/a  vnet0     0a:00:00:00:00:01  -          -     -
-        ! warning: no answer from p1/b: VMs on these hosts are missing
+        ! warning: no answer from p1/b: VMs on these hosts are missing, or shown as last seen
         $ vm find web -o json
         {
           "api": "asterism/v1",
@@ -201,11 +201,12 @@ test!(vms_are_listed_and_found, |setup| {
               "addresses": [],
               "mtu": null,
               "link": "unknown",
-              "error": ""
+              "error": "",
+              "last_seen": null
             }
           ]
         }
-        ! warning: no answer from p1/b: VMs on these hosts are missing
+        ! warning: no answer from p1/b: VMs on these hosts are missing, or shown as last seen
     "#]]);
 });
 
@@ -316,10 +317,15 @@ test!(the_path_between_two_vms_is_traced, |setup| {
         ! }
         exit 9
     "#]]);
+    setup.ok("vm find p1/1");
     // Only XCP-ng pools have names, which need not be unique.
     setup.relay.edit_requests("ListVms", |request: &mut v1::ListVmsRequest| request.find = None);
     setup.relay.edit_answers("ListVms", |list: &mut v1::ListVmsResponse| {
         list.interfaces.iter_mut().for_each(|interface| interface.name = "twin".into());
     });
-    assert!(setup.exits(2, "trace twin 1").contains("`twin` names several VMs: give one of 1, 2, 3, mail"));
+    assert!(
+        setup
+            .exits(2, "trace twin p1/1")
+            .contains("`twin` names several VMs: give one of mail, p1/1, p1/2, p1/3")
+    );
 });

@@ -7,6 +7,7 @@
 
 pub mod health;
 pub mod input;
+pub mod join;
 pub mod output;
 pub mod trace;
 pub mod view;

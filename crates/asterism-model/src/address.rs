@@ -88,7 +88,20 @@ fn is_name(text: &str) -> bool {
     text.len() <= MAX_NAME && !is_numeric && text.split('.').all(is_label)
 }
 
+const CONTROLLER_PORT: u16 = 7400;
+
 impl HostPort {
+    /// Appends the usual port of controllers to a machine's address. Any other text stays as it is.
+    pub fn with_default_port(text: &str) -> String {
+        match text.parse() {
+            // `::1:7405` may lack the brackets instead.
+            Ok(_) if text.contains(':') && !text.ends_with(']') => text.to_owned(),
+            Ok(Machine::Ip(address)) => SocketAddr::new(address, CONTROLLER_PORT).to_string(),
+            Ok(Machine::Name(name)) => format!("{name}:{CONTROLLER_PORT}"),
+            Err(_) => text.to_owned(),
+        }
+    }
+
     pub fn as_str(&self) -> &str {
         &self.text
     }

@@ -12,8 +12,10 @@ use crate::{
     AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
     HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
     PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId, SettingsChange, Shape,
-    Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, Wiring, XapiAccess, XapiUuid,
+    StoredToken, Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, Wiring, XapiAccess,
+    XapiUuid,
     config::{Batch, NetworkIdentity},
+    history::Report,
     network::is_default,
 };
 
@@ -225,6 +227,24 @@ pub enum Operation {
     RecordDenied {
         /// The called method, such as `Write`.
         method: String,
+    },
+    /// Replicas refuse all certificates with this public key from now on.
+    RevokeCertificate {
+        name: String,
+        key_id: String,
+    },
+    IssueToken {
+        id: String,
+        token: StoredToken,
+    },
+    UseToken {
+        id: String,
+        attempt: String,
+        now: Timestamp,
+    },
+    RecordHistory {
+        epoch: u64,
+        report: Box<Report>,
     },
     /// Changes the members of the controllers' cluster.
     ChangeMembers(MemberChange),

@@ -65,12 +65,12 @@ pub enum EventKind {
         host: Name,
         standing: Standing,
     },
-    /// The host's Open vSwitch has gained or lost support for active-backup bonds.
     HostBfdLimited {
         pool: Name,
         host: Name,
         min_ms: u32,
     },
+    /// The host's Open vSwitch has gained or lost support for active-backup bonds.
     HostUplinksChanged {
         pool: Name,
         host: Name,
@@ -101,6 +101,13 @@ pub enum EventKind {
     /// Secrets are sealed with another of the cluster's keys.
     SecretsKeyChanged {
         key_id: String,
+    },
+    CertificateRevoked {
+        name: String,
+        key_id: String,
+    },
+    TokenUsed {
+        node: Option<NodeId>,
     },
     /// A change of the controllers' membership.
     MemberChanged {
@@ -343,6 +350,9 @@ impl fmt::Display for EventKind {
             Self::SecretsKeyChanged { key_id } => {
                 write!(f, "secrets are encrypted with cluster key {key_id}")
             }
+            Self::CertificateRevoked { name, .. } => write!(f, "a certificate of `{name}` is revoked"),
+            Self::TokenUsed { node: Some(node) } => write!(f, "controller {node} used its join token"),
+            Self::TokenUsed { node: None } => f.write_str("the first admin used its join token"),
             Self::MemberChanged { node, change } => write!(f, "controller {node} {change}"),
             Self::TimelineBegun { epoch, cause } => {
                 write!(f, "{cause}: a new timeline begins, after epoch {epoch}")

@@ -38,6 +38,10 @@ impl FeatureLevel {
     pub const HIGHEST: Self = Self(4);
     /// From this level on, the state remembers deleted networks, and leaving hosts and pools can be kept.
     pub const UNDO: Self = Self(4);
+    /// From this level on, the state keeps join tokens.
+    pub const TOKENS: Self = Self(4);
+    /// From this level on, the state records outages and the events of VMs.
+    pub const HISTORY: Self = Self(4);
     /// A tunnel object may name another PIF than its VLAN. An older leader would replace such a tunnel.
     pub const TUNNEL_ANCHORS: Self = Self(4);
     /// From this level on, tunnels ignore guests' BFD packets.
@@ -128,6 +132,9 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel(4), name: "describing a network", is_used_by: has_description },
     Feature { level: FeatureLevel(4), name: "an outside address for hosts behind NAT", is_used_by: has_outside_address },
     Feature { level: FeatureLevel(4), name: "slower BFD on overloaded hosts", is_used_by: |operation| matches!(operation, Operation::LimitBfd { .. }) },
+    Feature { level: FeatureLevel(4), name: "revoking a certificate", is_used_by: |operation| matches!(operation, Operation::RevokeCertificate { .. }) },
+    Feature { level: FeatureLevel::TOKENS, name: "joining with a token", is_used_by: |operation| matches!(operation, Operation::IssueToken { .. } | Operation::UseToken { .. }) },
+    Feature { level: FeatureLevel::HISTORY, name: "a history of outages and VMs", is_used_by: |operation| matches!(operation, Operation::RecordHistory { .. }) },
     // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
     // remove them.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },

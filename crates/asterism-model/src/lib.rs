@@ -10,6 +10,7 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod access;
 pub mod address;
 pub mod adoption;
 pub mod apply;
@@ -27,6 +28,7 @@ pub mod error_text;
 pub mod event;
 pub mod fence;
 pub mod hex;
+pub mod history;
 pub mod id;
 pub mod invariant;
 pub mod inventory;
@@ -57,6 +59,7 @@ pub mod topology;
 pub mod tunnel_kind;
 pub mod xapi;
 
+pub use access::StoredToken;
 pub use address::{AddressError, HostPort, Machine};
 pub use adoption::{AdoptedNetwork, AdoptedPoolSpec, Adoption, AdoptionSpec};
 pub use audit::{AuditEntry, AuditResult};

@@ -196,6 +196,12 @@ pub struct ObservedGuest {
     pub error: Option<String>,
 }
 
+/// Whether an id is a number, as in Proxmox VE. That of a VM is unique only in its pool, and that of an
+/// interface only in its VM.
+pub fn is_local_id(id: &str) -> bool {
+    id.parse::<u32>().is_ok()
+}
+
 /// Schema: `Port`, one of ours.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedPort {

@@ -1,7 +1,7 @@
 //! What the controllers agree on.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     fmt,
     sync::Arc,
 };
@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::{
     AuditEntry, ClusterId, ClusterSettings, DeletedNetwork, Event, FeatureLevel, Host, HostId, HostRef,
     Membership, Name, NetworkId, NodeId, Pool, PoolId, PrivateNetwork, Reply, RequestId, SealedSecret,
-    SessionId, Topology, network::is_default, session::Session, shared::Shared,
+    SessionId, StoredToken, Topology, history::History, network::is_default, session::Session,
+    shared::Shared,
 };
 
 /// Replicated time: milliseconds since the Unix epoch, as the leader's clock had them when it proposed.
@@ -73,6 +74,12 @@ pub struct NetworkState {
     /// The last deleted networks, oldest first.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) deleted: Shared<Vec<DeletedNetwork>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) revoked: Shared<BTreeSet<String>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) tokens: Shared<BTreeMap<String, StoredToken>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) history: Shared<History>,
 }
 
 impl NetworkState {

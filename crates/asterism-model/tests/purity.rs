@@ -17,7 +17,7 @@ const OURS: &[(&str, &[&str])] = &[
     ("asterism-ovsdb", &["asterism-model", "asterism-pki"]),
     ("asterism-xapi", &["asterism-model", "asterism-pki"]),
     ("asterism-api", &["asterism-model", "asterism-pki"]),
-    ("asterism-client", &["asterism-api", "asterism-model", "asterism-pki"]),
+    ("asterism-client", &["asterism-api", "asterism-file", "asterism-model", "asterism-pki"]),
     ("asterism-http", &["asterism-api", "asterism-model", "asterism-client"]),
     ("base2histogram", &[]),
     ("asterism-xapi-sim", &[]),

@@ -9,7 +9,7 @@ use openssl::{
     error::ErrorStack,
     hash::MessageDigest,
     nid::Nid,
-    pkey::{Id, PKey, Private},
+    pkey::{HasPublic, Id, PKey, Private},
     rsa::Rsa,
     x509::{
         X509, X509Builder, X509Name,
@@ -28,6 +28,8 @@ const BEFORE: i64 = 3600;
 const SERIAL_BITS: i32 = 127;
 /// The end of the year 9999, the latest time in a certificate.
 const LATEST: i64 = 253_402_300_799;
+
+const CALLER_DAYS: i64 = 30;
 
 /// Certificates for tests and the laboratory are valid from 2000 to 2099, so they do not depend on the clock.
 const TIMELESS: (i64, i64) = (946_684_800, 4_070_908_800);
@@ -119,12 +121,39 @@ impl Authority {
         &self.key_pem
     }
 
+    /// Whole days until the CA expires.
+    pub fn days_left(&self, now: i64) -> i64 {
+        (self.ends - now) / DAY
+    }
+
+    /// A person's certificate is short-lived, because it is carried around. Machines must work unattended, so
+    /// theirs last as long as the CA.
+    pub fn default_days(&self, subject: &Subject, now: i64) -> i64 {
+        let most = self.days_left(now);
+        if matches!(subject, Subject::Caller { .. }) { most.min(CALLER_DAYS) } else { most }
+    }
+
+    /// Signs the key of one of its certificates again, until the CA expires. `None` for a foreign one.
+    ///
+    /// # Errors
+    /// OpenSSL fails.
+    pub fn extend(&self, old: &Certificate) -> Result<Option<Certificate>, PkiError> {
+        let is_ours = old.inner().verify(&self.key).is_ok_and(|is_signed| is_signed);
+        let Some(subject) = Subject::of(old).filter(|_| is_ours) else { return Ok(None) };
+        let sign = || {
+            let key = old.inner().public_key()?;
+            self.certify(&subject, old.names(), &key, old.starts() + BEFORE, self.ends)?.to_der()
+        };
+        let der = sign().map_err(|source| PkiError::OpenSsl { doing: "signing the certificate", source })?;
+        Certificate::from_der(&der).map(Some)
+    }
+
     /// Signs a new certificate, which lasts `days` from `now`.
     ///
     /// # Errors
     /// It would outlive the authority; a name is malformed; the key can't be made.
     pub fn issue(&self, subject: &Subject, now: i64, days: i64) -> Result<Issued, PkiError> {
-        let most = (self.ends - now) / DAY;
+        let most = self.days_left(now);
         if most < 1 {
             return Err(PkiError::AuthorityEnded);
         }
@@ -149,25 +178,27 @@ impl Authority {
     /// A name is malformed; the key can't be made.
     pub fn issue_between(&self, subject: &Subject, starts: i64, ends: i64) -> Result<Issued, PkiError> {
         let names = subject.names()?;
-        let issued = self.sign_new(subject, &names, starts, ends);
+        let issued = make_key(subject.keys())
+            .and_then(|key| to_pem(&self.certify(subject, &names, &key, starts, ends)?, &key));
         issued.map_err(|source| PkiError::OpenSsl { doing: "signing the certificate", source })
     }
 
-    fn sign_new(
+    fn certify(
         &self,
         subject: &Subject,
         names: &[String],
+        key: &PKey<impl HasPublic>,
         starts: i64,
         ends: i64,
-    ) -> Result<Issued, ErrorStack> {
-        let (key, common_name) = (make_key(subject.keys())?, subject.common_name());
+    ) -> Result<X509, ErrorStack> {
+        let common_name = subject.common_name();
         // Open vSwitch's IPsec monitor finds the common name only if another attribute follows it in RFC 4514
         // order, which is the reverse of this one.
         let organization =
             matches!(subject, Subject::Host { .. }).then_some((Nid::ORGANIZATIONNAME, "Asterism"));
         let parts: Vec<_> =
             organization.into_iter().chain([(Nid::COMMONNAME, common_name.as_str())]).collect();
-        let mut new = begin(&distinguished_name(&parts)?, &key, starts, ends)?;
+        let mut new = begin(&distinguished_name(&parts)?, key, starts, ends)?;
         new.set_issuer_name(self.certificate.subject_name())?;
         new.append_extension(BasicConstraints::new().critical().build()?)?;
         new.append_extension(KeyUsage::new().critical().digital_signature().key_encipherment().build()?)?;
@@ -191,7 +222,7 @@ impl Authority {
             let context = new.x509v3_context(Some(&self.certificate), None);
             new.append_extension(AuthorityKeyIdentifier::new().keyid(true).build(&context)?)?;
         }
-        to_pem(&sign(new, &self.key)?, &key)
+        sign(new, &self.key)
     }
 }
 
@@ -218,7 +249,12 @@ fn distinguished_name(parts: &[(Nid, &str)]) -> Result<X509Name, ErrorStack> {
 }
 
 /// The fields that all certificates have, except the issuer.
-fn begin(subject: &X509Name, key: &PKey<Private>, starts: i64, ends: i64) -> Result<X509Builder, ErrorStack> {
+fn begin(
+    subject: &X509Name,
+    key: &PKey<impl HasPublic>,
+    starts: i64,
+    ends: i64,
+) -> Result<X509Builder, ErrorStack> {
     let mut serial = BigNum::new()?;
     serial.rand(SERIAL_BITS, MsbOption::MAYBE_ZERO, false)?;
     let mut new = X509::builder()?;

@@ -8,6 +8,7 @@ use openssl::{
     error::ErrorStack,
     hash::MessageDigest,
     nid::Nid,
+    sha::sha256,
     x509::X509,
 };
 
@@ -172,6 +173,12 @@ impl Certificate {
     pub fn fingerprint(&self) -> String {
         let digest = self.x509.digest(MessageDigest::sha256());
         digest.map(|digest| hex::encode(&digest)).unwrap_or_default()
+    }
+
+    /// SHA-256 of the public key, in hexadecimal.
+    pub fn key_id(&self) -> String {
+        let key = self.x509.public_key().and_then(|key| key.public_key_to_der());
+        key.map(|key| hex::encode(&sha256(&key))).unwrap_or_default()
     }
 
     pub fn is_valid_at(&self, now: i64) -> bool {

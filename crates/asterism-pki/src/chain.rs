@@ -31,6 +31,21 @@ impl Chain {
         &self.0[0]
     }
 
+    /// Replaces the leaf by the longest-lived candidate with the same key, names and issuer.
+    pub fn extend(&mut self, candidates: &[Certificate], authorities: &[Certificate]) {
+        let own = self.own();
+        let issuer = authorities.iter().chain(&self.0).find(|issuer| own.is_signed_by(issuer));
+        let fitting = candidates.iter().filter(|it| {
+            (it.key_id(), it.names()) == (own.key_id(), own.names())
+                && it.starts() <= own.starts()
+                && it.ends() > own.ends()
+                && issuer.is_some_and(|issuer| it.is_signed_by(issuer))
+        });
+        if let Some(longest) = fitting.max_by_key(|it| it.ends()) {
+            self.0[0] = longest.clone();
+        }
+    }
+
     /// The chain in PEM, leaf first (RFC 8446 §4.4.2).
     pub fn to_pem(&self) -> String {
         self.0.iter().map(Certificate::to_pem).collect()

@@ -10,10 +10,14 @@ use std::{
 use asterism_file::{Existing, Readers};
 use nix::unistd::geteuid;
 
-use crate::{Authority, Certificate, Chain, Issued, PkiError, PrivateKey};
+use crate::{Authority, Certificate, Chain, Issued, PkiError, PrivateKey, Subject};
 
 /// The file name of the CA in its directory.
 pub const AUTHORITY: &str = "ca";
+
+/// A second CA, which signs only the certificates that hosts accept. Without it, hosts accept all
+/// certificates of [`AUTHORITY`].
+pub const OVSDB_AUTHORITY: &str = "ovsdb-ca";
 
 /// The subdirectory for the old files of a renewal.
 pub const REPLACED: &str = "replaced";
@@ -71,10 +75,22 @@ pub fn require_private(path: &Path) -> Result<(), PkiError> {
 /// # Errors
 /// The CA is missing or invalid, or others can read its key.
 pub fn open_authority(dir: &Path) -> Result<Authority, PkiError> {
-    let path = key_path(dir, AUTHORITY);
+    open_named_authority(dir, AUTHORITY)
+}
+
+/// The name of the CA in a directory that signs for this subject.
+pub fn authority_of(dir: &Path, subject: &Subject) -> &'static str {
+    let is_for_hosts = matches!(subject, Subject::Ovsdb | Subject::Orchestra);
+    if is_for_hosts && certificate_path(dir, OVSDB_AUTHORITY).exists() { OVSDB_AUTHORITY } else { AUTHORITY }
+}
+
+/// # Errors
+/// As [`open_authority`].
+pub fn open_named_authority(dir: &Path, name: &str) -> Result<Authority, PkiError> {
+    let path = key_path(dir, name);
     let key = read_key(&path)?;
     require_private(&path)?;
-    Authority::open(read_chain(&certificate_path(dir, AUTHORITY), Some(&key))?.own(), &key)
+    Authority::open(read_chain(&certificate_path(dir, name), Some(&key))?.own(), &key)
 }
 
 /// Writes an authority's files into a directory, which is made if it is not there.

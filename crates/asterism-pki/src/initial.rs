@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use asterism_model::{AccessRole, Name, hex};
-use openssl::rand::rand_bytes;
+use openssl::{rand::rand_bytes, sha::sha256};
 
 use crate::{Authority, Keys, PkiError, Subject, files};
 
@@ -18,7 +18,7 @@ const CLUSTER_KEY_BYTES: usize = 32;
 pub struct InitialPki {
     pub nodes: Vec<Subject>,
     pub admin: Name,
-    /// How long the authority lasts.
+    /// How long the authority and these certificates last.
     pub days: i64,
 }
 
@@ -34,7 +34,7 @@ impl InitialPki {
         names.extend(subjects.iter().map(|subject| subject.common_name()));
         require_free(dir, &names)?;
         let authority = Authority::create("Asterism authority", Keys::Ecdsa, now, self.days)?;
-        let issue = |subject: &&Subject| authority.issue(subject, now, subject.days().min(self.days));
+        let issue = |subject: &&Subject| authority.issue(subject, now, self.days);
         let issued = subjects.iter().map(issue).collect::<Result<Vec<_>, _>>()?;
         let key = cluster_key()?;
         files::write_authority(dir, &authority)?;
@@ -60,7 +60,16 @@ fn require_free(dir: &Path, names: &[String]) -> Result<(), PkiError> {
     }
 }
 
-fn cluster_key() -> Result<String, PkiError> {
+/// Names a cluster key without revealing it.
+pub fn cluster_key_id(key: &[u8]) -> String {
+    hex::encode(&sha256(key)[..4])
+}
+
+/// The content of a new [`CLUSTER_KEY`].
+///
+/// # Errors
+/// OpenSSL has no randomness.
+pub fn cluster_key() -> Result<String, PkiError> {
     let mut key = [0; CLUSTER_KEY_BYTES];
     rand_bytes(&mut key)
         .map_err(|source| PkiError::OpenSsl { doing: "generating the cluster's key", source })?;

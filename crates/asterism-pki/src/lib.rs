@@ -17,12 +17,13 @@ mod pem;
 mod signing;
 mod subject;
 pub mod tls;
+pub mod token;
 
 pub use authority::{Authority, Issued, Keys};
 pub use certificate::{Certificate, Holder};
 pub use chain::Chain;
 pub use error::PkiError;
-pub use initial::{CLUSTER_KEY, InitialPki};
+pub use initial::{CLUSTER_KEY, InitialPki, cluster_key, cluster_key_id};
 pub use pem::PrivateKey;
 pub use subject::{Subject, node_name};
 
@@ -35,3 +36,5 @@ pub const IPSEC: &str = "ipsec.asterism";
 
 /// A day, in seconds.
 pub const DAY: i64 = 24 * 3600;
+/// The default lifetime of a CA.
+pub const AUTHORITY_DAYS: i64 = 3650;

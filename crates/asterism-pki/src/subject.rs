@@ -36,17 +36,6 @@ impl Subject {
         }
     }
 
-    /// The default lifetime in days. A person's certificate is short-lived, because it is carried around. A
-    /// node's is renewed on its machine four times a year. A certificate that hosts trust is the hardest to
-    /// change.
-    pub fn days(&self) -> i64 {
-        match self {
-            Self::Node { .. } => 90,
-            Self::Caller { .. } => 30,
-            Self::Ovsdb | Self::Orchestra | Self::Host { .. } | Self::Other { .. } => 365,
-        }
-    }
-
     /// Alternative names: DNS names and IP addresses.
     ///
     /// # Errors

@@ -33,7 +33,7 @@ fn caller(name: &str, role: AccessRole) -> Subject {
 }
 
 fn issue(authority: &Authority, subject: &Subject) -> Certificate {
-    let issued = authority.issue(subject, NOW, subject.days()).unwrap();
+    let issued = authority.issue(subject, NOW, authority.default_days(subject, NOW)).unwrap();
     let certificate = Certificate::from_pem("it", issued.certificate_pem.as_bytes()).unwrap();
     assert!(certificate.is_of_key(&key(&issued.key_pem)));
     certificate
@@ -62,7 +62,10 @@ fn a_certificate_names_its_holder_and_can_be_renewed() {
         assert_eq!(certificate.holder(), holder);
         assert_eq!(Subject::of(&certificate).as_ref(), Some(&subject));
         assert!(certificate.is_signed_by(&own));
-        assert_eq!(certificate.days_left(NOW), subject.days());
+        assert_eq!(
+            certificate.days_left(NOW),
+            if matches!(subject, Subject::Caller { .. }) { 30 } else { authority.days_left(NOW) }
+        );
     }
 }
 

@@ -21,6 +21,7 @@ pub mod finding;
 pub mod judge;
 pub mod links;
 pub mod loop_guard;
+pub mod outages;
 pub mod participants;
 pub mod picture;
 pub mod plan;

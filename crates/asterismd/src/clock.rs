@@ -54,6 +54,11 @@ impl Clock {
         })
     }
 
+    /// [`Self::wall`] in seconds, for certificates.
+    pub fn seconds(&self) -> i64 {
+        i64::try_from(self.wall().0 / 1000).unwrap_or(i64::MAX)
+    }
+
     /// The machine's uncorrected time, for comparisons with other clocks.
     pub fn machine(&self) -> Timestamp {
         machine()

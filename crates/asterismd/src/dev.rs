@@ -18,8 +18,6 @@ const NODE: NodeId = NodeId(1);
 const ADMIN: &str = "admin";
 const CONFIGURATION: &str = "asterismd.toml";
 const CERTIFICATES: &str = "certificates";
-/// How long the CA lasts.
-const DAYS: i64 = 365;
 /// How long the first start may take.
 const READY: Duration = Duration::from_secs(30);
 
@@ -51,8 +49,8 @@ impl Dev {
         if !configuration.exists() {
             let addresses = vec![listen.host().to_string()];
             let nodes = vec![Subject::Node { node: NODE, addresses }];
-            let now = i64::try_from(Clock::start().wall().0 / 1000).unwrap_or(i64::MAX);
-            let pki = InitialPki { nodes, admin: ADMIN.parse()?, days: DAYS };
+            let now = Clock::start().seconds();
+            let pki = InitialPki { nodes, admin: ADMIN.parse()?, days: asterism_pki::AUTHORITY_DAYS };
             pki.make(&dir.join(CERTIFICATES), now).context("creating certificates")?;
             asterism_file::write(
                 &configuration,
@@ -133,6 +131,7 @@ key = "certificates/node1.key"
 [ovsdb.tls]
 cert = "certificates/ovsdb.pem"
 key = "certificates/ovsdb.key"
+ca = "certificates/ca.pem"
 
 [secrets]
 key = "certificates/cluster.key"

@@ -33,6 +33,7 @@ pub mod recover;
 pub mod renewal;
 pub mod secrets;
 mod server;
+pub mod setup;
 pub mod startup;
 pub mod status;
 pub mod timekeeping;
@@ -108,7 +109,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     let peers = Arc::new(credentials.peers().context("tls: setting up the connections between replicas")?);
     let replica = Replica::start(config.replica(), peers.clone()).await?;
     let clock = Clock::start();
-    let now = i64::try_from(clock.wall().0 / 1000).unwrap_or(i64::MAX);
+    let now = clock.seconds();
     // Certificates that expire soon are reported by the task that watches the files.
     let refused = credentials.require_accepted(now).err();
     for problem in refused.iter().chain(credentials.exposed()) {

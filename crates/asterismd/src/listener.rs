@@ -14,6 +14,8 @@ use std::{
 };
 
 use asterism_model::chain;
+use asterism_pki::{Certificate, token};
+use futures::future::{BoxFuture, MaybeDone, maybe_done};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::{TcpListener, TcpStream},
@@ -21,7 +23,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 use tokio_rustls::{
-    TlsAcceptor,
+    LazyConfigAcceptor,
     rustls::{self, CertificateError},
     server::TlsStream,
 };
@@ -29,7 +31,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::server::Connected;
 use tracing::{debug, warn};
 
-use crate::credentials::CredentialState;
+use crate::{
+    access::{Revoked, join},
+    consensus::Consensus,
+    credentials::CredentialState,
+};
 
 /// How long a client may take for its handshake.
 const HANDSHAKE: Duration = Duration::from_secs(10);
@@ -48,11 +54,32 @@ pub struct ConnectionLimits {
     pub per_address: usize,
 }
 
+/// What a handshake needs.
+#[derive(Clone)]
+pub struct Admission {
+    pub credentials: watch::Receiver<CredentialState>,
+    pub revoked: Revoked,
+    pub consensus: Consensus,
+}
+
+impl Admission {
+    /// `None` for the holder of a join token, who is answered here and reaches no service.
+    async fn admit(&self, stream: TcpStream) -> io::Result<Option<TlsStream<TcpStream>>> {
+        let credentials = self.credentials.borrow().credentials.clone();
+        let start = LazyConfigAcceptor::new(Default::default(), stream).await?;
+        if start.client_hello().alpn().is_some_and(|offered| offered.eq([token::PROTOCOL])) {
+            join::serve(&self.consensus, start.into_stream(credentials.join_server.clone()).await?).await?;
+            return Ok(None);
+        }
+        start.into_stream(credentials.server.clone()).await.map(Some)
+    }
+}
+
 /// Serves connections of a listener, until the receiver of the stream is dropped.
 pub fn accept(
     listener: TcpListener,
     limits: ConnectionLimits,
-    standing: watch::Receiver<CredentialState>,
+    admission: Admission,
 ) -> ReceiverStream<io::Result<Connection>> {
     let (ready, connections) = mpsc::channel(QUEUE);
     let ledger = Ledger { limits, open: Arc::default(), last_logged: Arc::default() };
@@ -67,8 +94,8 @@ pub fn accept(
                 Ok((stream, from)) => match ledger.enter(from.ip()) {
                     Ok(permit) => {
                         is_full = false;
-                        let config = standing.borrow().credentials.server.clone();
-                        tokio::spawn(shake(stream, from, TlsAcceptor::from(config), permit, ready.clone()));
+
+                        tokio::spawn(shake(stream, from, admission.clone(), permit, ready.clone()));
                     }
                     Err(why) => {
                         if !std::mem::replace(&mut is_full, true) {
@@ -89,7 +116,7 @@ pub fn accept(
 async fn shake(
     stream: TcpStream,
     from: SocketAddr,
-    acceptor: TlsAcceptor,
+    admission: Admission,
     permit: Permit,
     ready: mpsc::Sender<io::Result<Connection>>,
 ) {
@@ -98,9 +125,12 @@ async fn shake(
         debug!(%from, %error, "connection closed");
         return;
     }
-    match timeout(HANDSHAKE, acceptor.accept(stream)).await {
+    match timeout(HANDSHAKE, admission.admit(stream)).await {
         // A server that has stopped takes none any more.
-        Ok(Ok(stream)) => drop(ready.send(Ok(Connection { stream, _permit: permit })).await),
+        Ok(Ok(Some(stream))) => {
+            drop(ready.send(Ok(Connection::new(stream, admission.revoked, permit))).await)
+        }
+        Ok(Ok(None)) => debug!(%from, "join request answered"),
         Ok(Err(error)) if is_out_of_date(&error) && permit.ledger.should_log() => {
             warn!(%from, error = chain(&error), "a client's certificate is not valid at this machine's time: check \
                 the certificate and the clock");
@@ -180,7 +210,26 @@ impl Drop for Permit {
 /// A client's connection, through its handshake.
 pub struct Connection {
     stream: TlsStream<TcpStream>,
+    revoked: MaybeDone<BoxFuture<'static, ()>>,
     _permit: Permit,
+}
+
+impl Connection {
+    fn new(stream: TlsStream<TcpStream>, revoked: Revoked, permit: Permit) -> Self {
+        // The gate refuses a certificate that can't be read.
+        let own =
+            stream.get_ref().1.peer_certificates().and_then(|it| Certificate::from_der(it.first()?).ok());
+        let closing = revoked.closing(own.map(|own| own.key_id()).unwrap_or_default());
+        Self { stream, revoked: maybe_done(Box::pin(closing) as _), _permit: permit }
+    }
+
+    /// Fails after a revocation, which ends the calls that have passed the gate too.
+    fn stream(&mut self, context: &mut Context<'_>) -> io::Result<Pin<&mut TlsStream<TcpStream>>> {
+        match Pin::new(&mut self.revoked).poll(context) {
+            Poll::Ready(()) => Err(io::Error::other("the client certificate is revoked")),
+            Poll::Pending => Ok(Pin::new(&mut self.stream)),
+        }
+    }
 }
 
 impl Connected for Connection {
@@ -197,7 +246,7 @@ impl AsyncRead for Connection {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        self.stream(context)?.poll_read(context, buffer)
     }
 }
 
@@ -207,7 +256,7 @@ impl AsyncWrite for Connection {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, bytes)
+        self.stream(context)?.poll_write(context, bytes)
     }
 
     fn poll_write_vectored(
@@ -215,7 +264,7 @@ impl AsyncWrite for Connection {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+        self.stream(context)?.poll_write_vectored(context, slices)
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -9,12 +9,14 @@ use std::{
 };
 
 use anyhow::Context as _;
-use asterism_model::{HostPort, pasted};
+use asterism_model::{HostPort, Name, pasted};
 use asterismd::{
     Config,
     clock::Clock,
     dev::Dev,
-    ending, logging,
+    ending::{self, Exit},
+    logging,
+    setup::{self, Site},
     startup::{self, Findings},
 };
 use clap::{CommandFactory as _, Parser, Subcommand};
@@ -31,7 +33,7 @@ use tokio::runtime::{Builder, Runtime};
 #[command(version, about, long_about)]
 struct Arguments {
     /// Configuration file; cluster-config/node1.toml is a commented example.
-    #[arg(long, global = true, value_name = "FILE", default_value = "/etc/asterism/asterismd.toml")]
+    #[arg(long, global = true, value_name = "FILE", default_value = setup::PACKAGED_CONFIG)]
     config: PathBuf,
     /// Check the configuration, its files, the data directory and the ports, and exit.
     ///
@@ -48,6 +50,27 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Create a cluster, with this machine as its first controller
+    ///
+    /// Writes the configuration and the certificates, starts the service, and prints one command for each
+    /// other controller and one for your own machine. With --config, or without systemd, the controller runs
+    /// in the foreground instead.
+    #[command(after_help = "Examples:\n  asterismd init 10.0.0.1 10.0.0.2 10.0.0.3")]
+    Init {
+        /// Addresses of all controllers, this machine first; the default port is 7400
+        #[arg(value_name = "ADDRESS", required = true, value_parser = |text: &str| HostPort::reachable(&HostPort::with_default_port(text)))]
+        addresses: Vec<HostPort>,
+        /// Cluster name
+        #[arg(long, default_value = "stars")]
+        name: Name,
+    },
+    /// Make this machine a controller of an existing cluster
+    ///
+    /// Fetches the certificates, writes the configuration, and starts the controller as `init` does.
+    Join {
+        /// Token from `asterismd init` or `asterctl member add --token`; `-` reads it from standard input
+        token: String,
+    },
     /// Recover a cluster from this node alone after a majority is permanently lost
     ///
     /// Run it on the machine with the data directory, with asterismd stopped. Changes that only the lost
@@ -115,6 +138,13 @@ fn start(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let recovery = match &arguments.command {
+        Some(Command::Init { .. } | Command::Join { .. }) if arguments.check => {
+            anyhow::bail!("--check: expected it without a command")
+        }
+        Some(Command::Init { addresses, name }) => {
+            return finish(setup::init(&arguments.config, name.clone(), addresses.clone())?);
+        }
+        Some(Command::Join { token }) => return finish(setup::join(&arguments.config, token)?),
         Some(Command::Dev { dir, listen }) => return develop(dir.as_deref(), listen),
         Some(Command::Recover { from, yes }) => Some((from.clone(), *yes)),
         None => None,
@@ -145,28 +175,46 @@ fn runtime() -> anyhow::Result<Runtime> {
 
 fn develop(dir: Option<&Path>, listen: &HostPort) -> anyhow::Result<ExitCode> {
     let dev = Dev::open(dir, listen)?;
-    logging::init(&dev.config.log)?;
-    let introduction = async {
-        match dev.introduce().await {
-            // The cluster works even if stdout is closed.
-            Ok(text) => drop(io::stdout().write_all(text.as_bytes())),
-            Err(error) => print_error(&error),
-        }
-    };
-    let exit = runtime()?.block_on(async {
-        let mut running = pin!(asterismd::run(dev.config.clone()));
-        tokio::select! {
-            exit = &mut running => exit,
-            () = introduction => running.await,
-        }
-    });
+    let exit = run_introduced(dev.config.clone(), dev.introduce());
     // Deletes its files before the process exits.
     drop(dev);
     exit?.leave()
 }
 
+fn finish((site, rest): (Site, impl Future<Output = anyhow::Result<String>>)) -> anyhow::Result<ExitCode> {
+    if !site.is_service() {
+        run_introduced(Config::load(&site.config)?, rest)?.leave()
+    }
+    io::stdout().write_all(runtime()?.block_on(rest)?.as_bytes()).context("writing to stdout")?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Runs a replica, and prints the introduction when that is ready.
+fn run_introduced(
+    config: Config,
+    introduction: impl Future<Output = anyhow::Result<String>>,
+) -> anyhow::Result<Exit> {
+    logging::init(&config.log)?;
+    let introduction = async {
+        match introduction.await {
+            // The cluster works even if stdout is closed.
+            Ok(text) => drop(io::stdout().write_all(text.as_bytes())),
+            Err(error) => print_error(&error),
+        }
+    };
+    runtime()?.block_on(async {
+        let mut running = pin!(asterismd::run(config));
+        tokio::select! {
+            // A port that is in use must fail before the introduction talks to its owner.
+            biased;
+            exit = &mut running => exit,
+            () = introduction => running.await,
+        }
+    })
+}
+
 fn check(config: &Config, shown: &dyn std::fmt::Display) -> ExitCode {
-    let now = i64::try_from(Clock::start().wall().0 / 1000).unwrap_or(i64::MAX);
+    let now = Clock::start().seconds();
     let Findings { refusals, warnings, running } = startup::check(config, now);
     for warning in warnings {
         eprintln!("asterismd: warning: {warning}");

@@ -13,7 +13,6 @@ use asterism_pki::files::require_private;
 use openssl::{
     error::ErrorStack,
     rand::rand_bytes,
-    sha::sha256,
     symm::{Cipher, decrypt_aead, encrypt_aead},
 };
 use zeroize::Zeroizing;
@@ -164,7 +163,7 @@ impl ClusterKey {
 
     fn new(key: [u8; KEY]) -> Self {
         let key = Zeroizing::new(key);
-        let id = hex::encode(&sha256(&*key)[..4]);
+        let id = asterism_pki::cluster_key_id(&*key);
         Self { key: Arc::new(key), id }
     }
 

@@ -12,7 +12,7 @@ use tracing::error;
 
 use crate::{
     Config,
-    access::{Denied, Gate, SeenCallers, WriteRate},
+    access::{Denied, Gate, Revoked, SeenCallers, WriteRate},
     admin::{AdminService, Handles},
     agreement::{self, Compared},
     clock::Clock,
@@ -22,7 +22,7 @@ use crate::{
     credentials::CredentialState,
     gateway::Gateway,
     leader::LeaderWatch,
-    listener,
+    listener::{self, Admission},
     metrics::{self, Metrics},
     peers::PeerClients,
     ports::Listeners,
@@ -72,8 +72,20 @@ pub async fn serve(
     let consensus = Consensus { node: config.node, replica: replica.clone(), clock: clock.clone(), failover };
     let denied = Denied::start(consensus.clone(), clients.clone());
     let callers = SeenCallers::default();
-    let gate =
-        Gate::new(replica.clone(), clock.clone(), callers.clone(), WriteRate::new(writes_per_second), denied);
+    let (revoked, following) = Revoked::follow(replica.clone());
+    let admission = Admission {
+        credentials: credentials.clone(),
+        revoked: revoked.clone(),
+        consensus: consensus.clone(),
+    };
+    let gate = Gate::new(
+        replica.clone(),
+        clock.clone(),
+        callers.clone(),
+        WriteRate::new(writes_per_second),
+        denied,
+        revoked,
+    );
     let metrics = Metrics {
         replica: replica.clone(),
         clock: clock.clone(),
@@ -101,7 +113,7 @@ pub async fn serve(
         statuses,
         peers: clients,
         view,
-        credentials: credentials.clone(),
+        credentials,
         metrics: metrics.clone(),
         traces,
         stopped: stopped.clone(),
@@ -134,7 +146,7 @@ pub async fn serve(
         .add_service(admin)
         .add_service(health_service)
         .add_service(reflection);
-    let incoming = listener::accept(listeners.replica, connections, credentials);
+    let incoming = listener::accept(listeners.replica, connections, admission);
     let mut stopped = stopped;
     let server = async move {
         let stop = async move {
@@ -151,7 +163,10 @@ pub async fn serve(
                 scraping.await;
             }
         };
-        tokio::join!(serving, measuring, scraping);
+        tokio::select! {
+            _ = async { tokio::join!(serving, measuring, scraping) } => {}
+            () = following => {}
+        }
     };
     Ok(Serving { server, agreement })
 }

@@ -140,6 +140,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let nodes = vec![node(1), node(2)];
         InitialPki { nodes, admin: "admin".parse().unwrap(), days: 365 }.make(dir.path(), NOW).unwrap();
+        let short = files::open_authority(dir.path()).unwrap().issue(&node(1), NOW, 90).unwrap();
+        files::replace_pair(dir.path(), "node1", &short).unwrap();
         dir
     }
 

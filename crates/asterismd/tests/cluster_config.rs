@@ -64,7 +64,7 @@ fn commented_values_are_the_defaults() {
 fn the_certificate_for_hosts_can_be_used() {
     let dir = cluster_config();
     let example = dir.path().join("node1.toml");
-    let text = fs::read_to_string(&example).unwrap().replace("hosts-ca.pem", "ca.pem");
+    let text = fs::read_to_string(&example).unwrap();
     let section: Vec<&str> =
         text.lines().skip_while(|line| !line.starts_with("# [ovsdb.tls]")).take(5).collect();
     let uncommented: String = section.iter().map(|line| format!("{}\n", &line[2..])).collect();
@@ -131,7 +131,7 @@ fn make_certificates(into: &Path) {
         .map(node)
         .to_vec();
     let initial = InitialPki { nodes, admin: "admin".parse().unwrap(), days: 30 };
-    initial.make(into, i64::try_from(Clock::start().wall().0 / 1000).unwrap()).unwrap();
+    initial.make(into, Clock::start().seconds()).unwrap();
 }
 
 fn examples() -> PathBuf {

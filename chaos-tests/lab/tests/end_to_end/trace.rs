@@ -15,6 +15,8 @@ fn faults_of_ports_and_bridges_are_named() {
         stage::create(&lab, "red", &[1], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, "red", &[here])?;
         wait_for_output(&lab, "trace vm-blue-p1h2 vm-red-p1h2", 9, "(on blue) and vm-red-p1h2 (on red)")?;
+        // Its bridge stays for its VM, and must not be blamed.
+        lab.ctl("network delete red --wait committed")?;
         freeze_topology(&lab, center)?;
 
         let run = |host, script: &str| {
@@ -22,6 +24,13 @@ fn faults_of_ports_and_bridges_are_named() {
         };
         for (host, fault, fix, code, cause) in [
             (here, "ovs-vsctl del-port $PORT", "ovs-vsctl add-port ast1 $PORT", 4, "is not attached"),
+            (
+                here,
+                "ovs-vsctl del-port $PORT -- add-br wrong -- set Bridge wrong datapath_type=netdev -- add-port wrong $PORT",
+                "ovs-vsctl del-br wrong; ovs-vsctl add-port ast1 $PORT",
+                4,
+                "on p1/h2, this port is on a bridge that belongs to no network",
+            ),
             (here, "ip link set $PORT down", "ip link set $PORT up", 9, "vm-blue-p1h2 on p1/h2 is down"),
             (here, "ovs-vsctl set Port $PORT tag=5", "ovs-vsctl clear Port $PORT tag", 9, "has VLAN tag 5"),
             (
@@ -68,6 +77,9 @@ fn faults_of_ports_and_bridges_are_named() {
 fn faults_of_hosts_are_named() {
     end_to_end!(|| {
         let (mut lab, [center, _, there]) = star()?;
+        lab.ctl("host remove p1/h3 --wait committed")?;
+        wait_for_cause(&lab, 9, "p1/h3 is being removed")?;
+        lab.ctl("host undrain p1/h3 --wait verified")?;
         freeze_topology(&lab, center)?;
 
         lab.cut(there, Underlay::Transport)?;

@@ -68,7 +68,8 @@ impl Simulator {
         Ok(())
     }
 
-    /// The rest of [`Self::join_host`]. As in xapi's race, the copies ignore tunnels that were made meanwhile.
+    /// The rest of [`Self::join_host`]. As in xapi's race, the copies ignore tunnels that were made
+    /// meanwhile.
     pub fn finish_join(&self, name: &str) {
         let host = self.host(name);
         self.edit(|database| copy_tunnels(database, &host));

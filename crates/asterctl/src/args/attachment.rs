@@ -1,9 +1,12 @@
-//! Parses `POOL:TRANSPORT[,prefer=HOST]`, and `POOL:network=NETWORK[,prefer=HOST]` for a XAPI network.
+//! Parses `POOL[:TRANSPORT][,prefer=HOST]`, and `POOL:network=NETWORK[,prefer=HOST]` for a XAPI network.
 
-use std::{collections::BTreeMap, str::FromStr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    str::FromStr,
+};
 
 use anyhow::Result;
-use asterism_api::v1;
+use asterism_api::{Client, v1};
 use asterism_model::{Name, TransportName};
 
 use crate::exit::usage;
@@ -19,6 +22,8 @@ pub struct AttachmentArg {
 /// A transport as operators write it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum TransportArg {
+    /// The only transport of the pool.
+    Only,
     Name(TransportName),
     /// A network of the pool's XAPI, by its label, its bridge or its uuid.
     Network(String),
@@ -33,7 +38,8 @@ impl FromStr for AttachmentArg {
                 "`{text}`: {what}; expected POOL:TRANSPORT[,prefer=HOST], for example p1:storage,prefer=a"
             )
         };
-        let (pool, rest) = text.split_once(':').ok_or_else(|| error("`:` is missing"))?;
+        let (pool, rest) =
+            text.split_once(':').unwrap_or(text.split_at(text.find(',').unwrap_or(text.len())));
         // A label may contain commas, so the option is searched from the end.
         let split = match rest.strip_prefix("network=") {
             Some(network) => network.rsplit_once(",prefer=").map(|(_, host)| ("prefer=", host)),
@@ -55,6 +61,7 @@ impl FromStr for AttachmentArg {
             transport: match transport.strip_prefix("network=") {
                 Some("") => return Err(error("`network=` has no value")),
                 Some(network) => TransportArg::Network(network.to_owned()),
+                None if !text.contains(':') => TransportArg::Only,
                 None => {
                     TransportArg::Name(transport.parse().map_err(|problem| error(&format!("{problem}")))?)
                 }
@@ -62,6 +69,28 @@ impl FromStr for AttachmentArg {
             preferred_host: preferred_host.map_err(|problem| error(&format!("{problem}")))?,
         })
     }
+}
+
+/// Looks up the transports that were left out.
+///
+/// # Errors
+/// Such a pool has no transport, or several.
+pub async fn complete_transports(client: &mut Client, args: &mut [AttachmentArg]) -> Result<()> {
+    for AttachmentArg { pool, transport, .. } in
+        args.iter_mut().filter(|it| it.transport == TransportArg::Only)
+    {
+        let request = v1::ListHostsRequest { pool: Some(pool.to_string()), ..Default::default() };
+        let all = client.call(request).await?.hosts.into_iter().flat_map(|host| host.transports.into_keys());
+        *transport = match Vec::from_iter(BTreeSet::from_iter(all)).as_slice() {
+            [only] => TransportArg::Name(only.parse()?),
+            [] => return Err(usage(format!("--pool: pool {pool} has no hosts; expected {pool}:TRANSPORT"))),
+            all => {
+                let all = all.join(", ");
+                return Err(usage(format!("--pool: expected {pool}:TRANSPORT, with one of {all}")));
+            }
+        };
+    }
+    Ok(())
 }
 
 /// The pools of a request, by name.
@@ -80,6 +109,7 @@ pub fn attachments(args: &[AttachmentArg]) -> Result<Attachments> {
     let mut all = Attachments::default();
     for AttachmentArg { pool, transport, preferred_host } in args {
         let transport = match transport {
+            TransportArg::Only => String::new(),
             TransportArg::Name(name) => name.to_string(),
             TransportArg::Network(network) => {
                 all.xapi_networks.insert(pool.to_string(), network.clone());
@@ -127,7 +157,6 @@ mod tests {
     #[test]
     fn an_error_says_what_is_wrong_and_what_would_be_valid() {
         for (bad, what) in [
-            ("p1", "`:` is missing"),
             ("p1:", "is not a name"),
             (":storage", "is not a name"),
             ("p1:storage,prefer=", "is not a name"),

@@ -12,7 +12,7 @@ pub struct ForceArgs {
     #[arg(long, requires = "yes_remove")]
     force: bool,
 
-    /// Repeat the node's id to confirm --force
+    /// Repeat the controller's id to confirm --force
     #[arg(long, value_name = "ID", requires = "force")]
     yes_remove: Option<u64>,
 }

@@ -22,7 +22,8 @@ impl FromStr for MemberArg {
                 "`{text}` is not a member: expected ID=HOST:PORT, for example 1=10.0.0.1:7400"
             ));
         };
-        let address = HostPort::reachable(address).map_err(|error| error.to_string())?;
+        let address = HostPort::reachable(&HostPort::with_default_port(address.trim()))
+            .map_err(|error| error.to_string())?;
         Ok(Self { node, address })
     }
 }
@@ -33,11 +34,15 @@ mod tests {
 
     #[test]
     fn a_member_is_a_number_and_an_address() {
-        for (text, address) in [("3=[fd00::1]:7400", "[fd00::1]:7400"), (" 3 = ctl_1:7400", "ctl_1:7400")] {
+        for (text, address) in [
+            ("3=[fd00::1]:7400", "[fd00::1]:7400"),
+            (" 3 = ctl_1:7400", "ctl_1:7400"),
+            ("3=10.0.0.1", "10.0.0.1:7400"),
+        ] {
             let member: MemberArg = text.parse().unwrap();
             assert_eq!((member.node, member.address.as_str()), (3, address));
         }
-        for bad in ["10.0.0.1:7400", "x=10.0.0.1:7400", "1=10.0.0.1", "1=:7400", "1=a:0", "1=0.0.0.0:7400"] {
+        for bad in ["10.0.0.1:7400", "x=10.0.0.1:7400", "1=:7400", "1=a:0", "1=0.0.0.0:7400"] {
             assert!(bad.parse::<MemberArg>().unwrap_err().contains("HOST:PORT"), "{bad}");
         }
         assert!("5=::1:7405".parse::<MemberArg>().unwrap_err().contains("expected [::1]:7405"));

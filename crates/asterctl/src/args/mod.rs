@@ -14,7 +14,7 @@ use clap::Args;
 
 pub use access::AccessArgs;
 pub use asterism_client::input::{KillArg, RequestIdArg, Stage, duration};
-pub use attachment::{AttachmentArg, attachments};
+pub use attachment::{AttachmentArg, attachments, complete_transports};
 pub use force::ForceArgs;
 pub use member::MemberArg;
 pub use transport::{TransportArg, TransportChangeArg, transport_changes, transports};
@@ -32,7 +32,7 @@ pub struct ReadArgs {
 
 #[derive(Debug, Clone, Copy, Args)]
 pub struct ConsistencyArgs {
-    /// Read the contacted replica's own state, which may be outdated; works without a quorum
+    /// Read the contacted controller's own state, which may be outdated; works without a quorum
     #[arg(long)]
     stale: bool,
 }

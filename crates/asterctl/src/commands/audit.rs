@@ -8,7 +8,7 @@ use clap::Args;
 
 use crate::{
     args::ReadArgs,
-    clock::now,
+    clock::ms_before,
     context::Context,
     output,
     view::{audit::AuditEntryView, index_of},
@@ -46,7 +46,7 @@ impl Audit {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let request = v1::ListAuditRequest {
             consistency: self.read.consistency.to_proto(),
-            since_ms: self.since.map_or(0, before),
+            since_ms: self.since.map_or(0, ms_before),
             user: self.user.unwrap_or_default(),
             limit: self.limit.unwrap_or(0),
         };
@@ -58,10 +58,4 @@ impl Audit {
         }
         Ok(())
     }
-}
-
-/// The time `ago` before now, in milliseconds since the Unix epoch. It uses the local clock, since that is
-/// the clock the operator means.
-fn before(ago: Duration) -> u64 {
-    u64::try_from(now()).unwrap_or(0).saturating_sub(ago.as_secs()).saturating_mul(1000)
 }

@@ -13,7 +13,7 @@ use crate::{
 
 /// Run one health check or all, for monitoring.
 ///
-/// Exit code 0: no problems, or only notes. 8: warnings. 9: critical. 5: no replica answers, or the result
+/// Exit code 0: no problems, or only notes. 8: warnings. 9: critical. 5: no controller answers, or the result
 /// is unknown, for example without a leader.
 #[derive(Debug, Args)]
 #[command(

@@ -1,19 +1,34 @@
-//! `asterctl context`: edits the saved contexts. Contacts no replica.
+//! `asterctl context`: edits the saved contexts.
 
 use anyhow::Result;
+use asterism_client::join::{self, Parcel};
 use asterism_model::Name;
+use asterism_pki::token::Invitee;
 use clap::Subcommand;
 use serde::Serialize;
 
 use crate::{
     connection::ConnectionArgs,
+    exit::usage,
     output::{self, OutputArgs},
-    saved_contexts::{SavedContext, SavedContexts},
+    saved_contexts::{self, SavedContext, SavedContexts},
     view::View,
 };
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
+    /// Become the admin of a new cluster, with the token that `asterismd init` printed.
+    ///
+    /// Fetches the CA and an admin certificate into ~/.config/asterism/NAME, and saves a context for them.
+    /// Run it on your own machine, not on a controller, and back that directory up: it is the only copy.
+    #[command(after_help = "Examples:\n  asterctl context join - < token")]
+    Join {
+        /// Token that begins with `admin:`; `-` reads it from standard input
+        token: String,
+        /// Context name [default: that of the cluster]
+        #[arg(long)]
+        name: Option<Name>,
+    },
     /// Save the connection options under a name, and use them from now on.
     ///
     /// An existing context keeps the options that are not given. Only the paths of the files are saved, in
@@ -48,6 +63,7 @@ impl Verb {
                 });
                 return output::data(&output::list(args.output, 0, &Vec::from_iter(views))?);
             }
+            Self::Join { token, name } => join(&mut saved, &token, name, &connection)?,
             Self::Save { name } => {
                 let context = connection.or(saved.contexts.get(&name)).to_saved()?;
                 saved.contexts.insert(name.clone(), context);
@@ -67,6 +83,31 @@ impl Verb {
         saved.write()?;
         output::data(&done)
     }
+}
+
+fn join(
+    saved: &mut SavedContexts,
+    token: &str,
+    name: Option<Name>,
+    connection: &ConnectionArgs,
+) -> Result<String> {
+    let token = join::read_token(token).map_err(usage)?;
+    let Invitee::Admin { cluster } = &token.invitee else {
+        return Err(usage("this token is for a controller; use it there with `asterismd join`"));
+    };
+    let name = name.map_or_else(|| cluster.parse(), Ok)?;
+    if saved.contexts.contains_key(&name) {
+        return Err(usage(format!("context {name} exists; choose another with --name")));
+    }
+    let dir = saved_contexts::directory()?.join(name.as_str());
+    Parcel::prepare(&dir)?;
+    join::redeem(&token, connection.timeout)?.unpack(&dir)?;
+    let [ca, cert, key] = ["ca.pem", "admin.pem", "admin.key"].map(|file| dir.join(file));
+    saved.contexts.insert(name.clone(), SavedContext { endpoints: token.endpoints, ca, cert, key });
+    let (name, dir) = (saved.current.insert(name), dir.display());
+    Ok(format!(
+        "context {name} saved and in use\n{dir} has the only copy of the CA's key: back it up, and keep it off the controllers\n"
+    ))
 }
 
 #[derive(Serialize)]

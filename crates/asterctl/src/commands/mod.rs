@@ -52,13 +52,16 @@ pub async fn run(cli: Cli) -> Result<()> {
         // These commands need no existing cluster.
         Noun::Completions(completions) => completions.run(),
         Noun::Manual(manual) => manual.run(),
-        Noun::Pki(verb) => verb.run(),
+        Noun::Pki(verb) => verb.run(&connection).await,
+        Noun::Host(verb) => verb.run(&connection, connect).await,
         Noun::Context(verb) => verb.run(connection),
         Noun::Cluster(cluster::Verb::Init(init)) => init.run(connection).await,
 
         Noun::Cluster(cluster::Verb::Status(status)) => status.run(&mut connect()?).await,
         Noun::Cluster(cluster::Verb::AcceptDataLoss(accept)) => accept.run(&mut connect()?).await,
-        Noun::Cluster(cluster::Verb::Settings(settings)) => settings.run(&mut connect()?).await,
+        Noun::Settings(settings) | Noun::Cluster(cluster::Verb::Settings(settings)) => {
+            settings.run(&mut connect()?).await
+        }
         Noun::Top(top) => top.run(&completed()?).await,
         Noun::Status(status) => status.run(&mut connect()?).await,
         Noun::Web(web) => web.run(&completed()?).await,
@@ -73,7 +76,6 @@ pub async fn run(cli: Cli) -> Result<()> {
         Noun::Secrets(verb) => verb.run(&mut connect()?).await,
         Noun::Snapshot(verb) => verb.run(&completed()?).await,
         Noun::Pool(verb) => verb.run(&mut connect()?).await,
-        Noun::Host(verb) => verb.run(&mut connect()?).await,
         Noun::Vm(verb) => verb.run(&mut connect()?).await,
         Noun::Network(verb) => verb.run(&mut connect()?).await,
         Noun::Export(export) => export.run(&mut connect()?).await,

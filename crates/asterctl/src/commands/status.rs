@@ -10,10 +10,10 @@ use crate::{
     view::overview::OverviewView,
 };
 
-/// Show replicas, hosts, networks, centers and problems on one screen.
+/// Show controllers, hosts, networks, centers and problems on one screen.
 ///
-/// Works with any replica; without a quorum it shows an old state and says so. The exit code does not depend
-/// on the state: use `check` or `health` for that.
+/// Works with any controller; without a quorum it shows an old state and says so. The exit code does not
+/// depend on the state: use `check` for that.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

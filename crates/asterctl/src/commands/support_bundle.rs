@@ -31,9 +31,9 @@ const LOG_TAIL: u64 = 4 << 20;
 
 /// Collect diagnostics in a tar archive, without secrets.
 ///
-/// Contains status, state, plan, verification, explanations of all networks, events, metrics of the replicas,
-/// and versions. errors.txt lists what could not be collected, for example without a quorum. Passwords and
-/// keys are left out; names and addresses are included.
+/// Contains status, state, plan, verification, explanations of all networks, events, metrics of the
+/// controllers, and versions. errors.txt lists what could not be collected, for example without a quorum.
+/// Passwords and keys are left out; names and addresses are included.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -45,7 +45,7 @@ pub struct SupportBundle {
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    /// Include the end of this replica log. Repeat for more logs
+    /// Include the end of this controller log. Repeat for more logs
     #[arg(long = "log", value_name = "FILE")]
     logs: Vec<PathBuf>,
 }

@@ -30,7 +30,7 @@ fn operation(words: &str) -> Result<Operation> {
         Noun::Network(network::Verb::MoveCenter(verb)) => verb.operation(),
         Noun::Network(network::Verb::MovePoolCenter(verb)) => Ok(verb.operation()),
         Noun::Release(verb) => Ok(verb.operation()),
-        Noun::Cluster(cluster::Verb::Settings(verb)) => Ok(verb.operation().expect("something to change")),
+        Noun::Settings(verb) => Ok(verb.operation().expect("something to change")),
         Noun::Network(network::Verb::Create(verb)) => decoded(Message::CreateNetwork(verb.message()?)),
         Noun::Network(network::Verb::Update(verb)) => decoded(Message::UpdateNetwork(verb.message()?)),
         Noun::Network(network::Verb::Delete(verb)) => Ok(verb.operation()),
@@ -180,24 +180,19 @@ fn an_invalid_duration_is_refused_with_examples() {
 #[test]
 fn settings() {
     check(
-        "asterctl cluster settings --bfd-budget 8000 --mode read-only",
+        "asterctl settings --bfd-budget 8000 --mode read-only",
         expect![[r#"{"change_settings":{"bfd_budget":8000,"mode":"read_only"}}"#]],
     );
-    check("asterctl cluster settings --mode active", expect![[r#"{"change_settings":{"mode":"active"}}"#]]);
-    let Noun::Cluster(cluster::Verb::Settings(shown)) = parse("asterctl cluster settings") else {
-        unreachable!()
-    };
+    check("asterctl settings --mode active", expect![[r#"{"change_settings":{"mode":"active"}}"#]]);
+    let Noun::Settings(shown) = parse("asterctl settings") else { unreachable!() };
     assert_eq!(shown.operation(), None, "without options it shows");
     check_usage(
-        "asterctl cluster settings --bfd-budget lots",
+        "asterctl settings --bfd-budget lots",
         expect![
             "error: invalid value 'lots' for '--bfd-budget <PACKETS/S>': `lots` is not a number of packets per second: expected 100 to 1000000"
         ],
     );
-    check_usage(
-        "asterctl cluster settings --mode off",
-        expect!["error: invalid value 'off' for '--mode <MODE>'"],
-    );
+    check_usage("asterctl settings --mode off", expect!["error: invalid value 'off' for '--mode <MODE>'"]);
 }
 
 #[test]

@@ -24,9 +24,9 @@ use crate::{
     top::{KeyAction, Screen, Tab, frame, poller::Poller},
 };
 
-/// Show replicas, alarms, networks, hosts, events and VMs live.
+/// Show controllers, alarms, networks, hosts, events and VMs live.
 ///
-/// Works with any replica. Loads only the open tab, and over a slow link less often than --every. Problems
+/// Works with any controller. Loads only the open tab, and over a slow link less often than --every. Problems
 /// are coloured, unless NO_COLOR is set.
 ///
 /// Keys: Tab or 1 to 5 select a tab; arrows, PgUp, PgDn, Home and End move; s sorts by the next column; r

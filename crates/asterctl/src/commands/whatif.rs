@@ -27,15 +27,18 @@ Times are upper bounds:
                          + up to 2 s for BFD to come up on new bonded tunnels
 
 Examples:
-  asterctl whatif --kill host:p1/a
-  asterctl whatif --kill host:p1/a --kill host:p2/a       # two at once
-  asterctl whatif --kill pool:p1
-  asterctl whatif --kill link:p1/a,p2/a
-  asterctl whatif --kill controller:1 --kill controller:2 --kill host:p1/a
-  asterctl whatif --kill host:p1/a -o json | jq '.networks[] | {network, cut}'")]
+  asterctl whatif p1/a
+  asterctl whatif p1/a p2/a       # two at once
+  asterctl whatif pool:p1
+  asterctl whatif link:p1/a,p2/a
+  asterctl whatif controller:1 controller:2 p1/a
+  asterctl whatif p1/a -o json | jq '.networks[] | {network, cut}'")]
 pub struct WhatIf {
-    /// Part that fails: host:POOL/HOST, pool:POOL, link:POOL/HOST,POOL/HOST or controller:ID
-    #[arg(long = "kill", value_name = "WHAT", required = true)]
+    /// Part that fails: POOL/HOST, pool:POOL, link:POOL/HOST,POOL/HOST or controller:ID
+    #[arg(value_name = "WHAT", required_unless_present = "kills")]
+    parts: Vec<KillArg>,
+
+    #[arg(long = "kill", value_name = "WHAT", hide = true)]
     kills: Vec<KillArg>,
 
     #[command(flatten)]
@@ -51,7 +54,7 @@ impl WhatIf {
     }
 
     pub fn request(&self) -> v1::WhatIfRequest {
-        let kill = self.kills.iter().map(|KillArg(kill)| kill.clone()).collect();
+        let kill = self.parts.iter().chain(&self.kills).map(|KillArg(kill)| kill.clone()).collect();
         v1::WhatIfRequest { consistency: self.read.consistency.to_proto(), kill }
     }
 }

@@ -81,6 +81,9 @@ macro_rules! unary {
 
 unary! {
     InitClusterRequest => init_cluster -> InitClusterResponse, Idempotent;
+    ExtendCertificatesRequest => extend_certificates -> ExtendCertificatesResponse, Idempotent;
+    IssueTokenRequest => issue_token -> IssueTokenResponse, Idempotent;
+    RevokeCertificateRequest => revoke_certificate -> RevokeCertificateResponse, Idempotent;
     GetMetricsRequest => get_metrics -> Metrics, ReadOnly;
     ProbeRequest => probe -> ProbeAnswer, ReadOnly;
     GetClusterStatusRequest => get_cluster_status -> ClusterStatus, ReadOnly;

@@ -2,10 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use asterism_model::Event;
+use asterism_model::{Event, NetworkState, history::Observation};
 use serde_json::Value;
 
 use crate::v1;
+
+/// The events and observations after a sequence number, oldest first.
+pub fn events(state: &NetworkState, after: u64) -> Vec<v1::Event> {
+    let mut all =
+        Vec::from_iter(state.events().iter().rev().take_while(|it| it.sequence > after).map(|it| event(it)));
+    for list in [&state.history().of_outages, &state.history().of_vms] {
+        all.extend(list.iter().rev().take_while(|it| it.sequence > after).map(|it| {
+            let Observation { kind, fields, text } = it.observation.clone();
+            v1::Event { sequence: it.sequence, at_ms: it.at.0, kind, fields, text }
+        }));
+    }
+    all.sort_by_key(|event| event.sequence);
+    all
+}
 
 /// Converts an event to its kind, its fields and its text.
 ///

@@ -130,6 +130,10 @@ pub fn operation_to_proto(operation: &Operation) -> Option<Message> {
         | Operation::RecordUplinks { .. }
         | Operation::RecordProtectedPorts { .. }
         | Operation::LimitBfd { .. }
+        | Operation::RevokeCertificate { .. }
+        | Operation::IssueToken { .. }
+        | Operation::UseToken { .. }
+        | Operation::RecordHistory { .. }
         | Operation::RecordGuard { .. }
         | Operation::TurnTunnelKeys { .. }
         | Operation::AdoptNetworks { .. }

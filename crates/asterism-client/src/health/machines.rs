@@ -154,8 +154,7 @@ fn certificate(about: &str, now_ms: u64, certificate: &v1::CertificateEnd) -> Op
     let severity = certificate_severity(now_ms, certificate.ends_ms)?;
     let when = expiry_text(now_ms, certificate.ends_ms);
     let what = format!("the certificate `{}` {when}", certificate.key);
-    let remedy =
-        "run `asterctl pki renew`, and replace the old certificate; OPERATIONS: Certificates and roles";
+    let remedy = "run `asterctl pki extend`, or `asterctl pki renew` and copy the files; OPERATIONS: Certificates and roles";
     Some(Symptom::new(Check::Certs, severity, about, what).remedy(remedy))
 }
 

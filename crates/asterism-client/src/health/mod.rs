@@ -11,6 +11,7 @@ pub mod fixture;
 pub mod lost_changes;
 mod machines;
 mod networks;
+mod plain_tcp;
 mod replicas;
 #[cfg(test)]
 mod tests;
@@ -136,6 +137,7 @@ pub fn examine(facts: &Facts) -> Vec<Symptom> {
     found.extend(lost_changes::examine(&facts.cluster));
     found.extend(machines::examine(&facts.cluster));
     found.extend(client_certificates::examine(facts));
+    found.extend(plain_tcp::examine(facts));
     found.extend(networks::examine(facts));
     found.sort_by(|a, b| b.severity.cmp(&a.severity).then_with(|| a.cmp(b)));
     found

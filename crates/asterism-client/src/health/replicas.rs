@@ -127,8 +127,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     if cluster.settings.as_ref().is_some_and(is_read_only) {
         let what = "read-only mode: the leader changes nothing".to_owned();
         found.push(
-            symptom(Note, "cluster", what)
-                .remedy("`asterctl cluster settings --mode active` when you are ready"),
+            symptom(Note, "cluster", what).remedy("`asterctl settings --mode active` when you are ready"),
         );
     }
     found
@@ -158,7 +157,8 @@ fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut at: BTreeMap<u64, BTreeMap<&str, BTreeSet<u64>>> = BTreeMap::new();
     let answering: Vec<(u64, &v1::ReplicaStatus)> =
         cluster.replicas.iter().filter_map(|it| Some((it.node, reachable(it)?))).collect();
-    for (node, status) in &answering {
+    // A refused replica may have another history, which has its own symptom.
+    for (node, status) in answering.iter().filter(|(_, status)| status.refusal.is_empty()) {
         let now = (status.applied_index, status.digest.as_str());
         let late = status.digests.iter().map(|it| (it.index, it.digest.as_str()));
         for (index, digest) in late.chain([now]).filter(|(_, digest)| !digest.is_empty()) {

@@ -14,7 +14,9 @@ impl FromStr for KillArg {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (kind, name) = text.split_once(':').ok_or_else(|| format!("`{text}`: {EXPECTED}"))?;
+        let bare_host = text.contains('/').then_some(("host", text));
+        let (kind, name) =
+            text.split_once(':').or(bare_host).ok_or_else(|| format!("`{text}`: {EXPECTED}"))?;
         let host = |text: &str| text.parse::<HostRef>().map(|host| host.to_string());
         let what = match kind {
             "host" => What::Host(host(name)?),
@@ -46,11 +48,12 @@ mod tests {
     fn each_kind_of_failure_is_parsed() {
         let read = |text: &str| text.parse::<KillArg>().map(|arg| arg.0.what.unwrap());
         assert_eq!(read("host:p1/a"), Ok(What::Host("p1/a".into())));
+        assert_eq!(read("p1/a"), read("host:p1/a"));
         assert_eq!(read("pool:p1"), Ok(What::Pool("p1".into())));
         let link = v1::LinkKill { one: "p1/a".into(), other: "p2/b".into() };
         assert_eq!(read("link:p1/a,p2/b"), Ok(What::Link(link)));
         assert_eq!(read("controller:2"), Ok(What::Controller(2)));
-        for wrong in ["p1/a", "host:a", "pool:p/1", "link:p1/a", "link:p1/a,p1/a", "controller:two", "vm:x"] {
+        for wrong in ["p1", "host:a", "pool:p/1", "link:p1/a", "link:p1/a,p1/a", "controller:two", "vm:x"] {
             assert!(read(wrong).unwrap_err().contains("expected"), "{wrong}");
         }
     }

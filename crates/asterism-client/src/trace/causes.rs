@@ -18,6 +18,13 @@ pub fn find(
     found: &v1::Verification,
 ) -> Vec<Problem> {
     let is_broken = matches!(path, Path::Broken(_));
+    let is_unverified =
+        |end: &&VmInterface| found.problems.iter().all(|it| it.host.as_ref() != Some(&end.host));
+    if is_broken
+        && let Some(problem) = ends.into_iter().filter(is_unverified).find_map(|end| outside(topology, end))
+    {
+        return vec![Problem { network: Some(topology.network.clone()), ..problem }];
+    }
     let mut problems: Vec<Problem> = ends.into_iter().filter_map(port_fault).collect();
     problems.extend(port_mismatch(ends));
     for star in &topology.stars {
@@ -65,6 +72,21 @@ fn on_path(problem: &Problem, path: &Path<'_>, ends: Ends<'_>) -> Option<Problem
     let applies = here.any(|end| problem.ports.contains(&end.port))
         && (uses_tunnels || is_setting || problem.kind() == Kind::DuplicateMac);
     applies.then(|| Problem { severity: severity.into(), ..problem.clone() })
+}
+
+/// A host that an operator has taken out of the network keeps its bridge while VMs use it.
+fn outside(topology: &v1::Topology, VmInterface { host, .. }: &VmInterface) -> Option<Problem> {
+    let (network, (pool, _)) = (&topology.network, host.split_once('/')?);
+    let Some(star) = topology.stars.iter().find(|star| star.pool == pool) else {
+        let text = format!("network {network} does not span pool {pool}, so {host} has no tunnels");
+        let remedy = format!("move the VM, or run `asterctl network update {network} --pool {pool}`");
+        return Some(broken(Kind::LeftOut, Some(host), text, &remedy));
+    };
+    let member = star.members.iter().find(|member| member.host == *host);
+    member.is_none_or(|member| member.standing() == v1::Standing::Leaving).then(|| {
+        let remedy = format!("move the VM, or keep the host: `asterctl host undrain {host}`");
+        broken(Kind::LeftOut, Some(host), format!("{host} is being removed, and has no tunnels"), &remedy)
+    })
 }
 
 fn port_fault(end: &VmInterface) -> Option<Problem> {
@@ -190,6 +212,12 @@ mod tests {
     fn two_protected_ports_of_one_host_are_separated() {
         let [web, db] = ["web", "db"].map(|name| VmInterface { is_protected: true, ..port("p1/b", name) });
         assert_eq!(texts(&web, &db, &v1::Verification::default()), ["ports web and db are both protected"]);
+    }
+
+    #[test]
+    fn a_pool_that_has_left_the_network_is_the_only_cause() {
+        let found = texts(&port("p1/b", "web"), &port("p9/a", "db"), &v1::Verification::default());
+        assert!(found.len() == 1 && found[0].contains("does not span pool p9"), "{found:?}");
     }
 
     #[test]

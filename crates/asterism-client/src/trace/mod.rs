@@ -6,7 +6,7 @@ mod path;
 use std::{collections::BTreeSet, net::IpAddr};
 
 use asterism_api::{Class, Client, Failure, v1};
-use asterism_model::HostRef;
+use asterism_model::{HostRef, observed::is_local_id};
 
 use crate::{
     output::table::one_line,
@@ -63,6 +63,9 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
     let request = v1::ListVmsRequest { find: Some(what.to_owned()), ..Default::default() };
     let answer = client.call(request).await?;
     let id = |it: &v1::VmInterface| {
+        if is_local_id(&it.vm) {
+            return format!("{}/{}", it.host.split('/').next().unwrap_or_default(), it.vm);
+        }
         // Only some software writes the id of the VM.
         let ids = [&it.vm, &it.mac, &it.host];
         ids.into_iter().find(|id| !id.is_empty()).cloned().unwrap_or_default()
@@ -81,6 +84,10 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
         return Ok(End::Host(host.to_string()));
     }
     let unseen = match answer.silent_hosts.as_slice() {
+        _ if !answer.other_bridges_on.is_empty() => format!(
+            "on {}, this port is on a bridge that belongs to no network; `asterctl network show NETWORK` names the right one",
+            answer.other_bridges_on.join(", ")
+        ),
         [] if what.parse::<IpAddr>().is_ok() => {
             "only guest tools in XCP-ng pools report addresses; try its MAC address".to_owned()
         }

@@ -257,7 +257,7 @@ impl View for ClusterView {
         }
         // Only this setting is shown here, because it explains why nothing happens.
         if self.settings.as_ref().is_some_and(|settings| settings.mode == "read_only") {
-            head.push_str("Read-only mode: the leader changes nothing (`asterctl cluster settings`).\n");
+            head.push_str("Read-only mode: the leader changes nothing (`asterctl settings`).\n");
         }
         let rows: Vec<Vec<String>> = self.replicas.iter().map(ReplicaView::cells).collect();
         let mut text = format!("{head}\n{}", table(&REPLICA_COLUMNS, &rows));

@@ -177,6 +177,18 @@ impl View for LeaderView {
 
 /// The configuration file of a new node, in the layout of cluster-config/node1.toml.
 pub fn node_config(node: u64, address: &HostPort, cluster: &str) -> String {
+    format!(
+        "# Node {node} of cluster {cluster}, as `asterctl member add` printed it. Its data directory must be empty.\n\
+        {}\n# [ovsdb.tls], [raft] and [snapshots]: as on the other nodes.\n",
+        node_settings(node, address, cluster, DATA_DIR)
+    )
+}
+
+/// The data directory of the packaged unit.
+pub const DATA_DIR: &str = "/var/lib/asterism";
+
+/// The keys that every node's configuration needs.
+pub fn node_settings(node: u64, address: &HostPort, cluster: &str, data_dir: &str) -> String {
     let port = address.port();
     // Listen on all addresses of the advertised family. A DNS name may resolve to either family.
     let (all, note) = match address.host() {
@@ -188,10 +200,9 @@ pub fn node_config(node: u64, address: &HostPort, cluster: &str) -> String {
     };
     format!(
         "\
-# Node {node} of cluster {cluster}, as `asterctl member add` printed it. Its data directory must be empty.
 node_id = {node}
 cluster = \"{cluster}\"
-data_dir = \"/var/lib/asterism\"
+data_dir = \"{data_dir}\"
 listen = \"{all}:{port}\"{note}
 advertise = \"{address}\"
 
@@ -203,8 +214,6 @@ key = \"certificates/node{node}.key\"
 # The same file as on the other nodes, for XCP-ng pools and encrypted networks.
 [secrets]
 key = \"certificates/cluster.key\"
-
-# [ovsdb.tls], [raft] and [snapshots]: as on the other nodes.
 "
     )
 }

@@ -4,7 +4,7 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, traffic::TrafficView};
+use super::{View, time, time_short, traffic::TrafficView};
 use crate::output::table::{indent, list, names, pairs};
 
 /// The most interfaces that `network show` and `host show` print.
@@ -30,6 +30,8 @@ pub struct VmView {
     pub link: String,
     /// Why the switch could not open the port's device.
     pub error: String,
+    /// When its host stopped answering; null while it answers.
+    pub last_seen: Option<String>,
     /// What the VM sends and receives; omitted until it is measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub traffic: Option<TrafficView>,
@@ -38,6 +40,7 @@ pub struct VmView {
 impl From<v1::VmInterface> for VmView {
     fn from(message: v1::VmInterface) -> Self {
         let (link, traffic) = (link_word(&message), message.traffic.map(TrafficView::from));
+        let last_seen = message.last_seen_ms.map(time);
         let v1::VmInterface {
             network,
             host,
@@ -52,7 +55,22 @@ impl From<v1::VmInterface> for VmView {
             error,
             ..
         } = message;
-        Self { name, vm, network, host, port, mac, interface, vlan, addresses, mtu, link, error, traffic }
+        Self {
+            name,
+            vm,
+            network,
+            host,
+            port,
+            mac,
+            interface,
+            vlan,
+            addresses,
+            mtu,
+            link,
+            error,
+            last_seen,
+            traffic,
+        }
     }
 }
 
@@ -65,7 +83,10 @@ impl View for VmView {
         let vm = if self.name.is_empty() { &self.vm } else { &self.name };
         let [sent, received] =
             self.traffic.map(|it| [it.sent.text(), it.received.text()]).unwrap_or_default();
-        [vm, &self.network, &self.host, &self.port, &self.mac, &self.addresses.join(","), &sent, &received]
+        let last_seen = self.last_seen.as_ref().map(|at| format!(" (last seen {})", time_short(at)));
+        let host = self.host.clone() + &last_seen.unwrap_or_default();
+        let port = self.port.clone() + if self.error.is_empty() { "" } else { " (no device)" };
+        [vm, &self.network, &host, &port, &self.mac, &self.addresses.join(","), &sent, &received]
             .map(String::clone)
             .to_vec()
     }

@@ -4,6 +4,7 @@
 //! panics, since that would stop every replica at the same entry permanently. A refused command changes only
 //! the time, its session and the audit trail. The planner chooses centers; `apply` only checks the choice.
 
+mod access;
 mod adoption;
 mod audit;
 mod batch;
@@ -43,6 +44,7 @@ impl NetworkState {
     pub fn apply(&mut self, command: &Command) -> Reply {
         self.clock = self.clock.max(command.at);
         self.expire_sessions();
+        self.expire_tokens(command.at);
         let Some(request) = command.request else {
             return self.execute_for(command);
         };
@@ -151,6 +153,14 @@ impl NetworkState {
             }
             Operation::MoveCenter { network, host } => self.move_center(network, host),
             Operation::MovePoolCenter { network, pool } => self.move_pool_center(network, pool),
+            Operation::RevokeCertificate { name, key_id } => self.revoke_certificate(name, key_id),
+            Operation::IssueToken { id, token } => self.issue_token(id, token),
+            Operation::UseToken { id, attempt, now } => Ok(self.use_token(id, attempt, *now)),
+            Operation::RecordHistory { epoch, report } => {
+                self.require_epoch(*epoch)?;
+                self.record_history(report);
+                Ok(Effect::Done)
+            }
             Operation::ChangeMembers(change) => self.change_members(change),
             Operation::RestoreState { state, members } => self.restore(state, members),
             Operation::RecoverCluster { survivor, lost } => self.recover(*survivor, lost),

@@ -31,13 +31,15 @@ impl NetworkState {
         self.epoch / EPOCHS_PER_TIMELINE
     }
 
-    /// The part of this state that belongs into a backup. Sessions, events and the audit trail belong to one
-    /// timeline only.
+    /// The part of this state that belongs into a backup. Sessions, tokens, events and the audit trail belong
+    /// to one timeline only.
     #[must_use]
     pub fn for_restore(mut self) -> Self {
         self.sessions.clear();
         self.events.clear();
         self.audit.clear();
+        self.tokens.clear();
+        self.history = Default::default();
         self
     }
 
@@ -65,6 +67,9 @@ impl NetworkState {
         self.sessions = current.sessions;
         self.events = current.events;
         self.audit = current.audit;
+        self.history = current.history;
+        self.tokens = current.tokens;
+        self.revoked.extend(current.revoked.iter().cloned());
         self.last_audit = current.last_audit.max(old.last_audit);
         self.last_event = current.last_event.max(old.last_event);
         self.last_pool = current.last_pool.max(old.last_pool);

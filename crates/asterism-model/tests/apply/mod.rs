@@ -1,8 +1,10 @@
 //! Tests the reply of `apply` to each command. The script language is in `asterism-testkit`.
 
+mod access;
 mod adoption;
 mod audit;
 mod config;
+mod history;
 mod host;
 mod host_update;
 mod inventory;

@@ -12,8 +12,8 @@ use asterism_testkit::model::{self, script};
 use serde_json::Value;
 use stories::{
     ADOPTED, AUDITED, CERTIFIED, CONVERTED, CORRECTED, DISTRUSTED, DIVERGED, ENCRYPTED, EXTENDED, HISTORY,
-    MEMBERS, MOVES, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES, REFUSED_UPDATES,
-    REFUSED_XAPI, UNDONE, UPDATED, XAPI,
+    MEMBERS, MOVES, OBSERVED, RAISED, REFUSED, REFUSED_ADOPTED, REFUSED_MEMBERS, REFUSED_MOVES,
+    REFUSED_UPDATES, REFUSED_XAPI, UNDONE, UPDATED, XAPI,
 };
 
 /// A line of script for each kind of operation, each with all of its parts somewhere.
@@ -97,6 +97,16 @@ const COMMANDS: &[(&str, &str)] = &[
     ("restore_network", "undelete n1"),
     ("rename_network", "rename n1 n2"),
     ("limit_bfd", r#"json {"limit_bfd":{"host":7,"epoch":9,"min_ms":300}}"#),
+    ("revoke_certificate", r#"json {"revoke_certificate":{"name":"bob","key_id":"ab"}}"#),
+    (
+        "issue_token",
+        r#"json {"issue_token":{"id":"cd","token":{"node":2,"expires":9000,"secret":"ef","used_by":null}}}"#,
+    ),
+    ("use_token", r#"json {"use_token":{"id":"cd","attempt":"01","now":1000}}"#),
+    (
+        "record_history",
+        r#"json {"record_history":{"epoch":1,"report":{"number":1,"begun":[{"fault":{"link":[1,2]},"since":5,"vms":[]}],"ended":[{"lost":1},{"silent":1}],"of_outages":[{"kind":"k","fields":{"a":"b"},"text":"t"}],"of_vms":[]}}}"#,
+    ),
     ("record_denied", "by=bob:viewer@fd00::9 denied Write"),
     ("add_pool_for", "s1#1 by=alice:operator@10.0.0.9 pool p9"),
     (
@@ -154,7 +164,12 @@ struct Kept {
     digest: &'static str,
 }
 
-const STATES: [Kept; 16] = [
+const STATES: [Kept; 17] = [
+    Kept {
+        file: "state_observed.json",
+        history: || model::World::of(&[UNDONE, OBSERVED].concat()).state,
+        digest: "2e25bde927beb3570a7b06e5deb73500021210778a9b63c72c82d3f1829045a7",
+    },
     Kept {
         file: "state_level_4.json",
         history: || model::World::of(UNDONE).state,

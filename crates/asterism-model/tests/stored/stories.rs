@@ -313,3 +313,11 @@ pub const UNDONE: &str = r#"
     remove-pool x1
     pool x1
 "#;
+
+/// Continues [`UNDONE`].
+pub const OBSERVED: &str = r#"
+    json {"revoke_certificate":{"name":"bob","key_id":"ab"}}
+    json {"issue_token":{"id":"cd","token":{"node":2,"expires":9000,"secret":"ef","used_by":null}}}
+    json {"use_token":{"id":"cd","attempt":"01","now":1000}}
+    json {"record_history":{"epoch":1,"report":{"number":1,"begun":[{"fault":{"link":[1,2]},"since":5,"vms":[]}],"ended":[{"lost":1},{"silent":1}],"of_outages":[{"kind":"k","fields":{"a":"b"},"text":"t"}],"of_vms":[]}}}
+"#;

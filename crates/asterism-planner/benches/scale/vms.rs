@@ -19,7 +19,8 @@ const RUNS: usize = 51;
 const COPIES: usize = 8;
 
 pub fn report() {
-    let (mut reconciler, now) = leader::at_rest(setup::settled(NETWORKS, HOSTS, Resilience::Dual));
+    let state = setup::settled(NETWORKS, HOSTS, Resilience::Dual);
+    let (mut reconciler, now) = leader::at_rest(state.clone());
     let mut pictures = pictures(&reconciler.lanes());
     for (host, picture) in pictures.clone() {
         reconciler.handle(Event::Picture { host, picture }, now);
@@ -27,7 +28,7 @@ pub fn report() {
     let lanes = reconciler.lanes();
     let track = || {
         let mut tracker = VmTracker::default();
-        tracker.update(&lanes, now);
+        tracker.update(&state, &lanes, now);
         tracker
     };
     let guests = || -> Vec<_> {
@@ -41,7 +42,7 @@ pub fn report() {
     ));
 
     let mut tracker = time("first inventory of a leader", track);
-    time("update without a change", || assert_eq!(tracker.update(&lanes, now), []));
+    time("update without a change", || assert_eq!(tracker.update(&state, &lanes, now), []));
     time("one migration, with the reconciler", || {
         let (port, guest) = first_guests(&mut pictures[0].1).pop_first().unwrap();
         first_guests(&mut pictures[1].1).insert(port, guest);
@@ -50,7 +51,9 @@ pub fn report() {
         for (host, picture) in pictures[..2].iter().cloned() {
             reconciler.handle(Event::Picture { host, picture }, now);
             assert!(reconciler.poll_action().is_none(), "a migration causes no write");
-            events.extend(tracker.update(&reconciler.lanes(), now).into_iter().map(|event| event.change));
+            events.extend(
+                tracker.update(&state, &reconciler.lanes(), now).into_iter().map(|event| event.change),
+            );
         }
         assert_eq!(events, [VmChange::Moved { from: pictures[1].0 }]);
     });

@@ -1,7 +1,6 @@
 //! The VM inventory: the ports on networks' bridges, with names and addresses from XCP-ng pools.
 //!
-//! Queries read the pictures that the leader has anyway. Nothing here is replicated, and no plan depends on
-//! it.
+//! Queries read the pictures that the leader has anyway. No plan depends on the inventory.
 
 mod event;
 mod tracker;
@@ -11,7 +10,10 @@ use std::{
     net::IpAddr,
 };
 
-use asterism_model::{HostId, NetworkId, ObservedBridge, ObservedGuest, ObservedPool, ObservedVm, XapiUuid};
+use asterism_model::{
+    HostId, NetworkId, ObservedBridge, ObservedGuest, ObservedPool, ObservedVm, XapiUuid, history::Outage,
+    observed::is_local_id,
+};
 
 use crate::LaneStatus;
 
@@ -32,12 +34,25 @@ impl<'a> VmPort<'a> {
     pub fn owner(&self) -> (HostId, &'a str) {
         (self.host, if self.guest.vm.is_empty() { self.port } else { &self.guest.vm })
     }
+
+    /// A port without its device is left from a VM that no longer runs there.
+    pub fn has_device(&self) -> bool {
+        self.guest.error.is_none()
+    }
 }
 
-/// The VM ports of a host; none if it does not answer.
+/// The ports of the VMs that run on a host; none if it does not answer.
 pub fn ports(lane: &LaneStatus) -> impl Iterator<Item = VmPort<'_>> {
-    let picture = lane.picture.iter().filter(|_| lane.evidence.answers());
-    picture.flat_map(|picture| picture.bridges.values()).flat_map(|bridge| bridge_ports(lane.host, bridge))
+    last_ports(lane, None).filter(|port| lane.evidence.answers() && port.has_device())
+}
+
+/// All VM ports in a host's last picture. Without one, those that an earlier leader recorded with its outage.
+pub fn last_ports<'a>(lane: &'a LaneStatus, outage: Option<&'a Outage>) -> impl Iterator<Item = VmPort<'a>> {
+    let bridges = lane.picture.iter().flat_map(|picture| picture.bridges.values());
+    let recorded = outage.filter(|_| lane.picture.is_none()).into_iter().flat_map(|outage| &outage.vms);
+    let recorded =
+        recorded.map(|vm| VmPort { network: vm.network, host: lane.host, port: &vm.port, guest: &vm.guest });
+    bridges.flat_map(|bridge| bridge_ports(lane.host, bridge)).chain(recorded)
 }
 
 /// XCP-ng plugs two devices for one interface: `vif1.0`, and the emulated `tap1.0` until the VM has loaded
@@ -94,9 +109,23 @@ impl<'a> Directory<'a> {
             !text.is_empty()
                 && (*port == text
                     || guest.mac == mac
-                    || [&guest.vm, &guest.interface].iter().any(|id| id.eq_ignore_ascii_case(text))
+                    || guest.vm.eq_ignore_ascii_case(text)
+                    || (!is_local_id(text) && guest.interface.eq_ignore_ascii_case(text))
                     || address.is_some_and(has_address)
                     || self.name(&guest.vm) == Some(text))
+        }
+    }
+
+    /// A filter for when [`Self::search`] finds nothing. It ignores case, and accepts the start of a MAC
+    /// address, the last word of an anonymous port, and a tap device behind Proxmox VE's firewall.
+    pub fn search_loosely<'s>(&'s self, text: &str) -> impl Fn(&VmPort<'_>) -> bool + use<'s, 'a> {
+        let text = text.to_lowercase();
+        move |VmPort { port, guest, .. }| {
+            let word = port.rsplit_once('-').filter(|_| guest.vm.is_empty()).map(|(_, word)| word);
+            let tap = is_local_id(&guest.vm).then(|| format!("tap{}i{}", guest.vm, guest.interface));
+            let names = [Some(*port), word, tap.as_deref(), self.name(&guest.vm)];
+            names.into_iter().flatten().any(|name| !name.is_empty() && name.to_lowercase() == text)
+                || (text.contains(':') && guest.mac.starts_with(&text))
         }
     }
 
@@ -124,6 +153,31 @@ mod tests {
         }
         for text in ["we", "Web", "", "10.0.0.2"] {
             assert!(!directory.search(text)(&port), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_search_accepts_other_spellings_but_not_the_number_of_an_interface() {
+        let directory = Directory::default();
+        let proxmox = ObservedGuest { vm: "100".into(), interface: "0".into(), ..ObservedGuest::default() };
+        let anonymous = ObservedGuest { mac: "02:56:4d:00:00:01".into(), ..ObservedGuest::default() };
+        let ports = [("fwln100o0", &proxmox), ("vm-v1", &anonymous)].map(|(port, guest)| VmPort {
+            network: NetworkId(1),
+            host: HostId(1),
+            port,
+            guest,
+        });
+        for (text, expected) in [
+            ("100", Some(0)),
+            ("tap100i0", Some(0)),
+            ("V1", Some(1)),
+            ("02:56:4D", Some(1)),
+            ("0", None),
+            ("", None),
+        ] {
+            let found =
+                ports.iter().position(|it| directory.search(text)(it) || directory.search_loosely(text)(it));
+            assert_eq!(found, expected, "{text}");
         }
     }
 }

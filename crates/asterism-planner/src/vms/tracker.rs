@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use asterism_model::{HostId, NetworkId, ObservedHost};
+use asterism_model::{HostId, NetworkId, NetworkState, ObservedHost, PoolId, observed::is_local_id};
 
 use super::{DuplicateMac, VmChange, VmEvent, VmPort, bridge_ports};
 use crate::{LaneStatus, Tick};
@@ -24,6 +24,7 @@ pub const MAX_MIGRATION: Duration = Duration::from_secs(300);
 pub struct VmTracker {
     /// The last picture of each host that has answered; `None` while it does not answer.
     pictures: BTreeMap<HostId, Option<Arc<ObservedHost>>>,
+    pools: BTreeMap<HostId, PoolId>,
     interfaces: BTreeMap<Key, Interface>,
     /// The interfaces that are not simply on one port, and when each is examined next.
     unsettled: BTreeMap<Key, Option<Tick>>,
@@ -35,8 +36,8 @@ type Key = (NetworkId, Identity);
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Identity {
     Mac(String),
-    /// The ids of the VM and of its interface.
-    Ids(String, String),
+    /// The ids of the VM and of its interface, and the pool if other pools may have the same ids.
+    Ids(Option<PoolId>, String, String),
     /// A port name means nothing on another host.
     Port(HostId, String),
 }
@@ -68,13 +69,15 @@ enum Presence {
 
 impl VmTracker {
     /// Compares the hosts with the last call. `lanes` are ordered by host id. Only changed bridges are read.
-    pub fn update(&mut self, lanes: &[LaneStatus], now: Tick) -> Vec<VmEvent> {
+    pub fn update(&mut self, state: &NetworkState, lanes: &[LaneStatus], now: Tick) -> Vec<VmEvent> {
         let is_removed = |host: &HostId| lanes.binary_search_by_key(host, |lane| lane.host).is_err();
         for host in self.pictures.keys().copied().filter(is_removed).collect::<Vec<_>>() {
             self.compare(host, None, now);
             self.pictures.remove(&host);
+            self.pools.remove(&host);
         }
         for lane in lanes {
+            self.pools.extend(state.hosts().get(&lane.host).map(|host| (host.id, host.pool)));
             self.compare(lane.host, lane.picture.as_ref().filter(|_| lane.evidence.answers()), now);
         }
         let silent = self.pictures.iter().filter(|(_, picture)| picture.is_none());
@@ -121,7 +124,8 @@ impl VmTracker {
         let presence = if old.is_none() { Presence::Reported } else { Presence::New };
         let old = old.flatten();
         let (old, new) = (old.as_deref(), new.map(Arc::as_ref));
-        let (before, after) = (changed_ports(host, old, new), changed_ports(host, new, old));
+        let pool = self.pools.get(&host).copied();
+        let (before, after) = (changed_ports(pool, host, old, new), changed_ports(pool, host, new, old));
         for (key, port, _) in before.difference(&after) {
             self.edit(key).remove(host, port, now);
         }
@@ -223,10 +227,10 @@ impl Interface {
 }
 
 impl Identity {
-    fn of(VmPort { host, port, guest, .. }: VmPort<'_>) -> Self {
+    fn of(pool: Option<PoolId>, VmPort { host, port, guest, .. }: VmPort<'_>) -> Self {
         match (guest.mac.as_str(), guest.vm.as_str(), guest.interface.as_str()) {
             ("", "", "") => Self::Port(host, port.into()),
-            ("", vm, interface) => Self::Ids(vm.into(), interface.into()),
+            ("", vm, interface) => Self::Ids(pool.filter(|_| is_local_id(vm)), vm.into(), interface.into()),
             (mac, ..) => Self::Mac(mac.into()),
         }
     }
@@ -238,6 +242,7 @@ impl Identity {
 
 /// The key, name and VM of the ports on those bridges of `picture` whose guests differ in `other`.
 fn changed_ports<'a>(
+    pool: Option<PoolId>,
     host: HostId,
     picture: Option<&'a ObservedHost>,
     other: Option<&ObservedHost>,
@@ -247,10 +252,8 @@ fn changed_ports<'a>(
             other.is_one_with(bridge) || (other.network, &other.guests) == (bridge.network, &bridge.guests)
         })
     });
-    let ports = changed.flat_map(|(_, bridge)| bridge_ports(host, bridge));
-    // A port without its device is left from a VM that no longer runs there.
-    let ports = ports.filter(|port| port.guest.error.is_none());
-    ports.map(|port| ((port.network, Identity::of(port)), port.port, port.guest.vm.as_str())).collect()
+    let ports = changed.flat_map(|(_, bridge)| bridge_ports(host, bridge)).filter(VmPort::has_device);
+    ports.map(|port| ((port.network, Identity::of(pool, port)), port.port, port.guest.vm.as_str())).collect()
 }
 
 fn event((network, identity): &Key, change: VmChange, place: &Place) -> VmEvent {

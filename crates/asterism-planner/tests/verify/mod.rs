@@ -401,6 +401,7 @@ fn one_network_of_several_is_looked_at_alone() {
 }
 
 mod mesh;
+mod outages;
 mod traffic;
 mod vms;
 mod whatif;

@@ -16,6 +16,7 @@ const B: HostId = HostId(2);
 type Changes = Vec<(HostId, VmChange)>;
 
 struct Hosts {
+    state: asterism_model::NetworkState,
     lanes: Vec<LaneStatus>,
     tracker: VmTracker,
     now: Tick,
@@ -24,8 +25,10 @@ struct Hosts {
 impl Hosts {
     /// A new leader that finds one port on host A.
     fn with(guest: ObservedGuest) -> Self {
-        let lanes = world().leader().reconciler.lanes();
-        let mut hosts = Self { lanes, tracker: VmTracker::default(), now: Tick(0) };
+        let world = world();
+        let (state, lanes) =
+            (asterism_model::NetworkState::clone(world.state()), world.leader().reconciler.lanes());
+        let mut hosts = Self { state, lanes, tracker: VmTracker::default(), now: Tick(0) };
         assert_eq!(hosts.set(A, [("vnet0", guest)]), []);
         hosts
     }
@@ -49,7 +52,7 @@ impl Hosts {
 
     fn pass(&mut self, time: Duration) -> Changes {
         self.now = self.now + time;
-        let events = self.tracker.update(&self.lanes, self.now);
+        let events = self.tracker.update(&self.state, &self.lanes, self.now);
         assert!(self.tracker.deadline().is_none_or(|deadline| deadline > self.now));
         events.into_iter().map(|event| (event.host, event.change)).collect()
     }
@@ -141,4 +144,15 @@ fn the_two_devices_of_an_xcp_ng_interface_count_once() {
         assert_eq!(hosts.pass(MAX_MIGRATION), []);
         assert_eq!(ports(&hosts.lanes[0]).map(|port| port.port).collect::<Vec<_>>(), [used]);
     }
+}
+
+#[test]
+fn two_pools_may_each_have_a_vm_100() {
+    let guest = ObservedGuest { mac: String::new(), vm: "100".into(), ..web() };
+    let mut hosts = Hosts::with(guest.clone());
+    let all = hosts.state.hosts();
+    let far = all.values().find(|host| host.pool != all[&A].pool).unwrap().id;
+    assert_eq!(hosts.set(far, [("tap100i0", guest)]), [(far, Appeared)]);
+    assert_eq!(hosts.set(A, []), []);
+    assert_eq!(hosts.pass(MAX_GAP), [(A, Disappeared)]);
 }

@@ -7,7 +7,9 @@
 
 pub mod caller;
 mod denied;
+pub mod join;
 mod rate;
+mod revoked;
 mod seen;
 pub mod table;
 
@@ -35,6 +37,7 @@ use tower_layer::Layer;
 use crate::clock::Clock;
 pub use denied::{Denied, report as report_denied};
 pub use rate::WriteRate;
+pub use revoked::Revoked;
 pub use seen::SeenCallers;
 use seen::{Seen, SeenCertificates};
 use table::Need;
@@ -51,6 +54,7 @@ struct Inner {
     seen: SeenCertificates,
     rate: WriteRate,
     denied: Denied,
+    revoked: Revoked,
 }
 
 /// The sender of a request: a node on its own behalf, or a person.
@@ -68,9 +72,10 @@ impl Gate {
         callers: SeenCallers,
         rate: WriteRate,
         denied: Denied,
+        revoked: Revoked,
     ) -> Self {
         let seen = SeenCertificates::new(callers);
-        Self { inner: Arc::new(Inner { replica, clock, seen, rate, denied }) }
+        Self { inner: Arc::new(Inner { replica, clock, seen, rate, denied, revoked }) }
     }
 
     /// The sender of an HTTP request. Permissions are checked for each gRPC call that the request causes.
@@ -117,10 +122,12 @@ impl Inner {
         Ok((self.party(&seen, from, request)?, seen.ends))
     }
 
-    /// The handshake checked it, and a connection may outlive it.
+    /// The handshake checked the expiry, but a connection may outlive it.
     fn check_validity(&self, seen: &Seen) -> Result<(), ApiError> {
-        let now = i64::try_from(self.clock.wall().0 / 1000).unwrap_or(i64::MAX);
-        if now > seen.ends {
+        if self.revoked.contains(&seen.key_id) {
+            return Err(not_permitted("the client certificate is revoked"));
+        }
+        if self.clock.seconds() > seen.ends {
             return Err(not_permitted(
                 "the client certificate has expired; renew it with `asterctl pki renew`",
             ));

@@ -20,6 +20,7 @@ type Chain = Vec<CertificateDer<'static>>;
 pub struct Seen {
     pub holder: Holder,
     pub names: Vec<String>,
+    pub key_id: String,
     /// Seconds since the Unix epoch.
     pub ends: i64,
 }
@@ -105,7 +106,12 @@ fn read(chain: &Chain) -> Result<Seen, ApiError> {
         Holder::Host { name } => Holder::Host { name: name.chars().take(NAME).collect() },
         holder @ (Holder::Node(_) | Holder::Ovsdb | Holder::Authority | Holder::Other) => holder,
     };
-    Ok(Seen { holder, names: certificate.names().to_vec(), ends: certificate.ends() })
+    Ok(Seen {
+        holder,
+        names: certificate.names().to_vec(),
+        key_id: certificate.key_id(),
+        ends: certificate.ends(),
+    })
 }
 
 #[cfg(test)]
@@ -120,7 +126,7 @@ mod tests {
         let callers = SeenCallers::default();
         for (name, days) in [("alice", 5), ("bob", 5), ("bob", 300), ("carol", 40), ("dave", -1)] {
             let holder = Holder::Caller { name: name.into(), role: AccessRole::Operator };
-            callers.note(&Seen { holder, names: Vec::new(), ends: days * DAY });
+            callers.note(&Seen { holder, names: Vec::new(), key_id: String::new(), ends: days * DAY });
         }
         assert_eq!(callers.ending(0), [("alice".to_owned(), 5 * DAY)]);
         assert_eq!(callers.ending(30 * DAY), [("carol".to_owned(), 40 * DAY)]);

@@ -83,6 +83,9 @@ const CALLS: &[Row] = &[
     ("TransferLeadership", Changes, Need::Role(Admin), OutgoingLeader),
     ("FinalizeUpgrade", Changes, Need::Role(Admin), Leader),
     ("RotateSecrets", Changes, Need::Role(Admin), Leader),
+    ("RevokeCertificate", Changes, Need::Role(Admin), Leader),
+    ("ExtendCertificates", Changes, Need::Role(Admin), NamedNode),
+    ("IssueToken", Changes, Need::Role(Admin), Leader),
     // The whole state, with sealed passwords in it.
     ("SaveSnapshot", Reads, Need::Role(Admin), LeaderUnlessStale),
     ("RestoreSnapshot", Changes, Need::Role(Admin), Leader),

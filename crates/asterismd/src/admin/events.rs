@@ -41,10 +41,10 @@ impl Events {
         loop {
             applied.mark_unchanged();
             let state = self.replica.read_stale().state;
-            for event in state.events().iter().filter(|event| event.sequence > last) {
-                sender.send(Ok(convert::event(event))).await?;
+            for event in convert::events(&state, last) {
+                last = event.sequence;
+                sender.send(Ok(event)).await?;
             }
-            last = last.max(state.events().back().map_or(0, |event| event.sequence));
             if !request.follow {
                 return Ok(());
             }

@@ -5,6 +5,7 @@
 //! reads go to the leader, since it also knows what is on the hosts.
 
 mod bootstrap;
+mod certificates;
 mod configure;
 mod events;
 mod health;
@@ -34,10 +35,10 @@ use tokio_stream::Stream;
 use tonic::{Response, Status};
 
 use self::{
-    bootstrap::Bootstrap, configure::Configurator, events::Events, health::Health, losses::Losses,
-    members::Members, pools::XapiPools, progress::ProgressTracker, propose::Proposer, read::Reader,
-    receipts::receipts, rotation::KeyRotation, router::Router, snapshot::Snapshots, upgrade::Upgrades,
-    whatif::Forecaster, write::Writer,
+    bootstrap::Bootstrap, certificates::Certificates, configure::Configurator, events::Events,
+    health::Health, losses::Losses, members::Members, pools::XapiPools, progress::ProgressTracker,
+    propose::Proposer, read::Reader, receipts::receipts, rotation::KeyRotation, router::Router,
+    snapshot::Snapshots, upgrade::Upgrades, whatif::Forecaster, write::Writer,
 };
 use crate::{
     Config, consensus::Consensus, credentials::CredentialState, leader::LeaderWatch, metrics::Metrics,
@@ -77,6 +78,7 @@ pub struct AdminService {
     pools: XapiPools,
     configurator: Configurator,
     bootstrap: Bootstrap,
+    certificates: Certificates,
     health: Health,
     members: Members,
     upgrades: Upgrades,
@@ -136,6 +138,12 @@ impl AdminService {
                 credentials.clone(),
             ),
             bootstrap: Bootstrap::new(cluster.clone(), replica, peers, proposer.clone(), upgrades.clone()),
+            certificates: Certificates {
+                consensus: consensus.clone(),
+                proposer: proposer.clone(),
+                statuses: statuses.clone(),
+                files: config.files.clone(),
+            },
             health: Health::new(consensus.clone(), statuses.clone()),
             members: Members::new(cluster.clone(), consensus.clone(), proposer.clone(), statuses.clone()),
             key_rotation: KeyRotation::new(consensus.clone(), proposer.clone(), statuses, credentials),

@@ -44,6 +44,7 @@ impl AdminService {
                 }
                 Change::FinalizeUpgrade(_) => (self.upgrades.preview().await?, Vec::new()),
                 Change::RotateSecrets(_) => self.key_rotation.preview().await?,
+                Change::RevokeCertificate(revoke) => (self.certificates.preview(&revoke).await?, Vec::new()),
             };
         let effect =
             run_blocking(|| based_on(&view, v1::AppliedConfiguration { warnings, ..Default::default() }));

@@ -79,6 +79,26 @@ impl v1::Admin for AdminService {
         self.change(request, |caller, _| self.key_rotation.rotate(caller)).await
     }
 
+    async fn revoke_certificate(
+        &self,
+        request: Request<v1::RevokeCertificateRequest>,
+    ) -> Answer<v1::RevokeCertificateResponse> {
+        self.change(request, |caller, request| self.certificates.revoke(caller, request)).await
+    }
+
+    async fn extend_certificates(
+        &self,
+        request: Request<v1::ExtendCertificatesRequest>,
+    ) -> Answer<v1::ExtendCertificatesResponse> {
+        let selector = Selector { node: request.get_ref().node, ..Selector::default() };
+        let local = |request: Request<_>| async move { self.certificates.extend(request.get_ref()) };
+        self.router.unary(request, selector, local).await
+    }
+
+    async fn issue_token(&self, request: Request<v1::IssueTokenRequest>) -> Answer<v1::IssueTokenResponse> {
+        self.change(request, |caller, request| self.certificates.issue_token(caller, request)).await
+    }
+
     async fn accept_data_loss(&self, request: Request<v1::AcceptDataLossRequest>) -> Answer<v1::Receipt> {
         self.change(request, |caller, _| self.losses.accept_loss(caller)).await
     }

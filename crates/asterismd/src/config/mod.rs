@@ -222,7 +222,7 @@ impl Config {
         let listen = listen_address(&raw.listen).context("listen")?;
         let advertise = HostPort::reachable(&raw.advertise).context("advertise")?;
         let data_dir = directory("data_dir", &raw.data_dir, base)?;
-        let files = credential_files(&raw.tls, raw.ovsdb.tls.as_ref(), raw.secrets.as_ref(), base);
+        let files = credential_files(&raw.tls, raw.ovsdb.tls.as_ref(), raw.secrets.as_ref(), base, &data_dir);
         let metrics = crate::metrics::address(raw.metrics.listen.as_deref())?;
         if let Some(metrics) = metrics.filter(|metrics| crate::ports::overlap(*metrics, listen)) {
             bail!("metrics.listen: {metrics} is taken by `listen`; expected another port");
@@ -337,6 +337,7 @@ fn credential_files(
     hosts: Option<&RawOvsdbTls>,
     secrets: Option<&RawSecrets>,
     base: &Path,
+    data_dir: &Path,
 ) -> CredentialFiles {
     CredentialFiles {
         ca: base.join(&tls.ca),
@@ -349,6 +350,7 @@ fn credential_files(
             authority: base.join(hosts.authority.as_ref().unwrap_or(&tls.ca)),
         }),
         secrets: secrets.map(|secrets| base.join(&secrets.key)),
+        extended: data_dir.join("extended-certificates.pem"),
     }
 }
 

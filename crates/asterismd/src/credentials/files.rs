@@ -5,6 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use asterism_file::{Existing, Readers};
 use asterism_ovsdb::{Identity, TlsConfig as OvsdbTls, Trust};
 use asterism_pki::{Certificate, PkiError, files};
 
@@ -19,6 +20,9 @@ pub struct CredentialFiles {
     pub hosts: Option<HostFiles>,
     /// The cluster's keys for secrets.
     pub secrets: Option<PathBuf>,
+    /// Longer-lived certificates from `asterctl pki extend`. They are in the data directory, because the
+    /// daemon can't write its configuration.
+    pub extended: PathBuf,
 }
 
 /// The files under `[ovsdb.tls]`.
@@ -69,9 +73,36 @@ impl CredentialFiles {
     /// # Errors
     /// A sentence that names the key and the file.
     pub fn read(&self) -> anyhow::Result<CredentialTexts> {
-        let (certificate, key) = read_pair(["tls.cert", "tls.key"], &self.certificate, &self.key)?;
-        let tls = TlsTexts { ca: read_authorities("tls.ca", &self.ca)?, certificate, key };
-        let hosts = self.hosts.as_ref().map(HostFiles::read).transpose()?;
+        self.read_with(Vec::new())
+    }
+
+    /// Keeps the offered certificates that outlast this node's. Returns those that it now has, by
+    /// configuration key.
+    ///
+    /// # Errors
+    /// A file can't be read or written.
+    pub fn extend(&self, offered: Vec<Certificate>) -> anyhow::Result<Vec<(&'static str, Certificate)>> {
+        let (old, new) = (self.read()?, self.read_with(offered)?);
+        let for_hosts = new.hosts.as_ref().map(|hosts| ("ovsdb.tls.cert", &hosts.certificate));
+        let mut own = Vec::new();
+        for (key, pem) in [("tls.cert", &new.tls.certificate)].into_iter().chain(for_hosts) {
+            own.push((key, Certificate::from_pem(key, pem)?));
+        }
+        if (old.tls, old.hosts) != (new.tls, new.hosts) {
+            let pem = String::from_iter(own.iter().map(|(_, certificate)| certificate.to_pem()));
+            asterism_file::write(&self.extended, pem.as_bytes(), Readers::All, Existing::Replace)
+                .with_context(|| format!("writing {}", self.extended.display()))?;
+        }
+        Ok(own)
+    }
+
+    fn read_with(&self, mut extended: Vec<Certificate>) -> anyhow::Result<CredentialTexts> {
+        // Without a usable file, the configured certificates apply, and their expiry raises the alarm.
+        extended.extend(files::read_certificates(&self.extended).unwrap_or_default());
+        let ca = files::read_certificates(&self.ca).context("tls.ca")?;
+        let (certificate, key) = read_pair("tls", &self.certificate, &self.key, &extended, &ca)?;
+        let tls = TlsTexts { ca: to_pem(&ca), certificate, key };
+        let hosts = self.hosts.as_ref().map(|hosts| hosts.read(&extended)).transpose()?;
         let keys =
             self.secrets.as_ref().map(|file| Keyring::read(file).context("secrets.key")).transpose()?;
         Ok(CredentialTexts { tls, hosts, keys, exposed: self.exposed() })
@@ -92,12 +123,11 @@ impl CredentialFiles {
 }
 
 impl HostFiles {
-    fn read(&self) -> anyhow::Result<HostTexts> {
-        let names = ["ovsdb.tls.cert", "ovsdb.tls.key"];
-        let (certificate, key) = read_pair(names, &self.certificate, &self.key)?;
-        let ca = self.ca.as_ref().map(|ca| read_authorities("ovsdb.tls.ca", ca)).transpose()?;
-        let authority = read_authorities("ovsdb.tls.authority", &self.authority)?;
-        Ok(HostTexts { ca, certificate, key, authority })
+    fn read(&self, extended: &[Certificate]) -> anyhow::Result<HostTexts> {
+        let authority = files::read_certificates(&self.authority).context("ovsdb.tls.authority")?;
+        let (certificate, key) = read_pair("ovsdb.tls", &self.certificate, &self.key, extended, &authority)?;
+        let ca = self.ca.as_deref().map(files::read_certificates).transpose().context("ovsdb.tls.ca")?;
+        Ok(HostTexts { ca: ca.as_deref().map(to_pem), certificate, key, authority: to_pem(&authority) })
     }
 }
 
@@ -128,14 +158,19 @@ impl HostTexts {
 }
 
 /// The key selects the leaf certificate in the file.
-fn read_pair(names: [&str; 2], certificate: &Path, key: &Path) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
-    let [certificate_name, key_name] = names.map(str::to_owned);
-    let key = files::read_key(key).context(key_name)?;
-    let chain = files::read_chain(certificate, Some(&key)).context(certificate_name)?;
+fn read_pair(
+    section: &str,
+    certificate: &Path,
+    key: &Path,
+    extended: &[Certificate],
+    authorities: &[Certificate],
+) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
+    let key = files::read_key(key).with_context(|| format!("{section}.key"))?;
+    let mut chain = files::read_chain(certificate, Some(&key)).with_context(|| format!("{section}.cert"))?;
+    chain.extend(extended, authorities);
     Ok((chain.to_pem().into(), key.to_pem().into()))
 }
 
-fn read_authorities(name: &str, path: &Path) -> anyhow::Result<Vec<u8>> {
-    let certificates = files::read_certificates(path).with_context(|| name.to_owned())?;
-    Ok(certificates.iter().map(Certificate::to_pem).collect::<String>().into())
+fn to_pem(certificates: &[Certificate]) -> Vec<u8> {
+    certificates.iter().map(Certificate::to_pem).collect::<String>().into()
 }

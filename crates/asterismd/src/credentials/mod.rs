@@ -14,7 +14,7 @@ use anyhow::{Context as _, bail};
 use asterism_api::Security;
 use asterism_model::NodeId;
 use asterism_ovsdb::TlsConfig as OvsdbTls;
-use asterism_pki::{Certificate, Holder, PrivateKey};
+use asterism_pki::{Certificate, Holder, PrivateKey, token};
 use asterism_raft::{ConnectError, TlsPeers};
 use tokio::{
     sync::watch,
@@ -24,6 +24,7 @@ use tokio_rustls::rustls::{
     ServerConfig,
     crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
+    server::{NoClientAuth, danger::ClientCertVerifier},
 };
 use tracing::{info, warn};
 
@@ -39,6 +40,8 @@ pub struct Credentials {
     texts: CredentialTexts,
     /// For the port.
     pub server: Arc<ServerConfig>,
+    /// For holders of join tokens, on the same port.
+    pub join_server: Arc<ServerConfig>,
     /// For sessions with hosts of static pools.
     pub static_hosts: Option<OvsdbTls>,
     /// For hosts of XAPI pools.
@@ -87,7 +90,12 @@ impl Credentials {
             );
         }
         require_any(signers)?;
-        let server = server_config(&texts.tls)?;
+        let TlsTexts { ca, certificate, key } = &texts.tls;
+        let verifier = acceptance::client_verifier(acceptance::roots(ca)?)?;
+        let server = server_config(certificate, key, verifier, &[b"h2", b"http/1.1"])?;
+        // A token has only the fingerprint of the CA.
+        let with_ca = [certificate.as_slice(), ca].concat();
+        let join_server = server_config(&with_ca, key, Arc::new(NoClientAuth), &[token::PROTOCOL])?;
         let mut certificates = vec![("tls.cert", own)];
         certificates.extend(authorities.into_iter().map(|authority| ("tls.ca", authority)));
         if let Some(hosts) = &texts.hosts {
@@ -105,7 +113,8 @@ impl Credentials {
             certificates.push(("ovsdb.tls.cert", shown));
         }
         Ok(Self {
-            server: Arc::new(server),
+            server,
+            join_server,
             static_hosts: texts.static_hosts(),
             identity: texts.identity()?,
             keys: texts.keys.clone(),
@@ -131,6 +140,11 @@ impl Credentials {
     /// When the node's own certificate expires, in seconds since the Unix epoch.
     pub fn ends(&self) -> i64 {
         self.certificates.first().map_or(0, |(_, own)| own.ends())
+    }
+
+    /// Identifies the key of the node's own certificate.
+    pub fn key_id(&self) -> String {
+        self.certificates.first().map(|(_, own)| own.key_id()).unwrap_or_default()
     }
 
     /// The earliest expiry in each file, by configuration key, in seconds since the Unix epoch.
@@ -216,12 +230,12 @@ impl Reloader {
                 self.report_problem(problem.clone());
             }
             suspected = problem;
-            let ending = self.state.borrow().credentials.ending(self.now());
+            let ending = self.state.borrow().credentials.ending(self.clock.seconds());
             let is_due = warned.is_none_or(|warned| warned.elapsed() >= WARN_AGAIN);
             if !ending.is_empty() && is_due {
                 warn!(
                     ending = ending.join(", "),
-                    "certificates expire soon: renew them with `asterctl pki renew`"
+                    "certificates expire soon: run `asterctl pki extend` or `asterctl pki renew`"
                 );
                 warned = Some(Instant::now());
             }
@@ -249,13 +263,16 @@ impl Reloader {
             self.state.send_replace(CredentialState { credentials: Arc::new(credentials), problem: None });
             return Ok(());
         }
-        if let Some(problem) = validity::unusable(&credentials.certificates, self.now()) {
+        if let Some(problem) = validity::unusable(&credentials.certificates, self.clock.seconds()) {
             bail!("{problem}; if that should not be, correct this machine's clock");
         }
         let TlsTexts { ca, certificate, key } = &credentials.texts.tls;
         self.peers.update_credentials(ca, certificate, key)?;
         self.clients.update_credentials(credentials.security());
-        info!(days_left = (credentials.ends() - self.now()) / asterism_pki::DAY, "certificates reloaded");
+        info!(
+            days_left = (credentials.ends() - self.clock.seconds()) / asterism_pki::DAY,
+            "certificates reloaded"
+        );
         self.state.send_replace(CredentialState { credentials: Arc::new(credentials), problem: None });
         Ok(())
     }
@@ -273,10 +290,6 @@ impl Reloader {
             true
         });
     }
-
-    fn now(&self) -> i64 {
-        i64::try_from(self.clock.wall().0 / 1000).unwrap_or(i64::MAX)
-    }
 }
 
 /// One signer is enough: a renewed CA is in the file together with its predecessor, and both have the same
@@ -285,11 +298,14 @@ fn require_any(signers: Vec<anyhow::Result<()>>) -> anyhow::Result<()> {
     if signers.iter().any(Result::is_ok) { Ok(()) } else { signers.into_iter().collect() }
 }
 
-/// The port asks every client for a certificate of the cluster's authority.
-fn server_config(tls: &TlsTexts) -> anyhow::Result<ServerConfig> {
-    let verifier = acceptance::client_verifier(acceptance::roots(&tls.ca)?)?;
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&tls.certificate).collect();
-    let key = PrivateKeyDer::from_pem_slice(&tls.key).context("tls.key: it can't be read")?;
+fn server_config(
+    chain: &[u8],
+    key: &[u8],
+    verifier: Arc<dyn ClientCertVerifier>,
+    protocols: &[&[u8]],
+) -> anyhow::Result<Arc<ServerConfig>> {
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
+    let key = PrivateKeyDer::from_pem_slice(key).context("tls.key: it can't be read")?;
     let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .context("TLS can't be set up")?
@@ -298,6 +314,6 @@ fn server_config(tls: &TlsTexts) -> anyhow::Result<ServerConfig> {
         .context(
             "tls.key: expected an ECDSA key on P-256 or P-384, an Ed25519 key, or RSA of 2048 bits or more",
         )?;
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Ok(config)
+    config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
+    Ok(Arc::new(config))
 }

@@ -5,6 +5,7 @@
 //! task and reports back through one bounded queue. When the leadership ends, these tasks end too. Hosts
 //! refuse what was still in progress as soon as the next leader has claimed them.
 
+mod history;
 mod lanes;
 mod pools;
 mod record;
@@ -125,6 +126,9 @@ async fn lead(context: &mut Context) {
     context.pools.update_credentials(credentials.keys.clone(), credentials.identity.clone());
     let shown = credentials.clone();
     let pools = PoolLanes::new(context.pools.clone(), inbox.clone(), context.counters.clone());
+    // Dropping the set ends the task.
+    let mut recording = JoinSet::new();
+    recording.spawn(history::Historian::new(context, epoch).run());
     let (proposals, next_view) = (JoinSet::new(), Instant::now());
     let mut leading = Leading {
         context,

@@ -1,4 +1,4 @@
-//! Keeps and logs the VM events of one leadership. They exist only in the leader's memory.
+//! Keeps and logs the VM events of one leadership. `history` copies them to the state.
 
 use std::{
     cell::LazyCell,
@@ -46,7 +46,7 @@ pub(super) struct VmRecorder {
 
 impl VmRecorder {
     pub(super) fn update(&mut self, state: &NetworkState, view: &LeadingView, clock: &Clock) -> VmHistory {
-        let changes = self.tracker.update(&view.lanes, clock.tick());
+        let changes = self.tracker.update(state, &view.lanes, clock.tick());
         let directory = LazyCell::new(|| view.vm_directory());
         for change in changes {
             let name = directory.name(&change.vm).unwrap_or_default();

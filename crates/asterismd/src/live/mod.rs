@@ -227,6 +227,7 @@ pub fn health(verdict: &Verdict, lane: Option<&LaneStatus>) -> v1::Health {
         Verdict::Dead(_) => v1::Health::Dead,
         Verdict::Able { .. } => v1::Health::Alive,
         Verdict::Doubtful(_) if answers => v1::Health::Alive,
+        Verdict::Doubtful(_) if lane.is_none_or(LaneStatus::is_untried) => v1::Health::Unspecified,
         Verdict::Doubtful(_) => v1::Health::Unreachable,
     }
 }

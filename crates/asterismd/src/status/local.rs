@@ -32,7 +32,7 @@ impl LocalStatus {
     pub(super) async fn collect(&self) -> v1::ReplicaStatus {
         let status = self.replica.status();
         let view = self.replica.read_stale();
-        let now = i64::try_from(self.clock.wall().0 / 1000).unwrap_or(i64::MAX);
+        let now = self.clock.seconds();
         let standing = self.credentials.borrow().clone();
         let certificate_ends = u64::try_from(standing.credentials.ends()).unwrap_or(0);
         let (shown, leads) = (self.view.borrow().clone(), status.role == Role::Leader);
@@ -65,6 +65,7 @@ impl LocalStatus {
                 .flat_map(Keyring::ids)
                 .map(str::to_owned)
                 .collect(),
+            key_id: standing.credentials.key_id(),
             certificate_ends_ms: certificate_ends.saturating_mul(1000),
             certificate_days_left: (standing.credentials.ends() - now).div_euclid(asterism_pki::DAY),
             certificate_alarms: standing.alarms(now),

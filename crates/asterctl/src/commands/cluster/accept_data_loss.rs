@@ -14,9 +14,9 @@ use crate::{
 
 /// Continue without acknowledged changes that the controllers have lost.
 ///
-/// If the disks of most controllers were reverted, hosts or a refused replica may have changes that the
+/// If the disks of most controllers were reverted, hosts or a refused controller may have changes that the
 /// cluster lacks. While hosts have them, the cluster changes nothing. This command discards the lost changes:
-/// the replica sets its data aside, hosts are configured from the cluster's state, and bridges of lost
+/// the controller sets its data aside, hosts are configured from the cluster's state, and bridges of lost
 /// networks are removed, except those with VMs. Ids and VNIs of lost networks are never reused. Pending
 /// members must be invited again, under new ids, and drained members may lead again. Without --yes the
 /// command only lists what is lost.

@@ -17,7 +17,7 @@ use crate::{
     view::cluster::InitView,
 };
 
-/// Create a cluster from running replicas that belong to none yet.
+/// Create a cluster from running controllers that belong to none yet.
 ///
 /// Contacts the first member unless --endpoints names others. Safe to repeat with the same --cluster-id.
 #[derive(Debug, Args)]
@@ -27,11 +27,11 @@ Examples:
   asterctl cluster init --name lab --member 1=127.0.0.1:7400
   asterctl cluster init --restore asterism.snapshot --member 4=10.0.0.1:7400 --member 5=10.0.0.2:7400 --member 6=10.0.0.3:7400")]
 pub struct Init {
-    /// Voter: its node id and the address at which other replicas reach it
+    /// Voter: its controller id and the address at which other controllers reach it
     #[arg(long = "member", value_name = "ID=HOST:PORT", required = true)]
     members: Vec<MemberArg>,
 
-    /// Cluster name [default: from the contacted replica's configuration]
+    /// Cluster name [default: from the contacted controller's configuration]
     #[arg(long)]
     name: Option<Name>,
 

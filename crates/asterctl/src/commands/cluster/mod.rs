@@ -16,6 +16,7 @@ pub use status::Status;
 pub enum Verb {
     Init(Init),
     Status(Status),
+    #[command(hide = true)]
     Settings(Settings),
     AcceptDataLoss(AcceptDataLoss),
 }

@@ -1,4 +1,4 @@
-//! `asterctl cluster settings`
+//! `asterctl settings`
 
 use anyhow::Result;
 use asterism_api::v1;
@@ -19,11 +19,11 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  asterctl cluster settings
-  asterctl cluster settings --bfd-budget 8000
-  asterctl cluster settings --auto-extend on
-  asterctl cluster settings --mode read-only && asterctl verify
-  asterctl cluster settings --mode active")]
+  asterctl settings
+  asterctl settings --bfd-budget 8000
+  asterctl settings --auto-extend on
+  asterctl settings --mode read-only && asterctl verify
+  asterctl settings --mode active")]
 pub struct Settings {
     /// BFD packets that a host may send per second over all of its tunnels, 100 to 1000000
     #[arg(long, value_name = "PACKETS/S", value_parser = parse_budget)]

@@ -10,16 +10,16 @@ use crate::{
     view::cluster::ClusterView,
 };
 
-/// Show all replicas: who leads, how far each log is applied, and whether their states agree.
+/// Show all controllers: who leads, how far each log is applied, and whether their states agree.
 ///
-/// Works with any replica, without a leader or a quorum.
+/// Works with any controller, without a leader or a quorum.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl cluster status
   asterctl cluster status -o json | jq '.replicas[] | {node, role: .status.role, lag: .status.lag}'")]
 pub struct Status {
-    /// Show only the contacted replica
+    /// Show only the contacted controller
     #[arg(long)]
     local: bool,
 

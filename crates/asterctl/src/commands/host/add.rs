@@ -7,10 +7,12 @@ use clap::Args;
 use crate::args::{TransportArg, WriteArgs, transports};
 
 /// Add a host to a pool and to the pool's networks.
+///
+/// `asterctl host prepare` makes the host listen with TLS.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  asterctl host add p1/a --ovsdb tcp:10.10.1.1 --transport storage=10.20.1.1
+  asterctl host add p1/a --ovsdb ssl:10.10.1.1 --transport storage=10.20.1.1
   asterctl host add p1/b --ovsdb ssl:10.10.1.2:6640 --transport storage=10.20.1.2,mtu=9000 --transport vm=10.30.1.2
   asterctl host add lab/a --ovsdb tcp:10.10.1.1 --transport net=10.20.1.1 --datapath netdev")]
 pub struct Add {

@@ -3,6 +3,7 @@
 mod add;
 mod drain;
 mod list;
+mod prepare;
 mod remove;
 mod show;
 mod undrain;
@@ -11,10 +12,11 @@ mod update;
 use anyhow::Result;
 use clap::Subcommand;
 
-use crate::context::Context;
+use crate::{connection::ConnectionArgs, context::Context};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
+    Prepare(prepare::Prepare),
     #[command(alias = "create")]
     Add(add::Add),
     #[command(alias = "ls")]
@@ -30,15 +32,16 @@ pub enum Verb {
 }
 
 impl Verb {
-    pub async fn run(self, context: &mut Context) -> Result<()> {
+    pub async fn run(self, connection: &ConnectionArgs, connect: impl Fn() -> Result<Context>) -> Result<()> {
         match self {
-            Self::Add(verb) => context.write(&verb.write, &verb.operation()?, verb.done()).await,
-            Self::Update(verb) => context.write(&verb.write, &verb.operation()?, verb.done()).await,
-            Self::Remove(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
-            Self::Undrain(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
-            Self::Drain(verb) => context.write(&verb.write, &verb.operation(), verb.done()).await,
-            Self::List(verb) => verb.run(context).await,
-            Self::Show(verb) => verb.run(context).await,
+            Self::Prepare(verb) => verb.run(connection),
+            Self::Add(verb) => connect()?.write(&verb.write, &verb.operation()?, verb.done()).await,
+            Self::Update(verb) => connect()?.write(&verb.write, &verb.operation()?, verb.done()).await,
+            Self::Remove(verb) => connect()?.write(&verb.write, &verb.operation(), verb.done()).await,
+            Self::Undrain(verb) => connect()?.write(&verb.write, &verb.operation(), verb.done()).await,
+            Self::Drain(verb) => connect()?.write(&verb.write, &verb.operation(), verb.done()).await,
+            Self::List(verb) => verb.run(&mut connect()?).await,
+            Self::Show(verb) => verb.run(&mut connect()?).await,
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::{
     view::member::LeaderView,
 };
 
-/// Show the leader, as the contacted replica knows it
+/// Show the leader, as the contacted controller knows it
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

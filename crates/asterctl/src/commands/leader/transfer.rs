@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::{args::AdminArgs, change::Change, context::Context, output, view::member::LeaderView};
 
-/// Transfer leadership to another replica.
+/// Transfer leadership to another controller.
 ///
 /// Returns when the new leader has taken over. Without an id, the most up-to-date voter takes over; one that
 /// lags behind catches up first. Networks are not affected.

@@ -4,31 +4,36 @@ use anyhow::Result;
 use asterism_api::v1::{self, change_members_request::Change};
 use clap::Args;
 
-use super::{Goal, WaitArgs, dry_run, request, warn};
-use crate::{args::MemberArg, context::Context, output, view::member::node_config};
+use super::{Goal, WaitArgs, dry_run, invite::InviteArgs, request};
+use crate::{args::MemberArg, context::Context};
 
-/// Invite a node to the cluster and print its configuration.
+/// Add a controller to the cluster.
 ///
-/// Save the printed configuration as /etc/asterism/asterismd.toml on the new node, install its certificate,
-/// and start it with an empty data directory. It joins as a learner and becomes a voter when it is up to
-/// date. Node ids can't be reused. Use 1, 3, 5 or 7 voters.
+/// With --token, run the printed command on the new machine. Otherwise, save the printed configuration there
+/// as /etc/asterism/asterismd.toml, install its certificate, and start it with an empty data directory. It
+/// joins as a learner and becomes a voter when it is up to date. Ids can't be reused. Use 1, 3, 5 or 7
+/// voters.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
+  asterctl member add 4=10.0.0.4 --token
   asterctl member add 4=10.0.0.4:7400 > asterismd.toml
   asterctl member add 4=10.0.0.4:7400 --learner
   asterctl member add 4=10.0.0.4:7400 --wait 5m")]
 pub struct Add {
-    /// New node: its id and the address at which other replicas reach it
+    /// New controller: its id and the address at which other controllers reach it
     #[arg(value_name = "ID=HOST:PORT")]
     node: MemberArg,
 
-    /// Keep the node a learner until `asterctl member promote`
+    /// Keep the controller a learner until `asterctl member promote`
     #[arg(long)]
     learner: bool,
 
     #[command(flatten)]
     wait: WaitArgs,
+
+    #[command(flatten)]
+    invite: InviteArgs,
 
     /// Check the change, and change nothing
     #[arg(long)]
@@ -40,9 +45,7 @@ impl Add {
         if self.dry_run {
             return dry_run(context, &Default::default(), self.request()).await;
         }
-        let answer = context.client.call(self.request()).await?;
-        warn(&answer);
-        output::data(&node_config(self.node.node, &self.node.address, &answer.cluster))?;
+        self.invite.invite(context, &self.node, self.request()).await?;
         let goal = Goal::Joined { node: self.node.node, replaced: None };
         self.wait.until(context, goal).await
     }

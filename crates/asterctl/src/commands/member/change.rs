@@ -14,7 +14,7 @@ Examples:
   asterctl member promote 4
   asterctl member promote 4 --wait 1m")]
 pub struct Promote {
-    /// Node to change
+    /// Controller to change
     #[arg(value_name = "ID")]
     node: u64,
 
@@ -46,7 +46,7 @@ Examples:
   asterctl member demote 3
   asterctl member demote 3 --force --yes-remove 3   # even if the quorum is lost")]
 pub struct Demote {
-    /// Node to change
+    /// Controller to change
     #[arg(value_name = "ID")]
     node: u64,
 
@@ -67,18 +67,18 @@ impl Demote {
     }
 }
 
-/// Keep a node from leading, for maintenance.
+/// Keep a controller from leading, for maintenance.
 ///
-/// The node still votes, and hands leadership over if it leads. Lasts until `asterctl member undrain`, also
-/// over restarts. Only a minority of the voters can be drained. If there is no leader for five seconds, a
-/// drained node leads until another one can.
+/// The controller still votes, and hands leadership over if it leads. Lasts until `asterctl member undrain`,
+/// also over restarts. Only a minority of the voters can be drained. If there is no leader for five seconds,
+/// a drained controller leads until another one can.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl member drain 1
   asterctl member drain 1 --wait 10s   # wait until it no longer leads")]
 pub struct Drain {
-    /// Node to drain
+    /// Controller to drain
     #[arg(value_name = "ID")]
     node: u64,
 
@@ -103,13 +103,13 @@ impl Drain {
     }
 }
 
-/// Allow a drained node to lead again
+/// Allow a drained controller to lead again
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl member undrain 1")]
 pub struct Undrain {
-    /// Node to undrain
+    /// Controller to undrain
     #[arg(value_name = "ID")]
     node: u64,
 

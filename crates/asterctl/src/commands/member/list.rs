@@ -10,9 +10,9 @@ use crate::{
     view::member::{MemberView, members},
 };
 
-/// List replicas: voters, learners, and invited nodes with what they are waiting for.
+/// List controllers: voters, learners, and invited controllers with what they are waiting for.
 ///
-/// Works with any replica, without a leader or a quorum.
+/// Works with any controller, without a leader or a quorum.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

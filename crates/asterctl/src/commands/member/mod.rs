@@ -2,6 +2,7 @@
 
 mod add;
 mod change;
+mod invite;
 mod list;
 mod remove;
 mod replace;
@@ -23,10 +24,12 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
+    #[command(alias = "ls")]
     List(list::List),
     Add(add::Add),
     Promote(change::Promote),
     Demote(change::Demote),
+    #[command(alias = "rm")]
     Remove(remove::Remove),
     Replace(replace::Replace),
     Drain(change::Drain),

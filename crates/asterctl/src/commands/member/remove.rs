@@ -7,17 +7,17 @@ use clap::Args;
 use super::request;
 use crate::args::{AdminArgs, ForceArgs};
 
-/// Remove a node from the cluster permanently; its id can't be reused.
+/// Remove a controller from the cluster permanently; its id can't be reused.
 ///
-/// Refused unless a majority of the remaining voters answers. Stop the node afterwards. For a node that was
-/// only invited, this cancels the invitation.
+/// Refused unless a majority of the remaining voters answers. Stop the controller afterwards. For a
+/// controller that was only invited, this cancels the invitation.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   asterctl member remove 3
   asterctl member remove 3 --force --yes-remove 3   # even if the quorum is lost")]
 pub struct Remove {
-    /// Node to remove
+    /// Controller to remove
     #[arg(value_name = "ID")]
     node: u64,
 

@@ -14,7 +14,7 @@ use clap::Args;
 
 use super::parse_vni;
 use crate::{
-    args::{AttachmentArg, WriteArgs, attachments},
+    args::{AttachmentArg, WriteArgs, attachments, complete_transports},
     context::Context,
     remarks,
 };
@@ -39,7 +39,7 @@ pub struct Create {
     /// Pool to span, and the transport of its hosts that carries the tunnels. prefer=HOST names the preferred
     /// star-center. In an XCP-ng pool, POOL:network=NAME selects the transport by the label, bridge or uuid
     /// of its XAPI network. Repeat for more pools
-    #[arg(long = "pool", value_name = "POOL:TRANSPORT[,prefer=HOST]", required = true)]
+    #[arg(long = "pool", value_name = "POOL[:TRANSPORT][,prefer=HOST]", required = true)]
     pools: Vec<AttachmentArg>,
 
     /// One line of free text, which XCP-ng pools show too
@@ -89,7 +89,8 @@ pub struct Create {
 }
 
 impl Create {
-    pub async fn run(self, context: &mut Context) -> Result<()> {
+    pub async fn run(mut self, context: &mut Context) -> Result<()> {
+        complete_transports(&mut context.client, &mut self.pools).await?;
         let operation = Operation::CreateNetwork(self.message()?);
         context.write_message(&self.write, operation, format!("network {} created", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;

@@ -13,7 +13,7 @@ use asterism_model::{
 use clap::{Args, ValueEnum};
 
 use crate::{
-    args::{AttachmentArg, WriteArgs, attachments},
+    args::{AttachmentArg, WriteArgs, attachments, complete_transports},
     context::Context,
     exit::usage,
     remarks,
@@ -42,7 +42,7 @@ pub struct Update {
     network: Name,
 
     /// Pool to add, or whose transport or preferred host to change
-    #[arg(long = "pool", value_name = "POOL:TRANSPORT[,prefer=HOST]")]
+    #[arg(long = "pool", value_name = "POOL[:TRANSPORT][,prefer=HOST]")]
     pools: Vec<AttachmentArg>,
 
     /// Pool to remove from the network; VMs there keep their interfaces and are listed first
@@ -72,7 +72,7 @@ pub struct Update {
 
     /// Encrypt all traffic between hosts with IPsec, or stop doing so. Turning it on interrupts the network
     /// for seconds, until the hosts' IPsec daemons are connected; hosts without a guard leave the network
-    #[arg(long, value_enum, value_name = "ON|OFF")]
+    #[arg(long, value_enum, value_name = "ON|OFF", num_args = 0..=1, default_missing_value = "on")]
     encrypted: Option<Switch>,
 
     /// How hosts of an encrypted network authenticate each other. Hosts set up for the other method leave the
@@ -101,7 +101,8 @@ pub struct Update {
 }
 
 impl Update {
-    pub async fn run(self, context: &mut Context) -> Result<()> {
+    pub async fn run(mut self, context: &mut Context) -> Result<()> {
+        complete_transports(&mut context.client, &mut self.pools).await?;
         let operation = Operation::UpdateNetwork(self.message()?);
         context.write_message(&self.write, operation, format!("network {} updated", self.network)).await?;
         remarks::on_network(&mut context.client, &self.network).await;

@@ -5,10 +5,10 @@ use asterism_model::{AccessRole, Machine, Name, NodeId};
 use asterism_pki::{Subject, files};
 use clap::{ArgGroup, Args};
 
-use super::{DirArgs, now, problem, show};
+use super::{AuthorityArgs, ConnectionArgs, OutputArgs, authority, now, print, problem, show};
 use crate::output;
 
-/// Issue a certificate for a node, a user, a host, OVSDB connections or Xen Orchestra.
+/// Issue a certificate for a controller, a user, a host, OVSDB connections or Xen Orchestra.
 ///
 /// Roles: a viewer can read, an operator can change pools, hosts and networks, an admin can change the
 /// cluster itself. The audit log shows the name in the certificate, and the files are named after it.
@@ -18,18 +18,18 @@ use crate::output;
     after_help = "\
 Examples:
   asterctl pki issue --role operator --name alice
-  asterctl pki issue --role viewer --name grafana --days 365
+  asterctl pki issue --role viewer --name grafana --days 1825
   asterctl pki issue --node 4 --address 10.0.0.4
   asterctl pki issue --ovsdb --dir other
   asterctl pki issue --orchestra                         # for its plugin sdn-controller, in DIR/xen-orchestra
   asterctl pki issue --host hv-a                         # for encrypted networks: cluster-config/host"
 )]
 pub struct Issue {
-    /// Issue it for this node
+    /// Issue it for this controller
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..), requires = "addresses")]
     node: Option<u64>,
 
-    /// IP address or DNS name of the node. Repeat for more
+    /// IP address or DNS name of the controller. Repeat for more
     #[arg(long = "address", value_name = "ADDRESS", requires = "node", conflicts_with_all = ["role", "ovsdb", "orchestra", "host"])]
     addresses: Vec<Machine>,
 
@@ -53,33 +53,38 @@ pub struct Issue {
     #[arg(long, value_name = "SYSTEM-ID")]
     host: Option<Name>,
 
-    /// Lifetime in days [default: node 90, person or program 30, others 365]
+    /// Lifetime in days [default: 30 for a person or program, otherwise as long as the CA]
     #[arg(long, value_name = "DAYS")]
     days: Option<i64>,
 
     #[command(flatten)]
-    dir: DirArgs,
+    authority: AuthorityArgs,
+
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 impl Issue {
-    pub fn run(self) -> Result<()> {
+    pub fn run(self, connection: &ConnectionArgs) -> Result<()> {
+        let dir = &self.authority.dir(connection)?;
         let subject = self.subject();
-        let authority = files::open_authority(&self.dir.dir).map_err(problem)?;
-        let days = self.days.unwrap_or_else(|| subject.days());
-        let issued = authority.issue(&subject, now(), days).map_err(problem)?;
+        let authority = authority::open(dir, &subject)?;
+        let now = now();
+        let days = self.days.unwrap_or_else(|| authority.default_days(&subject, now));
+        let issued = authority.issue(&subject, now, days).map_err(problem)?;
         let name = subject.common_name();
         if subject == Subject::Orchestra {
-            let dir = self.dir.dir.join(&name);
+            let dir = dir.join(&name);
             files::write_for_orchestra(&dir, &authority, &issued).map_err(problem)?;
             output::notice(&format!(
                 "copy {} to the server of Xen Orchestra, and set `cert-dir` of its plugin sdn-controller to \
                  the copy",
                 dir.display()
             ));
-            return show(self.dir.output.output, &[dir.join("client-cert.pem")]).map(drop);
+            return show(self.output.output, &[dir.join("client-cert.pem")]).map(drop);
         }
-        files::write_pair(&self.dir.dir, &name, &issued).map_err(problem)?;
-        self.dir.print(&[name])
+        files::write_pair(dir, &name, &issued).map_err(problem)?;
+        print(&self.output, dir, &[name])
     }
 
     fn subject(&self) -> Subject {

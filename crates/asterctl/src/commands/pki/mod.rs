@@ -1,19 +1,22 @@
-//! `asterctl pki`: manages certificates on the machine that has the CA's key. Contacts no replica.
+//! `asterctl pki`: manages certificates on the machine that has the CA's key.
 
+mod extend;
 mod init;
 mod issue;
 mod renew;
+mod revoke;
 mod show;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use asterism_pki::{PkiError, files};
-use clap::{Args, Subcommand};
+use asterism_pki::files;
+use clap::Subcommand;
 
 use crate::{
+    authority::{self, AuthorityArgs, problem, unreadable},
     clock::now,
-    exit::{Problem, usage},
+    connection::ConnectionArgs,
     output::{self, Format, OutputArgs},
     view::certificate::{CertificateView, CertificatesView},
 };
@@ -28,76 +31,38 @@ pub enum Verb {
     Init(Init),
     Issue(Issue),
     Renew(Renew),
+    Extend(extend::Extend),
+    Revoke(revoke::Revoke),
     Show(Show),
 }
 
 impl Verb {
-    pub fn run(self) -> Result<()> {
+    pub async fn run(self, connection: &ConnectionArgs) -> Result<()> {
         match self {
             Self::Init(init) => init.run(),
-            Self::Issue(issue) => issue.run(),
-            Self::Renew(renew) => renew.run(),
-            Self::Show(show) => show.run(),
+            Self::Issue(issue) => issue.run(connection),
+            Self::Renew(renew) => renew.run(connection),
+            Self::Extend(extend) => extend.run(connection).await,
+            Self::Revoke(revoke) => revoke.run(connection).await,
+            Self::Show(show) => show.run(connection),
         }
     }
 }
 
-/// Options of all `pki` commands.
-#[derive(Debug, Clone, Args)]
-struct DirArgs {
-    /// Directory of the CA and its certificates
-    #[arg(long, value_name = "DIR", default_value = "certificates")]
-    dir: PathBuf,
-
-    #[command(flatten)]
-    output: OutputArgs,
-}
-
-impl DirArgs {
-    /// Prints the named certificates of the directory.
-    fn print(&self, names: &[String]) -> Result<()> {
-        let paths = names.iter().map(|name| files::certificate_path(&self.dir, name));
-        show(self.output.output, &paths.collect::<Vec<_>>()).map(drop)
-    }
+/// Prints the named certificates of a directory.
+fn print(output: &OutputArgs, dir: &Path, names: &[String]) -> Result<()> {
+    let paths = names.iter().map(|name| files::certificate_path(dir, name));
+    show(output.output, &paths.collect::<Vec<_>>()).map(drop)
 }
 
 /// Prints certificates, and returns their views.
 fn show(format: Format, paths: &[PathBuf]) -> Result<Vec<CertificateView>> {
     let now = now();
-    let read = paths.iter().map(|path| {
-        let chain = files::read_chain(path, None).map_err(problem)?;
-        Ok(CertificateView::new(path.display().to_string(), chain.own(), now))
-    });
+    let read = paths
+        .iter()
+        .map(|path| Ok(CertificateView::new(path.display().to_string(), &authority::read_file(path)?, now)));
     let certificates = read.collect::<Result<Vec<_>>>()?;
     let view = CertificatesView { certificates };
     output::data(&output::item(format, None, &view)?)?;
     Ok(view.certificates)
-}
-
-fn unreadable(path: &std::path::Path, error: &std::io::Error) -> anyhow::Error {
-    Problem::Certificate(format!("{} can't be read: {error}", path.display())).into()
-}
-
-/// Maps invalid arguments to a usage error, and all other errors to the exit code for certificates.
-fn problem(error: PkiError) -> anyhow::Error {
-    let text = asterism_model::chain(&error);
-    match error {
-        PkiError::Days { .. } | PkiError::Twice { .. } | PkiError::Address(_) => usage(text),
-        PkiError::Pasted { .. }
-        | PkiError::OpenSsl { .. }
-        | PkiError::NoCertificate { .. }
-        | PkiError::NoKey { .. }
-        | PkiError::Text { .. }
-        | PkiError::Cut { .. }
-        | PkiError::Damaged { .. }
-        | PkiError::Binary { .. }
-        | PkiError::Passphrase { .. }
-        | PkiError::OtherKey
-        | PkiError::NoAuthority
-        | PkiError::MayNotSign { .. }
-        | PkiError::AuthorityEnded
-        | PkiError::Exists { .. }
-        | PkiError::Exposed { .. }
-        | PkiError::Io { .. } => Problem::Certificate(text).into(),
-    }
 }

@@ -4,14 +4,21 @@ use std::path::Path;
 
 use anyhow::Result;
 use asterism_model::{Machine, Name};
-use asterism_pki::{Authority, Certificate, DAY, Subject, files};
+use asterism_pki::{Certificate, DAY, Subject, files};
 use clap::Args;
 
-use super::{DirArgs, now, problem, show::certificates_in};
+use super::{
+    AuthorityArgs, ConnectionArgs, OutputArgs,
+    authority::{self, read},
+    now, print, problem,
+    show::certificates_in,
+};
 use crate::{
     exit::{Problem, usage},
     output,
 };
+
+const AUTHORITIES: [&str; 2] = [files::AUTHORITY, files::OVSDB_AUTHORITY];
 
 /// Renew certificates, with new keys, for the same holder and lifetime.
 ///
@@ -29,7 +36,7 @@ pub struct Renew {
     #[arg(value_name = "NAME")]
     names: Vec<Name>,
 
-    /// New IP address or DNS name of a node, replacing all old ones. Repeat for more
+    /// New IP address or DNS name of a controller, replacing all old ones. Repeat for more
     #[arg(long = "address", value_name = "ADDRESS", requires = "names")]
     addresses: Vec<Machine>,
 
@@ -38,39 +45,42 @@ pub struct Renew {
     days: Option<i64>,
 
     #[command(flatten)]
-    dir: DirArgs,
+    authority: AuthorityArgs,
+
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 impl Renew {
-    pub fn run(self) -> Result<()> {
-        let dir = &self.dir.dir;
-        let authority = files::open_authority(dir).map_err(problem)?;
+    pub fn run(self, connection: &ConnectionArgs) -> Result<()> {
+        let dir = &self.authority.dir(connection)?;
+
         let names = if self.names.is_empty() { expiring_soon(dir)? } else { self.names.clone() };
         if names.is_empty() {
             output::notice(&format!("no certificate in {} expires soon", dir.display()));
             return Ok(());
         }
-        let renewed = names.iter().map(|name| self.renew(&authority, name.as_str()));
+        let renewed = names.iter().map(|name| self.renew(dir, name.as_str()));
         let renewed = renewed.collect::<Result<Vec<_>>>()?;
-        self.dir.print(&renewed)
+        print(&self.output, dir, &renewed)
     }
 
-    fn renew(&self, authority: &Authority, name: &str) -> Result<String> {
-        let dir = &self.dir.dir;
-        if name == files::AUTHORITY {
+    fn renew(&self, dir: &Path, name: &str) -> Result<String> {
+        if AUTHORITIES.contains(&name) {
             return Err(usage(
                 "the CA can't be renewed: create a new CA in another --dir, trust both CAs everywhere, then issue new certificates (OPERATIONS: Certificates and roles)",
             ));
         }
         let old = read(dir, name)?;
-        let authority_certificate = read(dir, files::AUTHORITY)?;
+        let subject = self.subject(name, &old)?;
+        let authority_certificate = read(dir, files::authority_of(dir, &subject))?;
         if !old.is_signed_by(&authority_certificate) {
             let text = format!("{name}.pem is not signed by the CA in {}", dir.display());
             return Err(Problem::Certificate(text).into());
         }
-        let subject = self.subject(name, &old)?;
+        let authority = authority::open(dir, &subject)?;
         let now = now();
-        let most = (authority_certificate.ends() - now) / DAY;
+        let most = authority.days_left(now);
         let as_before = (old.ends() - old.starts()) / DAY;
         let days = self.days.unwrap_or_else(|| as_before.min(most).max(1));
         let issued = authority.issue(&subject, now, days).map_err(problem)?;
@@ -105,15 +115,10 @@ fn expiring_soon(dir: &Path) -> Result<Vec<Name>> {
     let mut found = Vec::new();
     for path in certificates_in(dir)? {
         let name = path.file_stem().and_then(|stem| stem.to_str()).and_then(|stem| stem.parse::<Name>().ok());
-        let Some(name) = name.filter(|name| name.as_str() != files::AUTHORITY) else { continue };
+        let Some(name) = name.filter(|name| !AUTHORITIES.contains(&name.as_str())) else { continue };
         if read(dir, name.as_str())?.ends_soon(now) {
             found.push(name);
         }
     }
     Ok(found)
-}
-
-fn read(dir: &Path, name: &str) -> Result<Certificate> {
-    let chain = files::read_chain(&files::certificate_path(dir, name), None).map_err(problem)?;
-    Ok(chain.own().clone())
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use clap::Args;
 
-use super::{DirArgs, show, unreadable};
+use super::{AuthorityArgs, ConnectionArgs, OutputArgs, show, unreadable};
 use crate::{exit::Problem, view::certificate::Standing};
 
 /// Show certificates with their holders, roles and expiry dates.
@@ -22,13 +22,17 @@ pub struct Show {
     files: Vec<PathBuf>,
 
     #[command(flatten)]
-    dir: DirArgs,
+    authority: AuthorityArgs,
+
+    #[command(flatten)]
+    output: OutputArgs,
 }
 
 impl Show {
-    pub fn run(self) -> Result<()> {
-        let paths = if self.files.is_empty() { certificates_in(&self.dir.dir)? } else { self.files };
-        let shown = show(self.dir.output.output, &paths)?;
+    pub fn run(self, connection: &ConnectionArgs) -> Result<()> {
+        let dir = &self.authority.dir(connection)?;
+        let paths = if self.files.is_empty() { certificates_in(dir)? } else { self.files };
+        let shown = show(self.output.output, &paths)?;
         let with = |standing: Standing| {
             let files = shown.iter().filter(move |certificate| certificate.standing == standing);
             files.map(|certificate| certificate.file.as_str()).collect::<Vec<_>>().join(", ")

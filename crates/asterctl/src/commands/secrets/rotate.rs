@@ -11,8 +11,8 @@ use crate::{
 /// Encrypt all stored secrets with the newest key.
 ///
 /// First append a new key (`openssl rand -hex 32`) as the last line of the `[secrets] key` file on every
-/// node; replicas load it within seconds. Refused while a replica lacks the key. Safe to repeat after an
-/// interruption. Remove the old key's line when no backup needs it any more.
+/// controller; controllers load it within seconds. Refused while a controller lacks the key. Safe to repeat
+/// after an interruption. Remove the old key's line when no backup needs it any more.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

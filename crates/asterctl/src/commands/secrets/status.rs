@@ -10,7 +10,7 @@ use crate::{
     view::secrets::SecretsView,
 };
 
-/// Show which replicas have which key, and how many secrets each key encrypts
+/// Show which controllers have which key, and how many secrets each key encrypts
 ///
 /// Keys are shown by the first digits of their SHA-256. No command shows a key or a secret.
 #[derive(Debug, Args)]

@@ -11,7 +11,7 @@ use crate::{
     view::snapshot::SnapshotView,
 };
 
-/// Check a snapshot file and show its content, without contacting a replica
+/// Check a snapshot file and show its content, without contacting a controller
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

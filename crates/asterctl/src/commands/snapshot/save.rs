@@ -25,7 +25,7 @@ use crate::{
 /// Save the cluster state to a file.
 ///
 /// The file has a checksum, and passwords of pools stay encrypted in it. The file is verified before it gets
-/// its final name. With --stale it holds the state of the contacted replica, and no quorum is needed.
+/// its final name. With --stale it holds the state of the contacted controller, and no quorum is needed.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -8,7 +8,7 @@ use clap::Args;
 use super::read;
 use crate::{exit::Problem, output};
 
-/// Check the checksum, format and content of snapshot files, without contacting a replica.
+/// Check the checksum, format and content of snapshot files, without contacting a controller.
 ///
 /// Exit code 3: a file is damaged. 9: a state is not valid.
 #[derive(Debug, Args)]

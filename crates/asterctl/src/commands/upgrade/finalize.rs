@@ -8,10 +8,10 @@ use crate::{
     args::AdminArgs, change::Change, context::Context, exit::Problem, output, view::upgrade::FinalizedView,
 };
 
-/// Enable the features of the new version once every replica runs it.
+/// Enable the features of the new version once every controller runs it.
 ///
-/// This can't be undone: afterwards a replica of an older version can neither start on its data nor join.
-/// Refused while a replica runs an older version or does not answer. Networks are not affected.
+/// This can't be undone: afterwards a controller of an older version can neither start on its data nor join.
+/// Refused while a controller runs an older version or does not answer. Networks are not affected.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

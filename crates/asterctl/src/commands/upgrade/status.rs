@@ -10,10 +10,10 @@ use crate::{
     view::upgrade::UpgradeView,
 };
 
-/// Show the version of each replica, and the features that `upgrade finalize` enables.
+/// Show the version of each controller, and the features that `upgrade finalize` enables.
 ///
-/// Replicas of two versions work together. Until the upgrade is finalized, new features stay disabled and
-/// each replica can return to the older version.
+/// Controllers of two versions work together. Until the upgrade is finalized, new features stay disabled and
+/// each controller can return to the older version.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -19,6 +19,7 @@ pub enum Verb {
     #[command(alias = "ls")]
     List(list::List),
     Find(find::Find),
+    #[command(hide = true)]
     Events(events::Events),
 }
 
@@ -37,7 +38,9 @@ async fn show(context: &mut Context, output: &OutputArgs, request: v1::ListVmsRe
     let answer = context.client.call(request).await?;
     if !answer.silent_hosts.is_empty() {
         let hosts = answer.silent_hosts.join(", ");
-        output::notice(&format!("warning: no answer from {hosts}: VMs on these hosts are missing"));
+        output::notice(&format!(
+            "warning: no answer from {hosts}: VMs on these hosts are missing, or shown as last seen"
+        ));
     }
     let vms: Vec<VmView> = answer.interfaces.into_iter().map(VmView::from).collect();
     output::data(&output::list(output.output, index_of(answer.mark), &vms)?)?;

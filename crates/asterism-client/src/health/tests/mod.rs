@@ -87,7 +87,7 @@ fn symptoms_have_remedies_and_the_worst_comes_first() {
             warning  replica 3: does not answer at 10.0.0.3:7400: connection refused
                 do: OPERATIONS: A controller is down
             warning  replica 2: the certificate `tls.cert` expires in 9 days
-                do: run `asterctl pki renew`, and replace the old certificate; OPERATIONS: Certificates and roles
+                do: run `asterctl pki extend`, or `asterctl pki renew` and copy the files; OPERATIONS: Certificates and roles
             warning  replica 2: its clock is 2500 ms behind the clock of the contacted replica
                 do: run chrony or another NTP client on every node
             warning  network blue: p1 has no standby

@@ -80,7 +80,7 @@ fn the_cluster() {
         expect![[r#"
             cluster:  lab (0000000000000000000000000000002a)
             leader:   1
-            Read-only mode: the leader changes nothing (`asterctl cluster settings`).
+            Read-only mode: the leader changes nothing (`asterctl settings`).
 
             NODE         ADDRESS        ROLE         TERM  LOG  APPLIED  SNAPSHOT  LAG  REVISION  EPOCH  DIGEST    CERT  VERSION
             1            10.0.0.1:7400  leader       7     120  120      100       0    12        4      01234567  90 d  0.1.0

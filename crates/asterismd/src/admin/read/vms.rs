@@ -1,4 +1,4 @@
-//! Converts the VM inventory and its events for the API. Nothing of this is replicated.
+//! Converts the VM inventory and its events for the API.
 
 use std::{
     cell::{LazyCell, OnceCell},
@@ -6,10 +6,10 @@ use std::{
 };
 
 use asterism_api::{ApiError, convert, v1};
-use asterism_model::{HostId, NetworkId, NetworkState};
+use asterism_model::{Host, HostId, NetworkId, NetworkState, history::Outage, observed::is_local_id};
 use asterism_planner::{
-    LaneStatus,
-    vms::{Directory, VmPort, ports},
+    LaneStatus, SessionEvidence,
+    vms::{Directory, VmPort, last_ports, ports},
 };
 use asterism_raft::View;
 
@@ -30,17 +30,41 @@ impl Reader {
         let inventory = Inventory::of(state, leading, request.host.is_some());
 
         let wanted: BTreeSet<NetworkId> = networks.iter().map(|network| network.id).collect();
-        let search = request.find.as_ref().map(|text| inventory.directory().search(text));
-        let all = hosts.iter().filter_map(|host| leading.lane(host.id)).flat_map(ports);
-        let found = all.filter(|port| {
-            wanted.contains(&port.network) && search.as_ref().is_none_or(|matches| matches(port))
-        });
+        let outages = state.history().outages.iter().filter_map(|it| Some((it.fault.host()?, &**it)));
+        let outages: BTreeMap<HostId, &Outage> = outages.collect();
+        let lanes = || hosts.iter().filter_map(|host| leading.lane(host.id));
+        let all = lanes().flat_map(|lane| last_ports(lane, outages.get(&lane.host).copied()));
+        let mut found: Vec<VmPort<'_>> = all.filter(|port| wanted.contains(&port.network)).collect();
+        if let Some(text) = &request.find {
+            found = inventory.find(&found, text);
+        }
+        let last_seen = |lane: &LaneStatus| match lane.evidence.session {
+            SessionEvidence::Up { .. } => None,
+            SessionEvidence::Down { since, .. } => Some(self.clock.wall_at(since).0),
+            SessionEvidence::Awaited { since, .. } => {
+                Some(outages.get(&lane.host).map_or(self.clock.wall_at(since), |outage| outage.since).0)
+            }
+        };
+        let last_seen: BTreeMap<String, u64> =
+            lanes().filter_map(|lane| last_seen(lane).map(|at| (state.host_label(lane.host), at))).collect();
+        let mut interfaces = inventory.interfaces(found.into_iter());
+        for interface in &mut interfaces {
+            interface.last_seen_ms = last_seen.get(&interface.host).copied();
+        }
+        let missing = request.find.as_ref().filter(|_| interfaces.is_empty());
+        let has_port = |lane: &&LaneStatus| {
+            lane.picture
+                .as_ref()
+                .zip(missing)
+                .is_some_and(|(picture, name)| picture.foreign_names.contains(name))
+        };
         let silent = hosts.iter().filter(|host| {
             !leading.evidence.answers(host.id) && networks.iter().any(|it| it.pools.contains_key(&host.pool))
         });
         Ok(v1::ListVmsResponse {
             mark: Some(self.mark(view)),
-            interfaces: inventory.interfaces(found),
+            interfaces,
+            other_bridges_on: lanes().filter(has_port).map(|lane| state.host_label(lane.host)).collect(),
             silent_hosts: silent.map(|host| state.host_label(host.id)).collect(),
         })
     }
@@ -101,6 +125,25 @@ impl<'a> Inventory<'a> {
         }
     }
 
+    /// The exact matches, or else the loose ones. `POOL/VM` searches one pool. Ports that a VM has left
+    /// behind count only if it runs nowhere.
+    fn find(&self, all: &[VmPort<'a>], text: &str) -> Vec<VmPort<'a>> {
+        let (pool, vm) = text.split_once('/').unwrap_or_default();
+        let is_in_pool = |host: &Host| self.state.pool_label(host.pool) == pool;
+        let by_pool = |it: &VmPort<'_>| {
+            is_local_id(vm) && it.guest.vm == vm && self.state.hosts().get(&it.host).is_some_and(is_in_pool)
+        };
+        let filters: [&dyn Fn(&VmPort<'_>) -> bool; 3] =
+            [&self.directory().search(text), &by_pool, &self.directory().search_loosely(text)];
+        let mut results = filters.iter().map(|filter| Vec::from_iter(all.iter().copied().filter(filter)));
+        let mut found = results.find(|found| !found.is_empty()).unwrap_or_default();
+        let runs = |it: &VmPort<'_>| it.has_device() && self.leading.evidence.answers(it.host);
+        let ids = |it: &VmPort<'a>| (&it.guest.vm, &it.guest.mac);
+        let running: BTreeSet<_> = found.iter().filter(|it| runs(it)).map(ids).collect();
+        found.retain(|it| runs(it) || !running.contains(&ids(it)));
+        found
+    }
+
     fn directory(&self) -> &Directory<'a> {
         self.directory.get_or_init(|| self.leading.vm_directory())
     }
@@ -142,6 +185,7 @@ impl<'a> Inventory<'a> {
             error: guest.error.clone().unwrap_or_default(),
             is_protected: guest.is_protected,
             traffic: self.meters.vm(host, port),
+            last_seen_ms: None,
         })
     }
 }

@@ -1,0 +1,49 @@
+//! Runs the commands of the tutorial. Each must print the lines below it, where `...` stands for any text.
+
+use std::{
+    io::{BufRead as _, BufReader},
+    process::{self, Child, Command, Stdio},
+};
+
+use asterism_lab::{sandbox, wait};
+
+use super::stage::{PATIENCE, programs_are_built};
+
+const TUTORIAL: &str = include_str!("../../../../docs/TUTORIAL.md");
+
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        drop((self.0.kill(), self.0.wait()));
+    }
+}
+
+#[test]
+fn the_tutorial_works_as_written() {
+    if let Some(problem) = sandbox::check().into_iter().find_map(|finding| finding.problem) {
+        return sandbox::cannot_run("the test of the tutorial", &problem);
+    }
+    if !programs_are_built() {
+        return;
+    }
+    let mut steps = TUTORIAL.split("\n$ asterism-lab ").skip(1).map(|step| {
+        let mut lines = step.lines().take_while(|line| *line != "```");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_asterism-lab"));
+        command.arg(format!("--lab=tutorial-{}", process::id())).args(lines.next().unwrap().split(' '));
+        (command, Vec::from_iter(lines.flat_map(|line| line.split("..."))))
+    });
+    let mut lab = Running(steps.next().unwrap().0.stderr(Stdio::piped()).spawn().unwrap());
+    let greeting = BufReader::new(lab.0.stderr.as_mut().unwrap()).lines().next().unwrap().unwrap();
+    assert!(greeting.starts_with("Started"), "{greeting}");
+    for (mut command, expected) in steps {
+        // A reader types more slowly than the cluster reacts.
+        wait::until(format!("{command:?} prints {expected:?}"), PATIENCE, || {
+            let output = command.output().unwrap();
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            let is_expected = output.status.success() && expected.iter().all(|part| text.contains(part));
+            if is_expected { Ok(()) } else { Err(text) }
+        })
+        .unwrap();
+    }
+}

@@ -1,0 +1,105 @@
+//! Issues join tokens, and exchanges one for its files (ADR 43).
+//!
+//! The holder has no certificate yet, so the exchange is not gRPC. It sends the token's proof and a random id
+//! of its attempt. The replica sends one [`Answer`] in JSON, and closes the connection.
+
+mod parcel;
+
+use std::{
+    collections::BTreeMap,
+    io::{self, Read as _, Write as _},
+    net::{TcpStream, ToSocketAddrs as _},
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, Result, anyhow};
+use asterism_api::{Class, Client, Failure, v1};
+use asterism_pki::{
+    Authority, Certificate,
+    token::{self, Invitee, Token},
+};
+use serde::{Deserialize, Serialize};
+
+pub use parcel::{Parcel, SHARED_FILES};
+
+/// The limit of an encrypted parcel, in bytes.
+pub const MAX_PARCEL: usize = 64 << 10;
+const MAX_TOKEN: u64 = 4096;
+const STEP_TIMEOUT: Duration = Duration::from_secs(6);
+const PAUSE: Duration = Duration::from_millis(300);
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Answer {
+    Parcel(String),
+    Refused(String),
+    /// With the leader's address, if it is known.
+    NotLeader(Option<String>),
+}
+
+/// Stores a parcel in the cluster, and returns the command that fetches it.
+pub async fn issue(
+    client: &mut Client,
+    authority: &Authority,
+    endpoints: Vec<String>,
+    invitee: Invitee,
+    parcel: &Parcel,
+) -> Result<String> {
+    let authority = Certificate::from_pem("the CA", authority.certificate_pem().as_bytes())?;
+    let (token, sealed) = Token::seal(invitee, endpoints, &authority, &serde_json::to_vec(parcel)?)?;
+    let (id, node) = (token::id_of(&token.proof()), parcel.node.map(|node| node.0));
+    client.call(v1::IssueTokenRequest { id, node, parcel: sealed }).await?;
+    let command = if node.is_some() { "asterismd join" } else { "asterctl context join" };
+    Ok(format!("{command} {}", token.expose()))
+}
+
+/// Parses an argument. `-` stands for a line of standard input, which no log of commands shows.
+pub fn read_token(argument: &str) -> Result<Token, String> {
+    if argument != "-" {
+        return argument.parse();
+    }
+    let mut line = String::new();
+    io::BufRead::read_line(&mut io::stdin().lock().take(MAX_TOKEN), &mut line)
+        .map_err(|error| format!("reading the token: {error}"))?;
+    line.parse()
+}
+
+/// Uses the token up. Blocks, and tries the replicas until the timeout.
+pub fn redeem(token: &Token, timeout: Duration) -> Result<Parcel> {
+    let (request, start) = ([token.proof(), token::random()?].concat(), Instant::now());
+    let (mut leader, mut problems) = (None, BTreeMap::new());
+    loop {
+        for address in leader.take().into_iter().chain(token.endpoints.iter().cloned()) {
+            let problem = match ask(token, &address, &request) {
+                Ok(Answer::Parcel(sealed)) => {
+                    let parcel = token.open(&sealed).and_then(|parcel| serde_json::from_slice(&parcel).ok());
+                    return parcel.context("the cluster's files for this token are damaged");
+                }
+                Ok(Answer::Refused(why)) => return Err(Failure::local(Class::NotPermitted, why).into()),
+                Ok(Answer::NotLeader(known)) => {
+                    leader = known.or(leader);
+                    anyhow!("it does not lead")
+                }
+                Err(error) => error,
+            };
+            problems.insert(address.clone(), format!("{address}: {problem}"));
+        }
+        if start.elapsed() >= timeout {
+            let problems = Vec::from_iter(problems.into_values()).join("; ");
+            return Err(Failure::local(Class::Unavailable, format!("no leader answers: {problems}")).into());
+        }
+        thread::sleep(PAUSE);
+    }
+}
+
+fn ask(token: &Token, address: &str, request: &[u8]) -> Result<Answer> {
+    let unresolved = Err(io::ErrorKind::NotFound.into());
+    let connect =
+        |earlier: io::Result<_>, to| earlier.or_else(|_| TcpStream::connect_timeout(&to, STEP_TIMEOUT));
+    let stream = address.to_socket_addrs()?.fold(unresolved, connect)?;
+    stream.set_read_timeout(Some(STEP_TIMEOUT))?;
+    let mut stream = token.connect(stream).map_err(anyhow::Error::msg)?;
+    stream.write_all(request)?;
+    Ok(serde_json::from_str(&io::read_to_string(stream.take(2 * MAX_PARCEL as u64))?)?)
+}

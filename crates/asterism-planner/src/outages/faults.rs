@@ -1,0 +1,128 @@
+//! Which hosts and links have failed at one moment.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use asterism_model::{HostId, NetworkState, PoolId, history::Fault};
+
+use crate::{Evidence, HealthTimeouts, Path, SessionEvidence, Tick, Verdict, judge};
+
+/// All tunnels between two hosts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Link {
+    Down,
+    /// The tunnels are new, or new to this leader.
+    Coming,
+    Up,
+}
+
+/// Each link is listed at both of its ends.
+type Links = BTreeMap<HostId, BTreeMap<HostId, Link>>;
+
+/// A fault may be neither present nor over, for example in a leader's first seconds.
+pub(super) struct Faults<'a> {
+    /// With their causes.
+    pub present: BTreeMap<Fault, String>,
+    evidence: &'a Evidence,
+    links: Links,
+    connected: BTreeSet<HostId>,
+}
+
+impl<'a> Faults<'a> {
+    pub fn of(state: &NetworkState, evidence: &'a Evidence, timeouts: &HealthTimeouts, now: Tick) -> Self {
+        let (links, verdicts) = (links(evidence, timeouts, now), judge(evidence, timeouts, now));
+        let may_be_connected = main_parts(evidence, &links, Link::Coming);
+        let used: BTreeSet<&PoolId> = state.networks().values().flat_map(|it| it.pools.keys()).collect();
+        let mut present = BTreeMap::new();
+        for (host, seen) in &evidence.hosts {
+            let silence = match &seen.session {
+                SessionEvidence::Up { .. } => None,
+                SessionEvidence::Down { why, .. } => Some(why),
+                // Hosts of an XCP-ng pool listen only once the pool has a network.
+                SessionEvidence::Awaited { since, why } => {
+                    let is_used = state.hosts().get(host).is_some_and(|it| used.contains(&it.pool));
+                    (is_used && *since + timeouts.silence <= now).then_some(why)
+                }
+            };
+            let has_links = links.contains_key(host);
+            if let Verdict::Dead(why) = verdicts.of(*host)
+                && has_links
+            {
+                present.insert(Fault::Lost(*host), why.clone());
+            } else if has_links && !may_be_connected.contains(host) {
+                present.insert(Fault::Lost(*host), "no working tunnels lead to it".into());
+            } else if let Some(why) = silence {
+                present.insert(Fault::Silent(*host), why.clone());
+            }
+        }
+        for (host, peers) in &links {
+            let down = peers.range(host..).filter(|(_, link)| **link == Link::Down);
+            present.extend(down.map(|(peer, _)| (Fault::Link(*host, *peer), String::new())));
+        }
+        Self { present, evidence, connected: main_parts(evidence, &links, Link::Up), links }
+    }
+
+    pub fn is_over(&self, fault: Fault) -> bool {
+        let is_settled = |host| self.evidence.answers(host) && !self.evidence.unsettled.contains_key(&host);
+        match fault {
+            _ if self.present.contains_key(&fault) => false,
+            Fault::Silent(host) => self.evidence.answers(host),
+            Fault::Lost(host) => self.links.get(&host).map_or(is_settled(host), |peers| {
+                self.connected.contains(&host) && peers.values().any(|link| *link == Link::Up)
+            }),
+            Fault::Link(host, peer) => match self.links.get(&host).and_then(|peers| peers.get(&peer)) {
+                Some(link) => *link == Link::Up,
+                None => is_settled(host) && is_settled(peer),
+            },
+        }
+    }
+}
+
+fn links(evidence: &Evidence, timeouts: &HealthTimeouts, now: Tick) -> Links {
+    let mut links = Links::new();
+    for (host, seen) in evidence.hosts.iter().filter(|(_, seen)| seen.answers()) {
+        for (peer, path) in &seen.paths {
+            let Some(far) = evidence.hosts.get(peer) else { continue };
+            let link = match *path {
+                // The leader has yet to create the other end, or to remove this one.
+                _ if far.answers() && !far.paths.contains_key(host) => continue,
+                Path::Up { .. } => Link::Up,
+                Path::Pending { since } if now < since + timeouts.come_up => Link::Coming,
+                Path::Pending { .. } | Path::Down { .. } => Link::Down,
+            };
+            for (near, far) in [(host, peer), (peer, host)] {
+                let worst = links.entry(*near).or_default().entry(*far).or_insert(link);
+                *worst = link.min(*worst);
+            }
+        }
+    }
+    links
+}
+
+/// Of each group of hosts that should be connected, the largest part that links of this state or a better one
+/// connect.
+fn main_parts(evidence: &Evidence, links: &Links, least: Link) -> BTreeSet<HostId> {
+    let weight = |part: &Vec<HostId>| {
+        (part.len(), part.iter().filter(|host| evidence.answers(**host)).count(), Reverse(part[0]))
+    };
+    let groups = parts(links, links.keys().copied().collect(), Link::Down).into_iter();
+    let largest = |group| parts(links, BTreeSet::from_iter(group), least).into_iter().max_by_key(weight);
+    groups.filter_map(largest).flatten().collect()
+}
+
+/// The connected components. Each begins with its lowest host.
+fn parts(links: &Links, mut left: BTreeSet<HostId>, least: Link) -> Vec<Vec<HostId>> {
+    let mut parts = Vec::new();
+    while let Some(first) = left.pop_first() {
+        let (mut part, mut next) = (Vec::new(), vec![first]);
+        while let Some(host) = next.pop() {
+            part.push(host);
+            let peers = links[&host].iter().filter(|(_, link)| **link >= least);
+            next.extend(peers.filter_map(|(peer, _)| left.take(peer)));
+        }
+        parts.push(part);
+    }
+    parts
+}

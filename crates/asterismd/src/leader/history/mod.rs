@@ -1,0 +1,149 @@
+//! Writes outages and the events of VMs to the replicated history, beside the leader's loop (ADR 44).
+
+mod wording;
+
+use std::{cell::LazyCell, sync::Arc, time::Duration};
+
+use asterism_api::v1;
+use asterism_model::{
+    FeatureLevel, NetworkState, Operation,
+    history::{Fault, LastVm, Observation, Outage, Report},
+};
+use asterism_planner::{
+    HealthTimeouts,
+    outages::{OutageChange, OutageTracker},
+    vms::{VmPort, last_ports},
+};
+use asterism_raft::Replica;
+use serde::Serialize;
+use tokio::time::{Instant, sleep};
+use tracing::{debug, info};
+
+use super::{Context, LeaderWatch, LeadingView, PROPOSAL_DEADLINE};
+use crate::clock::Clock;
+
+/// The precision of the recorded times, and the shortest time between two entries in the log.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// The task uses at most one part in this many of a thread.
+const SHARE: u32 = 50;
+/// A larger report takes nothing more. Also the limit for the VMs of one host, about 250 of them.
+const MAX_BYTES: usize = 64 << 10;
+
+pub(super) struct Historian {
+    replica: Replica,
+    clock: Clock,
+    view: LeaderWatch,
+    timeouts: HealthTimeouts,
+    epoch: u64,
+    outages: OutageTracker,
+    last_vm_event: u64,
+}
+
+impl Historian {
+    pub(super) fn new(context: &Context, epoch: u64) -> Self {
+        Self {
+            replica: context.replica.clone(),
+            clock: context.clock.clone(),
+            view: context.view.subscribe(),
+            timeouts: context.settings.timeouts,
+            epoch,
+            outages: OutageTracker::default(),
+            last_vm_event: 0,
+        }
+    }
+
+    pub(super) async fn run(mut self) {
+        loop {
+            let start = Instant::now();
+            let report = self.next_report();
+            let pause = INTERVAL.max(start.elapsed() * SHARE);
+            if let Some(report) = report {
+                self.commit(report).await;
+            }
+            sleep(pause).await;
+        }
+    }
+
+    /// Repeats the report until it has an answer, since the next one builds on it.
+    async fn commit(&self, report: Report) {
+        for Observation { kind, text, .. } in &report.of_outages {
+            info!(kind, what = text, "outage event");
+        }
+        let operation = Operation::RecordHistory { epoch: self.epoch, report: report.into() };
+        while let Err(error) =
+            self.replica.propose(operation.clone(), None, self.clock.wall(), PROPOSAL_DEADLINE).await
+        {
+            debug!(%error, "history not recorded yet");
+            sleep(INTERVAL).await;
+        }
+    }
+
+    fn next_report(&mut self) -> Option<Report> {
+        let (view, state) = (self.view.borrow().clone(), self.replica.read_stale().state);
+        let view =
+            view.leading.as_ref().filter(|view| view.lost_changes.is_empty() && !view.suspects_loss)?;
+        if state.level() < FeatureLevel::HISTORY {
+            // They would get the time of the upgrade.
+            self.last_vm_event = view.vms.events.back().map_or(0, |event| event.sequence);
+            return None;
+        }
+        let mut report = Report::default();
+        self.add_outages(&state, view, &mut report);
+        self.add_vm_events(view, &mut report);
+        (report != Report::default()).then(|| Report { number: state.history().reports + 1, ..report })
+    }
+
+    fn add_outages(&mut self, state: &NetworkState, view: &LeadingView, report: &mut Report) {
+        let (directory, open) = (LazyCell::new(|| view.vm_directory()), &state.history().outages);
+        for (fault, change) in self.outages.update(state, &view.evidence, &self.timeouts, self.clock.tick()) {
+            match change {
+                OutageChange::Began { at, cause } => {
+                    let outage =
+                        Outage { fault, since: self.clock.wall_at(at), vms: vms(state, view, fault) };
+                    report.of_outages.push(wording::began(state, &directory, &outage, &cause));
+                    report.begun.push(Arc::new(outage));
+                }
+                OutageChange::Ended { at } => {
+                    let (outage, end) = (open.iter().find(|it| it.fault == fault), self.clock.wall_at(at));
+                    report.of_outages.extend(outage.map(|it| wording::ended(state, &directory, it, end)));
+                    report.ended.insert(fault);
+                }
+                OutageChange::Dropped => drop(report.ended.insert(fault)),
+            }
+            if bytes(report) > MAX_BYTES {
+                return;
+            }
+        }
+    }
+
+    fn add_vm_events(&mut self, view: &LeadingView, report: &mut Report) {
+        let (directory, after, mut total) = (LazyCell::new(|| view.vm_directory()), self.last_vm_event, 0);
+        for event in view.vms.events.iter().filter(|event| event.sequence > after) {
+            let v1::Event { sequence, kind, fields, text, .. } = event.to_proto(&directory);
+            let observation = Observation { kind, fields, text };
+            let size = bytes(&observation);
+            (self.last_vm_event, total) = (sequence, total + size);
+            // A host may report an id of any length.
+            report.of_vms.extend((size <= MAX_BYTES).then_some(observation));
+            if total > MAX_BYTES {
+                return;
+            }
+        }
+    }
+}
+
+fn vms(state: &NetworkState, view: &LeadingView, fault: Fault) -> Vec<LastVm> {
+    let Some(lane) = fault.host().and_then(|host| view.lane(host)) else { return Vec::new() };
+    let earlier = state.history().outages.iter().find(|outage| outage.fault.host() == fault.host());
+    let ports = last_ports(lane, earlier.map(Arc::as_ref)).filter(VmPort::has_device);
+    let vms = ports.map(|it| LastVm { network: it.network, port: it.port.into(), guest: it.guest.clone() });
+    vms.scan(0, |total, vm| {
+        *total += bytes(&vm);
+        (*total <= MAX_BYTES).then_some(vm)
+    })
+    .collect()
+}
+
+fn bytes(value: &impl Serialize) -> usize {
+    serde_json::to_vec(value).map_or(0, |json| json.len())
+}

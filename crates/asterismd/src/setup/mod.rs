@@ -1,0 +1,125 @@
+//! `asterismd init` and `asterismd join`: from new machines to a cluster (ADR 43).
+//!
+//! Each returns the prepared [`Site`], and the work that remains once the controller runs.
+
+mod site;
+
+use std::{path::Path, time::Duration};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use asterism_api::{
+    Client, ClientConfig, Security,
+    client::ATTEMPT_TIMEOUT,
+    v1::{self, change_members_request::Change},
+};
+use asterism_client::join::{self, Parcel};
+use asterism_model::{AccessRole, ClusterId, HostPort, Name, NodeId};
+use asterism_pki::{AUTHORITY_DAYS, Authority, CLUSTER_KEY, Issued, Keys, Subject, files, token::Invitee};
+use tokio::time::{sleep, timeout};
+
+use crate::{clock::Clock, members::MAX_VOTERS};
+pub use site::{PACKAGED_CONFIG, Site};
+
+/// The limit for each step that needs the cluster.
+const TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Sets up the first controller. The keys of the CAs and of the admin exist only in this process, and in the
+/// encrypted parcel of the admin's token.
+pub fn init(
+    config: &Path,
+    cluster: Name,
+    addresses: Vec<HostPort>,
+) -> Result<(Site, impl Future<Output = Result<String>> + use<>)> {
+    ensure!((1..=MAX_VOTERS).contains(&addresses.len()), "ADDRESS: expected 1 to {MAX_VOTERS} controllers");
+    for (place, address) in addresses.iter().enumerate() {
+        let is_new = !addresses[..place].iter().any(|earlier| earlier.is_same(address));
+        ensure!(is_new, "ADDRESS: {address} is given twice; expected one for each controller");
+    }
+    let (site, now) = (Site::prepare(config, addresses[0].clone())?, Clock::start().seconds());
+    let mut all =
+        Parcel { cluster, node: None, files: [(CLUSTER_KEY.into(), asterism_pki::cluster_key()?)].into() };
+    let mut create = |file: &str, title: &str, first: Subject| {
+        let authority = Authority::create(title, Keys::Ecdsa, now, AUTHORITY_DAYS)?;
+        all.add(
+            file,
+            Issued {
+                certificate_pem: authority.certificate_pem().into(),
+                key_pem: authority.key_pem().into(),
+            },
+        );
+        all.add(&first.common_name(), authority.issue(&first, now, AUTHORITY_DAYS)?);
+        anyhow::Ok(authority)
+    };
+    let admin = Subject::Caller { name: "admin".parse()?, role: AccessRole::Admin };
+    let authority = create(files::AUTHORITY, "Asterism authority", admin)?;
+    create(files::OVSDB_AUTHORITY, "Asterism OVSDB authority", Subject::Ovsdb)?;
+    let mut nodes = Vec::new();
+    for (node, address) in (1..).zip(&addresses) {
+        let parcel = all.for_node(&authority, NodeId(node), address, now)?;
+        // The admin needs them to renew or revoke a node's certificate.
+        all.files.extend(parcel.files.clone());
+        nodes.push((address.to_string(), parcel));
+    }
+    let unfinished = format!("the cluster is not set up. {}. The cause", site.how_to_start_over());
+    site.install(&nodes[0].1).context(unfinished.clone())?;
+    Ok((site, async move { create_cluster(&authority, &all, &nodes).await.context(unfinished) }))
+}
+
+async fn create_cluster(authority: &Authority, all: &Parcel, nodes: &[(String, Parcel)]) -> Result<String> {
+    let endpoints: Vec<String> = nodes.iter().map(|(address, _)| address.clone()).collect();
+    let mut client = client(all, "admin", &endpoints[0])?;
+    let (cluster_id, members) = (ClusterId(rand::random()).to_string(), [(1, endpoints[0].clone())].into());
+    client.call(v1::InitClusterRequest { cluster_id, name: String::new(), members }).await?;
+    let mut text =
+        format!("Controller 1 of cluster {} runs. Each token is secret, and works once.\n", all.cluster);
+    for (node, (address, parcel)) in (1..).zip(nodes).skip(1) {
+        let change = Change::Add(v1::AddMember { node, address: address.clone(), as_learner: false });
+        client.call(v1::ChangeMembersRequest { change: Some(change), force: false }).await?;
+        let invitee = Invitee::Node { address: address.clone() };
+        let command = join::issue(&mut client, authority, endpoints[..1].to_vec(), invitee, parcel).await?;
+        text += &format!("\nOn {address}, within an hour:\n  {command}\n");
+    }
+    let invitee = Invitee::Admin { cluster: all.cluster.to_string() };
+    let command = join::issue(&mut client, authority, endpoints, invitee, all).await?;
+    Ok(text
+        + &format!(
+            "\nOn your own machine, within a day. Nothing else gives access to the cluster:\n  {command}\n"
+        ))
+}
+
+/// Sets up a further controller.
+pub fn join(config: &Path, token: &str) -> Result<(Site, impl Future<Output = Result<String>> + use<>)> {
+    let token = join::read_token(token).map_err(anyhow::Error::msg)?;
+    let Invitee::Node { address } = token.invitee.clone() else {
+        bail!("this token is for an admin; use it with `asterctl context join`, on your own machine");
+    };
+    let site = Site::prepare(config, address.parse()?)?;
+    let parcel = join::redeem(&token, TIMEOUT)?;
+    site.install(&parcel)?;
+    Ok((site, async move {
+        timeout(TIMEOUT, become_member(&parcel, &address)).await.with_context(|| format!(
+            "the controller runs, but is no member yet; check that the others reach {address}, and see `asterctl member list`"
+        ))?
+    }))
+}
+
+async fn become_member(parcel: &Parcel, address: &str) -> Result<String> {
+    let node = parcel.node.map_or(0, |node| node.0);
+    let mut client = client(parcel, &format!("node{node}"), address)?;
+    loop {
+        let status = client.call(v1::GetClusterStatusRequest { local: false }).await?;
+        let is_listed = status.replicas.iter().any(|it| it.node == node && !it.address.is_empty());
+        if is_listed && status.cluster_id.is_some() && status.invited.iter().all(|it| it.node != node) {
+            return Ok(format!("Controller {node} has joined cluster {}.\n", parcel.cluster));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn client(parcel: &Parcel, holder: &str, address: &str) -> Result<Client> {
+    let [ca_pem, cert_pem, key_pem] = ["ca.pem".into(), format!("{holder}.pem"), format!("{holder}.key")]
+        .map(|name| parcel.files.get(&name).cloned().unwrap_or_default().into());
+    let (endpoints, security) = (vec![address.into()], Security::MutualTls { ca_pem, cert_pem, key_pem });
+    Ok(Client::new(ClientConfig { endpoints, security, timeout: TIMEOUT, attempt_timeout: ATTEMPT_TIMEOUT })?)
+}

@@ -3,6 +3,9 @@
 /** Not a cookie, which the browser would also send to every other port of 127.0.0.1. */
 const TOKEN = "asterism-token";
 
+/** A read on a dead connection must end before it can be repeated. */
+const READ_TIMEOUT_MS = 60_000;
+
 class ApiError extends Error {
   /** `status` is 0 if there was no response. */
   constructor(status, message) {
@@ -26,6 +29,7 @@ export async function request({ method = "GET", path, query = {}, headers = {}, 
   for (const [name, value] of Object.entries(query)) url.searchParams.set(name, value);
   const response = await fetch(url, {
     method,
+    signal: method === "GET" ? AbortSignal.timeout(READ_TIMEOUT_MS) : null,
     cache: "no-store",
     headers: {
       authorization: `Bearer ${localStorage.getItem(TOKEN)}`,

@@ -10,9 +10,11 @@ import { overviewPage } from "./pages/overview.js";
 import { poolPage, poolsPage } from "./pages/pools.js";
 import { replicasPage } from "./pages/replicas.js";
 import { searchPage } from "./pages/search.js";
+import { tracePage } from "./pages/trace.js";
 import { vmPage, vmsPage } from "./pages/vms.js";
 import { href, route } from "./route.js";
 import { isOperator, readCaller, readEvents, readStatus, redraw, refresh, start } from "./store.js";
+import { networkState } from "./tables.js";
 import { counted } from "./text.js";
 import { narrowScreen } from "./topology/picture.js";
 import { badge, heading, loaded, note, prose } from "./widgets.js";
@@ -24,11 +26,13 @@ const SECTIONS = [
   { path: "hosts", title: "Hosts", list: hostsPage, item: hostPage },
   { path: "pools", title: "Pools", list: poolsPage, item: poolPage },
   { path: "vms", title: "VMs", list: vmsPage, item: vmPage },
+  { path: "trace", title: "Trace", list: tracePage },
   { path: "replicas", title: "Replicas", list: replicasPage },
   { path: "events", title: "Events", list: eventsPage },
   { path: "audit", title: "Audit", list: auditPage, isListed: isOperator },
   { path: "search", title: "Search", list: searchPage, isListed: () => false },
 ];
+const OVERDUE = "This page is not live: the cluster is slow, or the connection to it hangs.";
 const NOT_FOUND = { title: "Not found", list: () => heading("This page does not exist") };
 
 function application() {
@@ -44,7 +48,8 @@ function application() {
     header(section, status),
     h(
       "main",
-      { key: `${path}/${name}` },
+      { key: `${path}/${name}`, class: (status.isOverdue || status.error) && "outdated" },
+      status.isOverdue && h("p.banner.warning", { role: "alert" }, OVERDUE),
       status.data?.stale && h("p.banner.warning", `The data may be outdated: ${status.data.stale}.`),
       loaded(status, (data) => page(data, name)),
     ),
@@ -76,10 +81,14 @@ function header(current, status) {
   );
 }
 
-function clusterState({ data, error }) {
+function clusterState({ data, error, isOverdue }) {
   if (error) return ["critical", "disconnected"];
+  if (isOverdue) return ["warning", "no answer"];
   if (!data) return ["unknown", "connecting"];
-  return data.alarms.length > 0 ? [data.alarms[0].severity, counted(data.alarms.length, "alarm")] : ["ok", "healthy"];
+  if (data.alarms.length > 0) return [data.alarms[0].severity, counted(data.alarms.length, "alarm")];
+  // Links go down before an alarm names the cause.
+  const isSettled = data.networks.every((it) => ["ok", "note"].includes(networkState(it)[0]));
+  return isSettled ? ["ok", "healthy"] : ["note", "changing"];
 }
 
 function searchField() {

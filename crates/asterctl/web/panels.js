@@ -2,7 +2,8 @@
 
 import { h } from "./dom.js";
 import { href, route, withParams } from "./route.js";
-import { read, readEvents, readVms } from "./store.js";
+import { remedyView } from "./runbook.js";
+import { read, readEvents, readStatus, readVms } from "./store.js";
 import { vmTable } from "./tables.js";
 import { counted, duration, term } from "./text.js";
 import { badge, card, findings, hostLink, listed, loaded, networkLink, note, prose, time, vmLink } from "./widgets.js";
@@ -10,11 +11,23 @@ import { badge, card, findings, hostLink, listed, loaded, networkLink, note, pro
 const FEW_ALARMS = 5;
 const FEW_EVENTS = 6;
 const FEW_NETWORKS = 3;
+const EVENT_STATES = {
+  host_lost: ["critical", "lost"],
+  host_returned: ["ok", "back"],
+  host_silent: ["warning", "silent"],
+  host_answers: ["ok", "back"],
+  duplicate_mac: ["warning", "duplicate"],
+  replica_diverged: ["critical", "diverged"],
+  link_down: ["warning", "down"],
+  link_up: ["ok", "up"],
+};
 const REMEDIES = { data_plane: "the switches fail over", election: "the leader elects a center" };
 
 export function alarmList(alarms) {
   if (alarms.length === 0) return null;
-  const shown = route().params.alarms ? alarms : alarms.slice(0, FEW_ALARMS);
+  // Checks without a result must not hide the failure that causes them.
+  const sorted = alarms.toSorted((a, b) => (a.severity === "unknown") - (b.severity === "unknown"));
+  const shown = route().params.alarms ? sorted : sorted.slice(0, FEW_ALARMS);
   return h(
     "ul.alarms",
     { "aria-label": "Alarms" },
@@ -23,7 +36,7 @@ export function alarmList(alarms) {
         "li.banner",
         { class: severity },
         h("p", badge([severity, severity]), " ", h("strong", subject(about)), ": ", prose(what)),
-        remedy && h("p", h("strong", "Fix: "), prose(remedy)),
+        remedy && remedyView(remedy),
       ),
     ),
     shown.length < alarms.length &&
@@ -49,8 +62,20 @@ export function recentEvents(network) {
   );
 }
 
+/** An event with its severity, and with links to the hosts and the network that it names. */
+export function eventText({ event, text, fields }) {
+  const hosts = new Set(readStatus().data?.hosts.map((host) => host.name));
+  const link = (word) => {
+    if (word === "->") return h("span.unbroken", word);
+    if (hosts.has(word)) return hostLink(word);
+    return word === fields?.network ? networkLink(word) : word;
+  };
+  const parts = prose(text).map((part) => (typeof part === "string" ? part.split(/([\s,:;()]+)/).map(link) : part));
+  return h("p", EVENT_STATES[event] && [badge(EVENT_STATES[event]), " "], parts);
+}
+
 export function eventList(events) {
-  const line = (it) => h("li", { key: it.sequence }, time(it.at), h("p", prose(it.text)));
+  const line = (it) => h("li", { key: it.sequence }, time(it.at), eventText(it));
   return events.length > 0 ? h("ul.lines.events", events.slice(0, FEW_EVENTS).map(line)) : note("No events.");
 }
 
@@ -62,7 +87,7 @@ export const vmCard = (isShown) =>
 
 export const explanation = (path) => loaded(read(`${path}/explain`), (data) => findings(data.findings));
 
-/** `part` is written as for `asterctl whatif --kill`. */
+/** `part` is written as for `asterctl whatif`. */
 export const readForecast = (part) => read(`whatif?kill=${encodeURIComponent(part)}`, { intervalMs: 5000 });
 
 /** The effect of losing a part. The network named `first` is listed first. */

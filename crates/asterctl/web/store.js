@@ -8,7 +8,8 @@ const TICK_MS = 250;
 const BACKOFF = 4;
 const MAX_PAUSE_MS = 10_000;
 const KEEP_UNUSED_MS = 30_000;
-const MAX_EVENTS = 1000;
+const OVERDUE_MS = 3000;
+const MAX_EVENTS = 3000;
 
 const resources = new Map();
 const used = new Set();
@@ -17,6 +18,7 @@ let draw;
 export function start(view) {
   draw = view;
   setInterval(poll, TICK_MS);
+  setInterval(markOverdue, TICK_MS);
   redraw();
 }
 
@@ -34,7 +36,7 @@ export function read(path, { intervalMs = 2000, load = () => getOrStale(path) } 
 }
 
 export const readCaller = () => read("whoami", { intervalMs: 60_000, load: () => get("whoami") });
-export const readStatus = () => read("status", { load: () => get("status") });
+export const readStatus = () => read("status", { load: loadStatus });
 export const readVms = () => read("vms", { intervalMs: 5000, load: () => get("vms") });
 export const readVmEvents = () => read("vms/events", { intervalMs: 5000, load: () => get("vms/events") });
 /** Newest first. */
@@ -48,6 +50,19 @@ export function refresh() {
 
 const get = async (path, query) => (await request({ path, query })).data;
 
+/** The alarm about the quorum absorbs its causes, the silent replicas, and its effect, the checks without a result. */
+async function loadStatus() {
+  const status = await get("status");
+  const silent = status.alarms.filter((it) => it.check === "quorum-critical" && it.what.startsWith("does not answer"));
+  const isLeaderless = status.alarms.some((it) => it.what.startsWith("unknown without a leader"));
+  const unchecked = status.alarms.filter((it) => isLeaderless && it.severity === "unknown");
+  const quorum = status.alarms.find((it) => it.check === "quorum-critical" && it.about === "cluster");
+  const names = (alarms) => alarms.map((it) => it.about).join(", ");
+  if (quorum && silent.length > 0) quorum.what += `. No answer from ${names(silent)}`;
+  const absorbed = quorum ? [...silent, ...unchecked] : [];
+  return { ...status, alarms: status.alarms.filter((it) => !absorbed.includes(it)) };
+}
+
 /** Without a leader, replicas answer only stale reads. */
 const getOrStale = (path) => get(path, resources.get("status")?.data?.stale ? { consistency: "stale" } : {});
 
@@ -59,6 +74,14 @@ async function loadEvents(known = []) {
   if (items.length === 1) return known;
   refresh();
   return [...items.slice(1).reverse(), ...known].slice(0, MAX_EVENTS);
+}
+
+/** A connection that hangs gives no error, so only the time reveals it. */
+function markOverdue() {
+  const limit = performance.now() - OVERDUE_MS;
+  const late = [...resources.values()].filter((it) => it.isLoading && !it.isOverdue && it.startedAt < limit);
+  for (const resource of late) resource.isOverdue = true;
+  if (late.length > 0) redraw();
 }
 
 function poll() {
@@ -76,7 +99,7 @@ function poll() {
 async function update(resource) {
   const before = { ...resource };
   const startedAt = performance.now();
-  Object.assign(resource, { isLoading: true, dueAt: startedAt + resource.intervalMs });
+  Object.assign(resource, { isLoading: true, startedAt, dueAt: startedAt + resource.intervalMs });
   try {
     Object.assign(resource, { data: await resource.load(resource.data), error: null });
   } catch (error) {
@@ -85,6 +108,7 @@ async function update(resource) {
   }
   const now = performance.now();
   const pause = resource.error ? TICK_MS : Math.min(MAX_PAUSE_MS, BACKOFF * (now - startedAt));
-  Object.assign(resource, { isLoading: false, earliestAt: now + pause });
-  if (resource.data !== before.data || resource.error !== before.error) redraw();
+  const wasOverdue = resource.isOverdue;
+  Object.assign(resource, { isLoading: false, isOverdue: false, earliestAt: now + pause });
+  if (wasOverdue || resource.data !== before.data || resource.error !== before.error) redraw();
 }

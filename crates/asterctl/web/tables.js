@@ -1,7 +1,7 @@
 // The state, searchable text and table of networks, hosts, pools and VMs.
 
 import { compareNames, counted, isMesh, matches, term, vmName } from "./text.js";
-import { badge, hostLink, listed, networkLink, poolLink, table, vmLink } from "./widgets.js";
+import { badge, hostLink, listed, networkLink, poolLink, table, time, vmLink } from "./widgets.js";
 
 const SEVERITIES = ["critical", "warning", "unknown", "note", "ok"];
 const UNKNOWN = ["unknown", "unknown"];
@@ -107,7 +107,7 @@ export function vmTable(vms, query) {
   const columns = {
     VM: vmLink,
     Network: (it) => networkLink(it.network),
-    Host: (it) => hostLink(it.host),
+    Host: (it) => [hostLink(it.host), it.last_seen && [" ", badge(["warning", ["last seen ", time(it.last_seen)]])]],
     MAC: (it) => it.mac,
     Addresses: (it) => listed(it.addresses, String, 3),
     Port: (it) => it.port,

@@ -6,6 +6,9 @@ const TERMS = {
   root_standby: "root's standby",
   next_root_standby: "next root's standby",
   disabled: "drained",
+  standing: "state",
+  is_encrypted: "encrypted",
+  requested_vni: "VNI",
   vni: "VNI",
   temporary_vni: "temporary VNI",
 };
@@ -44,8 +47,9 @@ export function matches(query, values) {
     .every((word) => text.includes(word));
 }
 
+export const shellWord = (word) => (/^[\w/:=,.@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+
 /** A command line that is safe to paste into a shell. */
 export function commandLine(words) {
-  const quote = (word) => (/^[\w/:=,.-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
-  return ["asterctl", ...words].map(String).map(quote).join(" ");
+  return ["asterctl", ...words].map(String).map(shellWord).join(" ");
 }

@@ -12,7 +12,9 @@ const linkTo = (section) => (name) => name && h("a", { href: href(section, name)
 export const networkLink = linkTo("networks");
 export const hostLink = linkTo("hosts");
 export const poolLink = linkTo("pools");
-export const vmHref = (vm) => href("vms", vm.host, vm.vm ? { id: vm.vm } : { port: vm.port });
+/** A number, as in Proxmox VE, identifies a VM only in its pool. */
+const vmId = ({ vm, host }) => (/^\d+$/.test(vm) ? { id: vm, pool: host.split("/")[0] } : { id: vm });
+export const vmHref = (vm) => href("vms", vm.host, vm.vm ? vmId(vm) : { port: vm.port });
 export const vmLink = (vm) => h("a", { href: vmHref(vm) }, h("bdi", vmName(vm)));
 
 export const badge = ([severity, text]) => h("span.badge", { class: severity }, text);
@@ -50,9 +52,12 @@ export function facts(values) {
 }
 
 /** Shows a resource of the store: its last data, its error, or that it is loading. */
-export function loaded({ data, error }, show) {
-  if (!data && !error) return h("p.muted", { "aria-busy": "true" }, "Loading…");
-  return [error && errorMessage(error), data && show(data)];
+export function loaded({ data, error, isOverdue }, show) {
+  if (!data && !error) return h("p.muted", { "aria-busy": "true" }, isOverdue ? "No answer yet…" : "Loading…");
+  const unavailable = "The controllers can't answer at the moment. The page tries again.";
+  const message = () =>
+    error.status === 503 ? h("details", h("summary", unavailable), errorMessage(error)) : errorMessage(error);
+  return [error && message(), data && show(data)];
 }
 
 /** A table in pages. `columns` maps each header to a function from a row to its cell. */

@@ -13,11 +13,13 @@ const FILES: &[(&str, &str)] = embed![
     "/api.js",
     "/changes/dialog.js",
     "/changes/form.js",
+    "/changes/inventory.js",
     "/changes/moves.js",
     "/changes/network-form.js",
     "/changes/network.js",
     "/changes/preview.js",
     "/dom.js",
+    "/guide.js",
     "/icon.svg",
     "/index.html",
     "/main.js",
@@ -28,9 +30,11 @@ const FILES: &[(&str, &str)] = embed![
     "/pages/pools.js",
     "/pages/replicas.js",
     "/pages/search.js",
+    "/pages/trace.js",
     "/pages/vms.js",
     "/panels.js",
     "/route.js",
+    "/runbook.js",
     "/store.js",
     "/style.css",
     "/tables.js",
@@ -42,9 +46,12 @@ const FILES: &[(&str, &str)] = embed![
     "/widgets.js",
 ];
 
+/// The page shows the sections that remedies name.
+const RUNBOOK: (&str, &str) = ("/runbook.md", include_str!("../../../../docs/OPERATIONS.md"));
+
 pub fn respond(path: &str) -> Response {
     let path = if path == "/" { "/index.html" } else { path };
-    match FILES.iter().find(|(name, _)| *name == path) {
+    match FILES.iter().chain([&RUNBOOK]).find(|(name, _)| *name == path) {
         Some((_, content)) => ([(CONTENT_TYPE, content_type(path))], *content).into_response(),
         None => (StatusCode::NOT_FOUND, "no such page; the start page is /\n").into_response(),
     }
@@ -55,6 +62,7 @@ fn content_type(path: &str) -> &'static str {
         Some("html") => "text/html; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
+        Some("md") => "text/plain; charset=utf-8",
         Some("svg") => "image/svg+xml",
         _ => "application/octet-stream",
     }

@@ -8,21 +8,27 @@
 //   plan(status)      optional steps in addition to those of the dry run
 //   effect            the effect on VMs if the dry run reports none
 //   progress(status)  what is left to do
+//   next()            optional advice to show with the result
 //   destination()     optional URL to show afterwards
 
 import { request } from "../api.js";
 import { h } from "../dom.js";
 import { route, withParams } from "../route.js";
-import { isOperator, redraw, refresh } from "../store.js";
+import { isOperator, readStatus, redraw, refresh } from "../store.js";
 import { errorMessage, note, prose } from "../widgets.js";
+import { addHost, addPool } from "./inventory.js";
 import { drainHost, moveCenter, undrainHost } from "./moves.js";
-import { createNetwork, deleteNetwork, editNetwork } from "./network.js";
+import { createNetwork, deleteNetwork, editNetwork, renameNetwork, restoreNetwork } from "./network.js";
 import { preview } from "./preview.js";
 
 const CHANGES = new Map([
   ["create", createNetwork],
   ["edit", editNetwork],
   ["delete", deleteNetwork],
+  ["rename", renameNetwork],
+  ["restore", restoreNetwork],
+  ["add-pool", addPool],
+  ["add-host", addHost],
   ["move", moveCenter],
   ["drain", drainHost],
   ["undrain", undrainHost],
@@ -37,8 +43,10 @@ const CONFLICT = "Someone else has changed it in the meantime. Close this dialog
 /** The open dialog. Its `step` is `loading`, `form`, `preview`, `applying` or `done`. */
 let current = null;
 
-/** Nothing for viewers. */
+/** Nothing for viewers. Disabled while the cluster can take no change. */
 export function changeButton(label, change, params) {
+  const { data, error } = readStatus();
+  if (error || data?.stale) return isOperator() && h("button", { disabled: true }, label);
   const attributes = { href: withParams({ change, ...params }), "aria-haspopup": "dialog" };
   return isOperator() && h(change === "create" ? "a.button.primary" : "a.button", attributes, label);
 }
@@ -129,8 +137,12 @@ function draw(dialog, status) {
       h(
         "section",
         { role: "status" },
-        step === "applying" && [change.progress?.(status), note("The change continues if you close this dialog.")],
-        step === "done" && result(dialog.response),
+        step === "applying" && [
+          h("p", "Applying the change and waiting for the hosts…"),
+          change.progress?.(status),
+          note("The change continues if you close this dialog."),
+        ],
+        step === "done" && [result(dialog.response), change.next?.()],
       ),
       error && errorMessage(error),
       buttons(dialog),

@@ -2,10 +2,10 @@
 
 import { h } from "../dom.js";
 import { poolOf } from "../text.js";
-import { note, prose, select } from "../widgets.js";
+import { facts, note, select } from "../widgets.js";
 import { choice, editing, field, input } from "./form.js";
 
-const NAME = {
+export const NAME = {
   required: true,
   pattern: "[A-Za-z0-9][A-Za-z0-9._\\-]*",
   title: "Letters, digits, dots, underscores and hyphens, starting with a letter or digit",
@@ -33,6 +33,17 @@ const ENCRYPTIONS = [
   ["certificates", "IPsec with certificates"],
 ];
 
+const HELP = {
+  Encapsulation: "The tunnel protocol. Firewalls between the hosts must let it pass.",
+  VNI: "The number that identifies this network in tunnels.",
+  MTU: "The largest IP packet of a VM. With the tunnel's headers, it must fit the transport.",
+  Shape: "Stars need few tunnels. A mesh has the shortest paths, and a tunnel for each pair of hosts.",
+  Resilience: "With a standby, switches fail over by themselves. Without one, they wait for an election.",
+  "Failure detection": "Fast detection sends more probes, and costs the hosts more CPU time.",
+  Encryption: "IPsec between the hosts. Hosts that can't encrypt are left out.",
+  "Preferred pool-center": "The pool that carries the traffic between pools while it is available.",
+};
+
 /** Name, encapsulation and VNI can be chosen only for a new network. */
 export function networkForm(config, status, isNew) {
   const number = (name, max) =>
@@ -43,7 +54,7 @@ export function networkForm(config, status, isNew) {
     h(
       "fieldset",
       h("legend", "Pools, with transport and preferred star-center"),
-      status.pools.length === 0 && note(prose("Add a pool first, with `asterctl pool add`.")),
+      status.pools.length === 0 && note("Add a pool first, on the page Pools."),
       status.pools.map(({ name }) =>
         poolRow(
           config,
@@ -52,6 +63,7 @@ export function networkForm(config, status, isNew) {
         ),
       ),
     ),
+    h("details", h("summary", "The defaults suit most networks. What do the options mean?"), facts(HELP)),
     h(
       "div.fields",
       isNew && field("Encapsulation", choice(config, "encapsulation", ENCAPSULATIONS)),

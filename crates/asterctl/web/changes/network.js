@@ -1,11 +1,12 @@
-// Creates, edits and deletes a network. dialog.js describes the parts of a change.
+// Creates, edits, renames, deletes and restores a network. dialog.js describes the parts of a change.
 
 import { networkPath, request } from "../api.js";
 import { h } from "../dom.js";
 import { href } from "../route.js";
 import { counted, poolOf } from "../text.js";
 import { facts } from "../widgets.js";
-import { networkForm } from "./network-form.js";
+import { field, input } from "./form.js";
+import { NAME, networkForm } from "./network-form.js";
 
 const DEFAULTS = {
   encapsulation: "vxlan",
@@ -40,6 +41,7 @@ export function createNetwork() {
     plan: (status) => h("p", `Network ${config.name} is created in ${extent(config, status)}.`),
     effect: "None. VMs can be attached once the network exists.",
     progress: (status) => progress(config, status),
+    next: () => h("p", h("a", { href: href("networks", config.name) }, `Open ${config.name} and attach a VM`)),
     destination: () => href("networks", config.name),
   };
 }
@@ -70,6 +72,33 @@ export async function deleteNetwork({ network = "" }) {
     plan: (status) => h("p", `Its tunnels, and its bridges without VMs, are removed from ${extent(config, status)}.`),
     effect: "No VM is known to use this network.",
     destination: () => href("networks"),
+  };
+}
+
+export function renameNetwork({ network = "" }) {
+  const body = {};
+  return {
+    title: `Rename network ${network}`,
+    verb: "Rename",
+    form: () => field("New name", input(body, "to", NAME)),
+    request: () => ({ method: "POST", path: `${networkPath(network)}/rename`, body }),
+    command: () => ["network", "rename", network, body.to],
+    effect: "No VM is affected.",
+    destination: () => href("networks", body.to),
+  };
+}
+
+export function restoreNetwork() {
+  const network = {};
+  return {
+    title: "Restore a deleted network",
+    verb: "Restore",
+    form: () => field("Name", input(network, "name", NAME)),
+    request: () => ({ method: "POST", path: `${networkPath(network.name)}/restore` }),
+    command: () => ["network", "restore", network.name],
+    effect: "VMs that are still attached to its bridges get the network back.",
+    progress: (status) => progress(network, status),
+    destination: () => href("networks", network.name),
   };
 }
 

@@ -32,7 +32,12 @@ export function preview({ change, dryRun, command }, status) {
 const transition = (before, after) => [before && [h("del", before), " → "], after ?? "none"];
 
 function settings({ action, fields }) {
-  const list = facts(Object.fromEntries(fields.map((it) => [it.field, transition(it.before, it.after)])));
+  const row = ({ field, before, after }) => {
+    const values = [before, after].map((value) => (value && field === "standing" ? term(value) : value));
+    // Other fields contain users' names.
+    return [/^\w+$/.test(field) ? term(field) : field, transition(...values)];
+  };
+  const list = facts(Object.fromEntries(fields.map(row)));
   return action === "create" ? h("details", h("summary", "Settings"), list) : list;
 }
 

@@ -1,6 +1,7 @@
 // The events and the audit trail, newest first.
 
 import { h } from "../dom.js";
+import { eventText } from "../panels.js";
 import { route } from "../route.js";
 import { isOperator, read, readEvents } from "../store.js";
 import { compareNames, matches, term } from "../text.js";
@@ -8,7 +9,7 @@ import { badge, card, choiceFilter, heading, loaded, note, prose, table, textFil
 
 const EVENT_COLUMNS = {
   Time: (it) => time(it.at),
-  Event: (it) => h("p", prose(it.text)),
+  Event: eventText,
   Kind: (it) => term(it.event),
 };
 

@@ -3,16 +3,18 @@
 import { hostPath } from "../api.js";
 import { drainButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
+import { nextStep } from "../guide.js";
 import { alarmsAbout, explanation, vmCard, whatIf } from "../panels.js";
 import { route } from "../route.js";
 import { hostState, hostTable, role } from "../tables.js";
 import { poolOf } from "../text.js";
 import { card, facts, heading, listed, poolLink, prose, textFilter, time } from "../widgets.js";
 
-export function hostsPage({ hosts }) {
+export function hostsPage(status) {
   return [
     heading("Hosts", null, textFilter("Filter by name or address")),
-    card(null, hostTable(hosts, route().params.q)),
+    nextStep(status),
+    card(null, hostTable(status.hosts, route().params.q)),
   ];
 }
 

@@ -3,6 +3,7 @@
 import { networkPath } from "../api.js";
 import { changeButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
+import { attachCard, nextStep } from "../guide.js";
 import { alarmsAbout, explanation, readForecast, recentEvents, vmCard } from "../panels.js";
 import { route } from "../route.js";
 import { read, readVms } from "../store.js";
@@ -12,9 +13,11 @@ import { picture } from "../topology/picture.js";
 import { hasCenters, selectionCard } from "../topology/selection.js";
 import { card, choiceFilter, facts, heading, hostLink, loaded, note, poolLink, prose, textFilter } from "../widgets.js";
 
-export function networksPage({ networks }) {
+export function networksPage({ networks, hosts, pools }) {
+  const buttons = [changeButton("Restore", "restore"), changeButton("Create network", "create")];
   return [
-    heading("Networks", null, textFilter("Filter networks"), changeButton("Create network", "create")),
+    heading("Networks", null, textFilter("Filter networks"), hosts.length > 0 && buttons),
+    nextStep({ networks, hosts, pools }),
     card(null, networkTable(networks, route().params.q)),
   ];
 }
@@ -29,6 +32,7 @@ export function networkPage(status, name) {
       network && networkState(network),
       network && hasCenters(network) && button("Move center", "move"),
       button("Edit", "edit"),
+      button("Rename", "rename"),
       button("Delete", "delete"),
     ),
     loaded(read(`${networkPath(name)}/topology`, { intervalMs: 1000 }), (topology) => [
@@ -44,7 +48,7 @@ export function networkPage(status, name) {
           card("Explanation", explanation(networkPath(name))),
           vmCard((vm) => vm.network === name),
         ),
-        network && settingsCard(network),
+        network && h("div.stack", attachCard(network, status.pools), settingsCard(network)),
       ),
     ]),
   ];

@@ -2,18 +2,17 @@
 
 import { changeButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
+import { nextStep } from "../guide.js";
 import { alarmList, recentEvents } from "../panels.js";
 import { href } from "../route.js";
 import { hostState, networkState, networkTable, poolState, replicaState } from "../tables.js";
-import { badge, card, heading, prose } from "../widgets.js";
-
-const FIRST_STEP = "The cluster has no pools yet. Add one with `asterctl pool add`.";
+import { badge, card, heading } from "../widgets.js";
 
 export function overviewPage({ alarms, networks, hosts, pools, cluster }) {
   return [
-    heading("Overview", null, pools.length > 0 && changeButton("Create network", "create")),
+    heading("Overview", null, networks.length > 0 && changeButton("Create network", "create")),
     alarmList(alarms) ?? h("p.banner.ok", h("strong", "No alarms."), " All health checks pass."),
-    pools.length === 0 && h("p.banner.note", prose(FIRST_STEP)),
+    nextStep({ pools, hosts, networks }),
     h(
       "div.tiles",
       tile("Networks", networks.map(networkState)),

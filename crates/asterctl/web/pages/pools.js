@@ -1,6 +1,8 @@
 // The list of pools, and one pool.
 
+import { changeButton } from "../changes/dialog.js";
 import { h } from "../dom.js";
+import { addHostButton, nextStep } from "../guide.js";
 import { alarmsAbout, whatIf } from "../panels.js";
 import { route } from "../route.js";
 import { hostTable, networkTable, poolState, poolTable } from "../tables.js";
@@ -9,7 +11,8 @@ import { card, facts, heading, hostLink, textFilter, time } from "../widgets.js"
 
 export function poolsPage(status) {
   return [
-    heading("Pools", null, textFilter("Filter by name or address")),
+    heading("Pools", null, textFilter("Filter by name or address"), changeButton("Add pool", "add-pool")),
+    nextStep(status),
     card(null, poolTable(status, route().params.q)),
   ];
 }
@@ -18,7 +21,8 @@ export function poolPage(status, name) {
   const pool = status.pools.find((it) => it.name === name);
   if (!pool) return heading(`Pool ${name} does not exist`);
   return [
-    heading(name, poolState(pool, status.hosts)),
+    heading(name, poolState(pool, status.hosts), addHostButton(pool)),
+    nextStep(status),
     alarmsAbout(status, `pool ${name}`),
     h(
       "div.columns",

@@ -30,16 +30,17 @@ export function vmsPage({ hosts }) {
 
 /** A VM without an id is identified by its host and port. */
 export function vmPage(_status, host) {
-  const { id, port } = route().params;
+  const { id, pool, port } = route().params;
   return loaded(readVms(), ({ items }) => {
-    const interfaces = items.filter((it) => (id ? it.vm === id : it.host === host && it.port === port));
+    const isIt = (it) => it.vm === id && (!pool || it.host.startsWith(`${pool}/`));
+    const interfaces = items.filter((it) => (id ? isIt(it) : it.host === host && it.port === port));
     if (interfaces.length === 0)
       return [heading("VM not found"), note("It is not running, or its host does not answer.")];
     const [vm] = interfaces;
     const inTopology = (it) =>
       h("a", { href: href("networks", it.network, { select: `host:${it.host}` }) }, it.network);
     return [
-      heading(vmName(vm)),
+      heading(vmName(vm), null, h("a.button", { href: href("trace", "", { from: vm.mac || vm.port }) }, "Trace")),
       card("Details", facts({ Id: vm.vm, Host: hostLink(vm.host), Topology: listed(interfaces, inTopology) })),
       card("Interfaces", vmTable(interfaces)),
     ];

@@ -73,7 +73,8 @@ function selectable(scene, id, { title, classes, params, isTabStop }, ...content
 function drawPool(scene, { star, x, y }) {
   const vms = star.members.flatMap(({ host }) => scene.vms.get(host) ?? []);
   const failed = star.members.filter(({ health }) => health === "dead" || health === "unreachable");
-  const size = `${counted(star.members.length, "host")} · ${counted(vms.length, "VM")}`;
+  // VMs are also missing while they are unknown, so zero is not shown.
+  const size = counted(star.members.length, "host") + (vms.length > 0 ? ` · ${counted(vms.length, "VM")}` : "");
   const summary = failed.length > 0 ? `${failed.length} of ${star.members.length} not answering` : size;
   const options = {
     title: `Pool ${star.pool}: ${summary}`,

@@ -103,6 +103,7 @@ fn kill_center(lab: &mut Lab, browser: &Browser) -> Result<()> {
     browser.expect(".topology .host:has(path.mark:not(.hollow))", &successor.to_string())?;
     browser.expect(".topology .link.trunk.active", "")?;
     lab.wait_for_ping("blue-p1h1", &format!("blue-{}", successor.flat()), PATIENCE)?;
+    browser.expect("header .badge", "1 alarm")?;
     browser.prefer_colors("dark")?;
     inspect(browser, "recovered-dark")?;
     browser.prefer_colors("light")?;
@@ -155,7 +156,7 @@ fn set_mtu(browser: &Browser, mtu: u16) -> Result<()> {
     activate(browser, "dialog button", "Preview")
 }
 
-fn apply(browser: &Browser, verb: &str) -> Result<()> {
+pub(super) fn apply(browser: &Browser, verb: &str) -> Result<()> {
     activate(browser, "dialog button", verb)?;
     browser.expect("dialog [role=status] .banner", "revision")?;
     close(browser)

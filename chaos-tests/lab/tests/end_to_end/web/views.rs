@@ -83,6 +83,9 @@ fn lose_quorum(lab: &mut Lab, browser: &Browser) -> Result<()> {
         lab.controller_mut(node)?.kill()?;
     }
     browser.expect("main", "The data may be outdated")?;
+    go(browser, "/")?;
+    browser.expect(".alarms li", "No answer from replica")?;
+    browser.expect("header .badge", "1 alarm")?;
     go(browser, "/hosts/p1/h2")?;
     browser.expect(".forecast", "blue")?;
     inspect(browser, "no-quorum")

@@ -1,0 +1,107 @@
+//! The tasks of a new operator in the browser.
+
+use asterism_lab::{Browser, HostName, Lab, Result, WebServer, XAPI_PASSWORD};
+use asterism_model::AccessRole;
+
+use super::{ENTER, activate, browser_is_installed, go, inspect, operation::apply};
+use crate::end_to_end::stage::{self, end_to_end};
+
+#[test]
+fn external_an_operator_traces_restores_and_adds_a_pool_and_a_host() {
+    if !browser_is_installed() {
+        return;
+    }
+    end_to_end!(|| {
+        let mut lab = stage::replicated_cluster(1, 2)?;
+        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
+        let browser = Browser::start(&lab)?;
+        browser.open(&server.url()?)?;
+        activate(&browser, ".card a", "Create network")?;
+        browser.click("dialog label", "p1")?;
+        submit(&browser, "name", "blue")?;
+        activate(&browser, "dialog button", "Create")?;
+        activate(&browser, "dialog a", "Open blue")?;
+        browser.expect("main pre", "ovs-vsctl add-port ast")?;
+        let hosts = stage::hosts(&lab);
+        stage::add_vms(&mut lab, "blue", &hosts)?;
+        trace(&browser)?;
+
+        go(&browser, "#/networks/blue")?;
+        activate(&browser, "a.button", "Rename")?;
+        submit(&browser, "to", "red")?;
+        apply(&browser, "Rename")?;
+        browser.expect("h1", "red")?;
+        go(&browser, "#/networks")?;
+        lab.asterctl_ok(&["network", "delete", "red", "--yes"])?;
+        activate(&browser, "a.button", "Restore")?;
+        submit(&browser, "name", "red")?;
+        apply(&browser, "Restore")?;
+        lab.network("red")?;
+
+        add_silent_host(&browser)?;
+        browser.run("window.fetch = () => new Promise(() => {})", &[])?;
+        browser.expect("main.outdated [role=alert]", "not live")?;
+        browser.expect("header .badge", "no answer")
+    });
+}
+
+#[test]
+fn external_an_empty_cluster_leads_to_an_xapi_pool() {
+    if !browser_is_installed() {
+        return;
+    }
+    end_to_end!(|| {
+        let lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(3).build()?;
+        lab.init_cluster()?;
+        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
+        let browser = Browser::start(&lab)?;
+        browser.open(&server.url()?)?;
+        activate(&browser, ".card a", "Add pool")?;
+        browser.click("dialog option", "XCP-ng")?;
+        browser.click("dialog option", "Trust on first use")?;
+        let master = HostName { pool: 1, host: 1 }.management();
+        browser.press("[name=address]", "", &format!("https://{master}"))?;
+        browser.press("[name=password]", "", XAPI_PASSWORD)?;
+        submit(&browser, "name", "p1")?;
+        browser.expect("dialog pre", "--trust-on-first-use")?;
+        assert!(!browser.text("dialog")?.contains(XAPI_PASSWORD));
+        apply(&browser, "Add")?;
+        browser.expect("td a", "p1/h2")?;
+        browser.expect(".card a", "Create network")
+    });
+}
+
+fn submit(browser: &Browser, field: &str, value: &str) -> Result<()> {
+    browser.press(&format!("[name={field}]"), "", &format!("{value}{ENTER}"))
+}
+
+fn trace(browser: &Browser) -> Result<()> {
+    activate(browser, "main a", "Trace two VMs")?;
+    browser.expect("form:has(option + option)", "")?;
+    let names =
+        browser.run("return [...document.querySelectorAll('#vms option')].map(it => it.value)", &[])?;
+    browser.press("[name=from]", "", names[0].as_str().expect("a name"))?;
+    submit(browser, "to", names[1].as_str().expect("a name"))?;
+    browser.expect(".banner.ok", "No problem found")?;
+    inspect(browser, "trace")
+}
+
+fn add_silent_host(browser: &Browser) -> Result<()> {
+    go(browser, "#/pools")?;
+    activate(browser, "a.button", "Add pool")?;
+    submit(browser, "name", "site")?;
+    apply(browser, "Add")?;
+    activate(browser, "a.button", "Add host to site")?;
+    // Nothing listens there in the namespaces of the laboratory's controllers.
+    for (field, value) in [("name", "a"), ("management", "127.0.0.1"), ("transport", "storage")] {
+        browser.press(&format!("[name={field}]"), "", value)?;
+    }
+    browser.expect("dialog pre", "host prepare site/a --address 127.0.0.1")?;
+    inspect(browser, "add-host")?;
+    submit(browser, "address", "10.20.9.1")?;
+    apply(browser, "Add")?;
+    go(browser, "#/")?;
+    activate(browser, ".runbook summary", "A host does not answer")?;
+    browser.expect(".runbook[open] td", "session lost")?;
+    inspect(browser, "runbook")
+}

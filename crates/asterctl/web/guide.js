@@ -1,0 +1,44 @@
+// Leads from an empty cluster to a network with VMs.
+
+import { changeButton } from "./changes/dialog.js";
+import { h } from "./dom.js";
+import { href } from "./route.js";
+import { card, prose } from "./widgets.js";
+
+/** @typedef {{ name: string, xapi?: object }} Pool */
+
+/** @param {Pool} pool */
+export const addHostButton = ({ name, xapi }) => !xapi && changeButton(`Add host to ${name}`, "add-host", { to: name });
+
+/** @param {{ pools: Pool[], hosts: object[], networks: object[] }} status */
+export function nextStep({ pools, hosts, networks }) {
+  /** @type {(text: string, buttons: unknown) => unknown} */
+  const step = (text, buttons) => card("Next step", h("p", text), h("div.actions", buttons));
+  if (pools.length === 0) {
+    return step("Add a pool: an XCP-ng pool, or a group of plain hosts.", changeButton("Add pool", "add-pool", {}));
+  }
+  if (hosts.length === 0) return step("Add hosts. An XCP-ng pool reports its own.", pools.map(addHostButton));
+  if (networks.length > 0) return null;
+  return step("Connect the hosts with a network.", changeButton("Create network", "create", {}));
+}
+
+/**
+ * @param {{ name: string, mtu: number, pools: Record<string, { bridge?: string }> }} network
+ * @param {Pool[]} pools
+ */
+export function attachCard({ name, mtu, pools: attachments }, pools) {
+  const members = pools.filter((it) => Object.hasOwn(attachments, it.name));
+  const plain = members.find((it) => !it.xapi);
+  const bridge = plain && attachments[plain.name].bridge;
+  return card(
+    "Attach a VM",
+    members.some((it) => it.xapi) && h("p", `XCP-ng: in Xen Orchestra, give the VM an interface on network ${name}.`),
+    bridge && [
+      h("p", prose("Plain hosts: run this on the VM's host. `PORT` is the VM's device.")),
+      h("pre", `ovs-vsctl add-port ${bridge} PORT -- set Interface PORT mtu_request=${mtu}\nip link set PORT up`),
+      h("p", prose(`In libvirt or Proxmox VE, choose the Open vSwitch bridge \`${bridge}\`.`)),
+    ],
+    h("p", `DHCP is not built in: give the VMs addresses in one subnet, and an MTU of ${mtu}.`),
+    h("a", { href: href("trace") }, "Trace two VMs"),
+  );
+}

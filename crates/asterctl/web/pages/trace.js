@@ -1,0 +1,62 @@
+// The path between two VMs, and the problems on it.
+
+import { request } from "../api.js";
+import { field } from "../changes/form.js";
+import { h } from "../dom.js";
+import { route, setParams } from "../route.js";
+import { remedyView } from "../runbook.js";
+import { read, readVms } from "../store.js";
+import { vmName } from "../text.js";
+import { card, facts, heading, hostLink, loaded, networkLink, note, prose } from "../widgets.js";
+
+/**
+ * @typedef {object} Trace
+ * @property {string} network
+ * @property {number} mtu
+ * @property {string[]} path
+ * @property {{ from: string, to: string, state_at_from: string, state_at_to: string }[]} tunnels
+ * @property {{ severity: string, text: string, remedy?: string }[]} problems
+ */
+
+export function tracePage() {
+  const { from = "", to = "" } = route().params;
+  const names = [...new Set(readVms().data?.items.map(vmName))];
+  const path = `trace?${new URLSearchParams({ from, to })}`;
+  const load = async () => (await request({ path, body: undefined })).data.items;
+  const show = (/** @type {Trace[]} */ traces) => traces.map(traceCard);
+  return [
+    heading("Trace", null),
+    h(
+      "form.card",
+      { onsubmit },
+      note("Enter two VMs by name, MAC or address. The trace reads the state of the switches and sends no packet."),
+      h("div.fields", field("From", endInput("from", from)), field("To", endInput("to", to))),
+      h("datalist", { id: "vms" }, names.map((value) => h("option", { value }))),
+      h("div.actions", h("button.primary", "Trace")),
+    ),
+    from && to && loaded(read(path, { intervalMs: 5000, load }), show),
+  ];
+}
+
+/** @param {string} name @param {string} value */
+const endInput = (name, value) => h("input", { name, value, list: "vms", required: true, autocomplete: "off" });
+
+/** @param {SubmitEvent & { target: HTMLFormElement }} event */
+function onsubmit(event) {
+  event.preventDefault();
+  setParams(Object.fromEntries(new FormData(event.target)));
+}
+
+/** @param {Trace} trace */
+function traceCard({ network, mtu, path, tunnels, problems }) {
+  return card(
+    ["Network ", networkLink(network)],
+    problems.length === 0 && path.length > 0 && h("p.banner.ok", "No problem found."),
+    problems.map((it) => h("div.banner.warning", h("p", prose(it.text)), remedyView(it.remedy ?? ""))),
+    facts({
+      Path: path.length > 0 ? path.map((host, i) => [i > 0 && " → ", hostLink(host)]) : "not connected",
+      Tunnels: tunnels.map((it) => h("p", `${it.from} (${it.state_at_from}) – ${it.to} (${it.state_at_to})`)),
+      MTU: mtu,
+    }),
+  );
+}

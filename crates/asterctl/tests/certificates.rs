@@ -25,10 +25,12 @@ async fn each_replica_refuses_a_revoked_certificate_and_ends_its_streams() {
         streams.push(client.follow(request).await.unwrap());
     }
     setup.ok("pki renew bob --dir $DIR");
+    setup.ok("pki init --admin bob --dir $DIR/other");
     for (code, words, text) in [
         (2, "admin", "your own certificate"),
         (3, "node2", "controller 2 uses it"),
         (3, "ovsdb", "change its CA"),
+        (2, "$DIR/other/bob.pem", "not from this cluster's CA"),
         (7, "nobody", "No such file"),
         (10, "bob --dry-run", "would be revoked"),
         (0, "bob", "replaced/bob."),

@@ -53,6 +53,7 @@ impl Revoke {
         let (mut requests, mut is_change) = (Vec::new(), false);
         for path in &paths {
             let certificate = authority::read_file(path)?;
+            require_trusted(path, &connection)?;
             if connection.certificate().is_some_and(|own| own.key_id() == certificate.key_id()) {
                 return Err(usage(format!(
                     "{} is your own certificate; revoke it as another admin",
@@ -81,6 +82,19 @@ impl Revoke {
         }
         if is_file || self.dry_run { Ok(()) } else { set_aside(&dir, &self.certificate) }
     }
+}
+
+/// DIR may belong to another cluster. The holder would then keep access to this one.
+fn require_trusted(path: &Path, connection: &ConnectionArgs) -> Result<()> {
+    let read = |path: &Path| files::read_certificates(path).map_err(authority::problem);
+    let trusted = connection.ca.as_deref().map(read).transpose()?.unwrap_or_default();
+    if read(path)?.iter().any(|certificate| trusted.iter().any(|ca| certificate.is_signed_by(ca))) {
+        return Ok(());
+    }
+    Err(usage(format!(
+        "{} is not from this cluster's CA; expected one that --ca has signed: check --dir",
+        path.display()
+    )))
 }
 
 /// The current certificate of this name, and its predecessors.

@@ -36,7 +36,7 @@ export function attachCard({ name, mtu, pools: attachments }, pools) {
     bridge && [
       h("p", prose("Plain hosts: run this on the VM's host. `PORT` is the VM's device.")),
       h("pre", `ovs-vsctl add-port ${bridge} PORT -- set Interface PORT mtu_request=${mtu}\nip link set PORT up`),
-      h("p", prose(`In libvirt or Proxmox VE, choose the Open vSwitch bridge \`${bridge}\`.`)),
+      h("p", prose(`For libvirt or Proxmox VE, run \`asterctl network show ${name} -o libvirt\` or \`-o proxmox\`.`)),
     ],
     h("p", `DHCP is not built in: give the VMs addresses in one subnet, and an MTU of ${mtu}.`),
     h("a", { href: href("trace") }, "Trace two VMs"),

@@ -59,6 +59,7 @@ async function loadStatus() {
   const quorum = status.alarms.find((it) => it.check === "quorum-critical" && it.about === "cluster");
   const names = (alarms) => alarms.map((it) => it.about).join(", ");
   if (quorum && silent.length > 0) quorum.what += `. No answer from ${names(silent)}`;
+  if (quorum && isLeaderless) quorum.what += `. Unknown: ${[...new Set(unchecked.map((it) => it.check))].join(", ")}`;
   const absorbed = quorum ? [...silent, ...unchecked] : [];
   return { ...status, alarms: status.alarms.filter((it) => !absorbed.includes(it)) };
 }

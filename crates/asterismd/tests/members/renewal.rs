@@ -95,6 +95,10 @@ async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other
     save_data(&nodes);
     nodes.spawn(3);
     all_take_part(&mut nodes).await;
+    // Node 2 detects the loss only if it has met this start of node 3 (ADR 29). Equal logs do not show that.
+    nodes.call(v1::TransferLeadershipRequest { to: Some(2) }).await.unwrap();
+    nodes.call(v1::ProbeRequest {}).await.unwrap();
+    all_take_part(&mut nodes).await;
     nodes.call(v1::TransferLeadershipRequest { to: Some(1) }).await.unwrap();
     nodes.kill(2);
     nodes.add_pool("kept").await;

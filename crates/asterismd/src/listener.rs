@@ -94,7 +94,6 @@ pub fn accept(
                 Ok((stream, from)) => match ledger.enter(from.ip()) {
                     Ok(permit) => {
                         is_full = false;
-
                         tokio::spawn(shake(stream, from, admission.clone(), permit, ready.clone()));
                     }
                     Err(why) => {

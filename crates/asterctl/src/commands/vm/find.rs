@@ -11,7 +11,9 @@ use crate::{context::Context, output::OutputArgs};
 ///
 /// Names and IP addresses are known in XCP-ng pools; addresses need the guest tools.
 ///
-/// Exit code 4: no such VM runs on a private network.
+/// A VM on a silent host is marked `last seen`, and the port of a crashed one `no device`.
+///
+/// Exit code 4: no such VM is known on a private network.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -26,7 +26,7 @@ use crate::clock::Clock;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The task uses at most one part in this many of a thread.
 const SHARE: u32 = 50;
-/// A larger report takes nothing more. Also the limit for the VMs of one host, about 250 of them.
+/// A larger report takes nothing more. Also the limit for the VMs of one host.
 const MAX_BYTES: usize = 64 << 10;
 
 pub(super) struct Historian {

@@ -9,9 +9,9 @@
 //! One tunnel between two hosts is their *sentinel*, and is slowed down last. When it fails, the leader
 //! concludes that the others have failed too (`reconciler/suspects`).
 //!
-//! A userspace switch serves all of its bridges each time that a packet wakes it. With more than a few
-//! networks only its sentinels are fast, and its budget shrinks. Otherwise BFD alone would overload it, and
-//! all tunnels would go down.
+//! With more than a few networks only sentinels are fast. Otherwise BFD alone would overload a small host,
+//! and all tunnels would go down. A userspace switch serves all of its bridges each time that a packet wakes
+//! it, so its sentinels slow down too, and its budget shrinks.
 
 mod census;
 mod sentinels;
@@ -34,10 +34,9 @@ const SLOWEST_MS: u32 = 10_000;
 /// The interval in milliseconds to which meshes are slowed down before any other network is.
 const SLOW_MESH_MS: u32 = 1000;
 
-/// The number of networks with which a userspace switch can send the default budget. With more, the product
-/// of packets and networks stays constant, as does the cost. A greater budget raises this number.
-const USERSPACE_NETWORKS: u32 = 4;
-/// The shortest intervals on a userspace switch with more networks, for each network that it has.
+/// The number of networks up to which all tunnels of a host are fast. A greater budget raises this number.
+const FEW_NETWORKS: u32 = 4;
+/// The shortest intervals on a host with more networks, for each network that it has.
 const PER_NETWORK: Shortest = Shortest { sentinel_ms: 5, other_ms: 150 };
 /// Only the budget makes an interval longer than this. A new tunnel needs up to two intervals to come up.
 const IDLE_MS: u32 = 3000;
@@ -138,13 +137,17 @@ impl BfdLoad {
     fn on(datapath: Datapath, Tunnels { sessions, networks }: Tunnels, budget: u32) -> Self {
         let default = ClusterSettings::default().bfd_budget;
         let weight = networks.saturating_mul(default).div_ceil(budget.max(default));
-        if datapath == Datapath::System || weight <= USERSPACE_NETWORKS {
+        if weight <= FEW_NETWORKS {
             return Self::of(sessions, budget, Shortest::default());
         }
         let step = |ms: u32| first_step(|step| step >= (ms * weight).min(IDLE_MS));
-        let shortest =
-            Shortest { sentinel_ms: step(PER_NETWORK.sentinel_ms), other_ms: step(PER_NETWORK.other_ms) };
-        Self::of(sessions, budget.min(budget.max(default) * USERSPACE_NETWORKS / networks), shortest)
+        let other_ms = step(PER_NETWORK.other_ms);
+        if datapath == Datapath::System {
+            return Self::of(sessions, budget, Shortest { sentinel_ms: 0, other_ms });
+        }
+        // The product of packets and networks stays constant, as does the cost.
+        let budget = budget.min(budget.max(default) * FEW_NETWORKS / networks);
+        Self::of(sessions, budget, Shortest { sentinel_ms: step(PER_NETWORK.sentinel_ms), other_ms })
     }
 
     /// The shortest intervals that keep the host within its budget of packets per second.

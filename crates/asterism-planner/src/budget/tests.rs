@@ -122,7 +122,7 @@ fn sentinels_are_slowed_down_last() {
 }
 
 #[test]
-fn a_userspace_switch_with_many_networks_has_one_fast_tunnel_to_each_peer() {
+fn a_switch_with_many_networks_has_one_fast_tunnel_to_each_peer() {
     let steps = |datapath: &str, budget: u32, networks: u32| {
         let hosts = (1..=4).map(|host| format!("host p1/h{host} 10.0.1.{host} datapath={datapath}\n"));
         let networks = (1..=networks)
@@ -138,6 +138,9 @@ fn a_userspace_switch_with_many_networks_has_one_fast_tunnel_to_each_peer() {
     assert_eq!(steps("netdev", 4000, 100), (3, 500, 3000));
     assert_eq!(steps("netdev", 4000, 200), (3, 1000, 10_000));
     assert_eq!(steps("netdev", 20_000, 20), (0, 100, 100));
-    assert_eq!(steps("system", 4000, 100), (0, 100, 100));
-    assert_eq!(steps("system", 200, 100), (3, 100, 2000));
+    assert_eq!(steps("system", 4000, 4), (0, 100, 100));
+    assert_eq!(steps("system", 4000, 5), (3, 100, 1000));
+    assert_eq!(steps("system", 4000, 100), (3, 100, 3000));
+    assert_eq!(steps("system", 100_000, 100), (0, 100, 100));
+    assert_eq!(steps("system", 100, 100), (3, 100, 5000));
 }

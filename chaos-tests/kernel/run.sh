@@ -3,6 +3,7 @@
 #
 #   run.sh short                                        what `make test-all` runs: encrypted and plain networks, new keys, a lost root
 #   run.sh plain                                        plain networks: failures, planned moves and IPv6
+#   run.sh gateway                                      a gateway to a VLAN: its failures, with and without a controller
 #   run.sh encrypted [strongswan|libreswan] [TIMES]     encrypted ones, on hosts with this IPsec daemon; gaps are measured so many times
 #   run.sh mesh [strongswan|libreswan]                  an encrypted mesh and a plain one, and their conversions
 #   run.sh shapes [strongswan|libreswan] [ROUNDS]       the benchmark of a mesh, stars and plain tunnels
@@ -11,8 +12,8 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 test=${1:-} ike=${2:-strongswan} times=${3:-1}
 case $test in
-    short | plain | encrypted | mesh | shapes | many) ;;
-    *) echo "run.sh: \`$test\` is not a test; expected short, plain, encrypted, mesh, shapes or many" >&2; exit 2 ;;
+    short | plain | gateway | encrypted | mesh | shapes | many) ;;
+    *) echo "run.sh: \`$test\` is not a test; expected short, plain, gateway, encrypted, mesh, shapes or many" >&2; exit 2 ;;
 esac
 case $ike in
     strongswan) suite=bookworm packages=(strongswan strongswan-swanctl libcharon-extra-plugins libstrongswan-standard-plugins) ;;

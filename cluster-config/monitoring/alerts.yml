@@ -164,6 +164,20 @@ groups:
         annotations:
           summary: "Mesh {{ $labels.network }} has {{ $value }} pairs of hosts whose VMs can't reach each other"
           action: "`asterctl verify {{ $labels.network }}`"
+      - alert: AsterismGatewayDown
+        expr: sum by (network) (asterism_network_gateway_hosts{state=~"active|unknown"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Network {{ $labels.network }} does not reach its VLAN"
+          action: "`asterctl verify {{ $labels.network }}`"
+      - alert: AsterismGatewayHostDown
+        expr: asterism_network_gateway_hosts{state="down"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The root or the standby of network {{ $labels.network }} lacks its VLAN"
+          action: "`asterctl verify {{ $labels.network }}`"
       - alert: AsterismConversionStuck
         expr: asterism_network_converting == 1
         for: 10m

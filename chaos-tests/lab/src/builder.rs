@@ -159,6 +159,7 @@ impl LabBuilder {
             operator,
             intruder,
             control: Default::default(),
+            vlan: None,
         })
     }
 

@@ -1,4 +1,4 @@
-//! The fabric: two Linux bridges in a namespace of their own, the underlay that joins all hosts.
+//! The fabric: Linux bridges in a namespace of their own, the underlay that joins all hosts.
 //!
 //! One bridge carries tunnels (transport), the other OVSDB and controller traffic (management), so either can
 //! fail alone. A node's *port* is the fabric's end of its link. The fabric also injects faults: it takes
@@ -13,22 +13,26 @@ use crate::{
     tool::Tool,
 };
 
-/// Which of the two underlay networks.
+/// The physical networks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Underlay {
     /// Tunnels: 10.20.0.0/16.
     Transport,
     /// OVSDB and controllers: 10.10.0.0/16.
     Management,
+    /// The VLANs of gateways; see [`crate::Lab::add_vlan`].
+    Site,
 }
 
 impl Underlay {
+    /// Those that every host has.
     pub const BOTH: [Self; 2] = [Self::Transport, Self::Management];
 
     fn bridge(self) -> &'static str {
         match self {
             Self::Transport => "transport",
             Self::Management => "mgmt",
+            Self::Site => "site",
         }
     }
 
@@ -37,6 +41,7 @@ impl Underlay {
         match self {
             Self::Transport => 't',
             Self::Management => 'm',
+            Self::Site => 's',
         }
     }
 }
@@ -46,6 +51,7 @@ impl fmt::Display for Underlay {
         f.write_str(match self {
             Self::Transport => "transport",
             Self::Management => "management",
+            Self::Site => "vlan",
         })
     }
 }
@@ -57,8 +63,9 @@ impl FromStr for Underlay {
         match text {
             "transport" => Ok(Self::Transport),
             "management" => Ok(Self::Management),
+            "vlan" => Ok(Self::Site),
             _ => Err(LabError::Invalid {
-                what: format!("invalid underlay {text}: expected transport or management"),
+                what: format!("invalid underlay {text}: expected transport, management or vlan"),
             }),
         }
     }
@@ -113,7 +120,7 @@ impl Fabric {
     /// When the namespace or the bridges cannot be created.
     pub fn build() -> Result<Self> {
         let netns = Netns::create("fabric")?;
-        let lines: String = Underlay::BOTH
+        let lines: String = [Underlay::Transport, Underlay::Management, Underlay::Site]
             .map(|underlay| {
                 let bridge = underlay.bridge();
                 // Frames flow at once, and every multicast is flooded, as by a plain switch.

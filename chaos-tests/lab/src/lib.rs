@@ -57,7 +57,7 @@ pub use error::{LabError, Result};
 pub use fabric::{Fabric, Loss, Underlay};
 pub use host::{BridgeRef, Daemons, Host, HostState, MuteHost, OvsdbListen, TRANSPORT_BRIDGE, Vsctl};
 pub use intruder::{Intruder, broadcast_frame, send_vxlan_from};
-pub use lab::{AllRows, Lab};
+pub use lab::{AllRows, Lab, OFFICE};
 pub use netns::Netns;
 pub use operator::Operator;
 pub use pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS};

@@ -10,7 +10,10 @@ use std::{
     net::IpAddr,
 };
 
-use asterism_model::{BfdState, Encapsulation, NetworkId, ObservedBridge, RowUuid, Shared};
+use asterism_model::{
+    BfdState, CompactString, Encapsulation, NetworkId, ObservedBridge, ObservedPort, RowUuid, Shared,
+    gateway::patch_name,
+};
 
 use crate::broadcast;
 
@@ -36,6 +39,8 @@ pub struct End<M> {
     pub port: RowUuid,
     /// Whether the port has other interfaces.
     pub is_bonded: bool,
+    /// A gateway's patch. It has no other end here, and is always usable.
+    pub is_patch: bool,
     pub is_protected: bool,
     is_blocked: bool,
     is_primary: bool,
@@ -53,18 +58,27 @@ pub struct End<M> {
     pub coming: BfdState,
 }
 
+/// How switches compare the keys of tunnels. All but the first are deliberate bugs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Keys {
+    Exact,
+    Undirected,
+    Ignored,
+}
+
 /// The attributes by which two ends match.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 struct Wire {
     kind: Option<Encapsulation>,
-    key: Option<u32>,
+    /// Those that it receives and sends.
+    keys: [Option<u32>; 2],
     local: Option<IpAddr>,
     remote: Option<IpAddr>,
 }
 
 impl Wire {
     fn seen_from_there(self) -> Self {
-        Self { local: self.remote, remote: self.local, ..self }
+        Self { local: self.remote, remote: self.local, keys: [self.keys[1], self.keys[0]], ..self }
     }
 }
 
@@ -92,9 +106,36 @@ impl<M: Copy + Ord> Fabric<M> {
         self.ends.values().all(|end| end.coming == end.reported)
     }
 
-    /// Whether the interface is its bond's active member.
-    pub fn is_active(&self, machine: M, row: RowUuid) -> bool {
-        self.ends.get(&(machine, row)).is_some_and(|end| self.active.get(&(machine, end.port)) == Some(&row))
+    /// The name of a bond's active member.
+    pub fn active_member(&self, machine: M, row: RowUuid, port: &ObservedPort) -> Option<CompactString> {
+        let active = self.active.get(&(machine, row)).filter(|_| port.members() > 1)?;
+        let patch = || port.network.filter(|_| port.patch == Some(*active)).map(patch_name);
+        port.interfaces.get(active).map(|it| it.name.clone()).or_else(patch)
+    }
+
+    /// A network and a machine through which a frame from a VLAN could enter one again, with any choice of
+    /// bond members and live hosts.
+    pub fn vlan_loop(&self) -> Option<(NetworkId, M)> {
+        let mut open: Vec<Place<M>> =
+            self.ends.iter().filter(|(_, end)| end.is_patch).map(|(at, _)| *at).collect();
+        let mut seen = BTreeSet::new();
+        while let Some(at @ (machine, _)) = open.pop() {
+            let entry = &self.ends[&at];
+            if entry.is_blocked || !seen.insert((machine, entry.port)) {
+                continue;
+            }
+            let ends =
+                self.ends.range((machine, RowUuid(0))..=(machine, RowUuid(u128::MAX))).map(|(_, end)| end);
+            for exit in
+                ends.filter(|it| it.network == entry.network && it.port != entry.port && !it.is_blocked)
+            {
+                if exit.is_patch {
+                    return Some((exit.network, machine));
+                }
+                open.extend(exit.peer);
+            }
+        }
+        None
     }
 
     /// Clears the state of a restarted switch.
@@ -105,12 +146,12 @@ impl<M: Copy + Ord> Fabric<M> {
     }
 
     /// Updates a machine's tunnel ends if its bridges have changed.
-    pub fn survey(&mut self, machine: M, bridges: &Bridges, ignores_keys: bool) {
+    pub fn survey(&mut self, machine: M, bridges: &Bridges, keys: Keys) {
         if self.surveyed.get(&machine) == Some(bridges) {
             return;
         }
         let mut ends = BTreeMap::new();
-        survey(machine, bridges, ignores_keys, &mut ends);
+        survey(machine, bridges, keys, &mut ends);
         let known = self.ends.extract_if((machine, RowUuid(0))..=(machine, RowUuid(u128::MAX)), |_, _| true);
         for (place, known) in known {
             if let Some(end) = ends.get_mut(&place) {
@@ -147,8 +188,10 @@ impl<M: Copy + Ord> Fabric<M> {
                 (false, _) => BfdState::Unknown,
             }
         };
-        let ends =
-            self.ends.iter().filter(|((machine, _), end)| runs(*machine) && expected(end) != end.coming);
+        let ends = self
+            .ends
+            .iter()
+            .filter(|((machine, _), end)| runs(*machine) && !end.is_patch && expected(end) != end.coming);
         let turning: Vec<(Place<M>, BfdState)> = ends.map(|(place, end)| (*place, expected(end))).collect();
         for (place, state) in &turning {
             let end = self.ends.get_mut(place).unwrap();
@@ -220,39 +263,49 @@ impl<M: Copy + Ord> Fabric<M> {
 }
 
 /// The ends of a machine's rows, not matched yet.
-fn survey<M: Copy + Ord>(
-    number: M,
-    bridges: &Bridges,
-    ignores_keys: bool,
-    ends: &mut BTreeMap<Place<M>, End<M>>,
-) {
+fn survey<M: Copy + Ord>(number: M, bridges: &Bridges, keys: Keys, ends: &mut BTreeMap<Place<M>, End<M>>) {
     for bridge in bridges.values() {
         let Some(network) = bridge.network else { continue };
         for (port_row, port) in &bridge.ports {
+            let end = |name: &CompactString, state| End {
+                network,
+                port: *port_row,
+                is_bonded: port.members() > 1,
+                is_patch: false,
+                is_protected: port.is_protected == Some(true),
+                is_blocked: port.is_blocked,
+                is_primary: port.active.as_ref() == Some(name),
+                wire: Wire::default(),
+                interval_ms: 100,
+                is_draining: false,
+                peer: None,
+                is_live: false,
+                reported: state,
+                was_up: false,
+                turn: 0,
+                coming: state,
+            };
+            let patch = || End { is_patch: true, ..end(&patch_name(network), BfdState::Up) };
+            ends.extend(port.patch.map(|row| ((number, row), patch())));
             for (row, interface) in port.interfaces.iter() {
                 let option = |key: &str| interface.options.get(key).unwrap_or_default();
                 let interval = interface.bfd.get("min_tx").and_then(|text| text.parse().ok());
+                let received: Option<u32> = option("key").parse().ok();
+                let sent = option("out_key").parse().ok().or(received);
                 let end = End {
-                    network,
-                    port: *port_row,
-                    is_bonded: port.interfaces.len() > 1,
-                    is_protected: port.is_protected == Some(true),
-                    is_blocked: port.is_blocked,
-                    is_primary: port.active.as_ref() == Some(&interface.name),
                     wire: Wire {
                         kind: interface.kind.parse().ok(),
-                        key: option("key").parse().ok().filter(|_| !ignores_keys),
+                        keys: match keys {
+                            Keys::Exact => [received, sent],
+                            Keys::Undirected => [received.min(sent); 2],
+                            Keys::Ignored => [None; 2],
+                        },
                         local: option("local_ip").parse().ok(),
                         remote: option("remote_ip").parse().ok(),
                     },
                     interval_ms: interval.unwrap_or(100),
                     is_draining: interface.bfd.get("cpath_down").is_some_and(|value| value == "true"),
-                    peer: None,
-                    is_live: false,
-                    reported: BfdState::Unknown,
-                    was_up: false,
-                    turn: 0,
-                    coming: BfdState::Unknown,
+                    ..end(&interface.name, BfdState::Unknown)
                 };
                 ends.insert((number, *row), end);
             }

@@ -16,6 +16,7 @@ use super::{
 impl World {
     /// P7: live links form no loop. Dead hosts count too, since they may return unchanged.
     pub fn check_loops(&self) {
+        assert_eq!(self.vlan_loop(), None, "a frame returns to a VLAN:\n{}", self.describe());
         let networks: BTreeSet<NetworkId> = self.hosts.values().flat_map(FakeHost::networks).collect();
         for network in networks {
             let rings = Loops::of(self, network);

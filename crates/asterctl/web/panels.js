@@ -111,22 +111,24 @@ export function whatIf(part, first) {
   });
 }
 
-function networkForecast({ network, killed, successions, interruptions, cut, pairs }) {
+function networkForecast({ network, killed, successions, interruptions, cut, pairs, gateway }) {
   const lost = readVms().data?.items.filter((vm) => vm.network === network && killed.includes(vm.host)) ?? [];
   return h(
     "li",
     { key: network },
-    h("p", h("strong", networkLink(network)), " ", badge(outcome(killed, interruptions, cut))),
+    h("p", h("strong", networkLink(network)), " ", badge(outcome(killed, interruptions, cut, gateway))),
     cut && h("p", `${cut.pairs} of ${pairs} host pairs stay disconnected.`),
     interruptions.map((it) => h("p", `${it.pairs} of ${pairs} host pairs lose traffic until ${REMEDIES[it.remedy]}.`)),
+    gateway && h("p", `The ${gateway.text}.`),
     successions.map(succession),
     lost.length > 0 && h("p", "VMs that lose the network: ", listed(lost, vmLink)),
   );
 }
 
-function outcome(killed, interruptions, cut) {
+function outcome(killed, interruptions, cut, gateway) {
   if (cut) return ["critical", "stays split"];
-  const longest = Math.max(0, ...interruptions.map((it) => it.heals_within_ms));
+  if (gateway?.hosts_cut) return ["critical", "loses its gateway"];
+  const longest = Math.max(gateway?.heals_within_ms ?? 0, ...interruptions.map((it) => it.heals_within_ms));
   if (longest > 0) return ["warning", `recovers within ${duration(longest)}`];
   return killed.length > 0 ? ["note", `loses ${counted(killed.length, "host")}`] : ["ok", "no interruption"];
 }

@@ -265,6 +265,7 @@ fn classify(refusal: &Refusal) -> (Code, &'static str) {
         | Refusal::OtherHostPreferred { .. } => (Code::FailedPrecondition, "host"),
 
         Refusal::NetworkNotDeleted { .. } => (Code::AlreadyExists, "network"),
+        Refusal::GatewayImpossible { .. } => (Code::FailedPrecondition, "gateway"),
         Refusal::DescriptionInvalid { .. } => (Code::InvalidArgument, "description"),
         Refusal::UnknownNetwork { .. } | Refusal::UnknownDeletedNetwork { .. } => (Code::NotFound, "network"),
         Refusal::NetworkNameTaken { .. } => (Code::AlreadyExists, "name"),

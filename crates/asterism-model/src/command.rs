@@ -9,11 +9,11 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel, Guard,
-    HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId, PoolInventory,
-    PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId, SettingsChange, Shape,
-    StoredToken, Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni, Wiring, XapiAccess,
-    XapiUuid,
+    AdoptionSpec, Authentication, Caller, ClusterId, Datapath, Detection, Encapsulation, FeatureLevel,
+    Gateway, Guard, HostId, MemberChange, Name, NetworkId, NetworkState, NodeId, OvsdbEndpoint, PoolId,
+    PoolInventory, PoolReport, ReencryptedSecret, Refusal, Resilience, SealedSecret, SessionId,
+    SettingsChange, Shape, StoredToken, Timestamp, TopologyPlan, Transport, TransportName, Uplinks, Vni,
+    Wiring, XapiAccess, XapiUuid,
     config::{Batch, NetworkIdentity},
     history::Report,
     network::is_default,
@@ -355,6 +355,8 @@ pub struct NetworkSpec {
     /// See [`crate::PrivateNetwork::authentication`].
     #[serde(default, skip_serializing_if = "is_default")]
     pub authentication: Authentication,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<Gateway>,
 }
 
 /// What brings a deleted network back.
@@ -411,6 +413,9 @@ pub struct NetworkChange {
     /// The pool to prefer; `Some(None)` takes the preference away.
     #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
     pub prefer_pool: Option<Option<Name>>,
+    /// `Some(None)` removes the gateway.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "double_option")]
+    pub gateway: Option<Option<Gateway>>,
 }
 
 /// The answer of `apply` to one command.

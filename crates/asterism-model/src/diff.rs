@@ -2,7 +2,7 @@
 
 use crate::{
     BondMode, CompactString, HostId, NetworkId, PluginPort, RowUuid, TargetBridge, TargetPort, Tunnel,
-    XapiUuid,
+    VlanPlace, XapiUuid,
 };
 
 /// The changes of one host, applied as one OVSDB transaction. It names only our rows, except for rows of an
@@ -17,6 +17,7 @@ pub struct HostDiff {
     pub remove_bridges: Vec<BridgeRemoval>,
     pub add_ports: Vec<PortAddition>,
     pub remove_ports: Vec<PortRemoval>,
+    pub add_vlan_ports: Vec<(NetworkId, VlanPlace)>,
     pub change_bridges: Vec<BridgeChange>,
     pub change_ports: Vec<PortChange>,
     pub change_interfaces: Vec<InterfaceChange>,
@@ -37,6 +38,7 @@ impl HostDiff {
             remove_bridges: Vec::new(),
             add_ports: Vec::new(),
             remove_ports: Vec::new(),
+            add_vlan_ports: Vec::new(),
             change_bridges: Vec::new(),
             change_ports: Vec::new(),
             change_interfaces: Vec::new(),
@@ -68,6 +70,7 @@ impl HostDiff {
             + self.remove_bridges.len()
             + self.add_ports.len()
             + self.remove_ports.len()
+            + self.add_vlan_ports.len()
             + self.change_bridges.len()
             + self.change_ports.len()
             + self.change_interfaces.len()
@@ -156,12 +159,20 @@ pub struct PortChange {
     pub primary: Option<CompactString>,
     /// Members that the port gains.
     pub add_tunnels: Vec<Tunnel>,
+    pub adds_patch: bool,
+    /// Whether it gains an [announcer](crate::ObservedPort::announcer).
+    pub announces: bool,
     /// Members that the port loses, by row and name. One may be taken off here and given to another port
     /// under the same name, as a new row.
     pub remove_interfaces: Vec<(RowUuid, String)>,
 }
 
 impl PortChange {
+    /// The number of interfaces that the port gains.
+    pub fn added(&self) -> usize {
+        self.add_tunnels.len() + usize::from(self.adds_patch) + usize::from(self.announces)
+    }
+
     /// An empty change.
     pub fn none(port: RowUuid, name: &str, network: NetworkId) -> Self {
         Self {
@@ -175,6 +186,8 @@ impl PortChange {
             mode: None,
             primary: None,
             add_tunnels: Vec::new(),
+            adds_patch: false,
+            announces: false,
             remove_interfaces: Vec::new(),
         }
     }

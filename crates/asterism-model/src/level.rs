@@ -135,6 +135,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { level: FeatureLevel(4), name: "revoking a certificate", is_used_by: |operation| matches!(operation, Operation::RevokeCertificate { .. }) },
     Feature { level: FeatureLevel::TOKENS, name: "joining with a token", is_used_by: |operation| matches!(operation, Operation::IssueToken { .. } | Operation::UseToken { .. }) },
     Feature { level: FeatureLevel::HISTORY, name: "a history of outages and VMs", is_used_by: |operation| matches!(operation, Operation::RecordHistory { .. }) },
+    Feature { level: FeatureLevel(4), name: "a gateway to a VLAN", is_used_by: is_about_gateways },
     // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
     // remove them.
     Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
@@ -158,6 +159,11 @@ fn is_about_encryption(operation: &Operation) -> bool {
 fn has_description(operation: &Operation) -> bool {
     matches!(operation, Operation::CreateNetwork(spec) if !spec.description.is_empty())
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.description.is_some())
+}
+
+fn is_about_gateways(operation: &Operation) -> bool {
+    matches!(operation, Operation::CreateNetwork(spec) if spec.gateway.is_some())
+        || matches!(operation, Operation::UpdateNetwork { change, .. } if change.gateway.is_some())
 }
 
 fn has_outside_address(operation: &Operation) -> bool {

@@ -27,6 +27,7 @@ pub mod endpoint;
 pub mod error_text;
 pub mod event;
 pub mod fence;
+pub mod gateway;
 pub mod hex;
 pub mod history;
 pub mod id;
@@ -79,6 +80,7 @@ pub use endpoint::OvsdbEndpoint;
 pub use error_text::chain;
 pub use event::{Event, EventKind, HostReport, TimelineCause};
 pub use fence::{Fence, Outcome, Stamp, StoredFence};
+pub use gateway::{Gateway, SiteBridge, SiteInterface, TargetVlan, VlanPlace, VlanPort};
 pub use id::{ClusterId, DirectoryId, HostId, NetworkId, NodeId, PoolId, RowUuid, SessionId, XapiUuid};
 pub use inventory::{HostInventory, PoolInventory, XapiHost};
 pub use left_out::LeftOut;
@@ -111,8 +113,8 @@ pub use target::{
 };
 pub use text_map::TextMap;
 pub use topology::{
-    Cause, Choice, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan, Topology, TopologyPlan,
-    Wiring,
+    Cause, Choice, DirectedKeys, Drain, DrainExtent, NextCenter, NextPool, Rank, Star, StarPlan, Topology,
+    TopologyPlan, Wiring,
 };
 pub use tunnel_kind::TunnelKind;
 pub use xapi::{CertificateFingerprint, Management, XapiAccess, XapiAddress, XapiPool, XapiTrust};

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AdoptedNetwork, Adoption, Authentication, Host, HostId, Name, NetworkId, PoolId, Transport,
+    AdoptedNetwork, Adoption, Authentication, Gateway, Host, HostId, Name, NetworkId, PoolId, Transport,
     TransportName, encryption::ESP_OVERHEAD, target::bridge_name,
 };
 
@@ -43,6 +43,8 @@ pub struct PrivateNetwork {
     /// How the hosts of an encrypted network authenticate each other.
     #[serde(default, skip_serializing_if = "is_default")]
     pub authentication: Authentication,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<Gateway>,
     /// The state's revision when this record last changed.
     pub revision: u64,
 }

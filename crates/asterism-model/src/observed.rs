@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BondMode, BridgeOwner, CompactString, Guard, IpsecDaemon, Name, NetworkId, RowUuid, Shared, StateVersion,
-    StoredFence, TextMap, Vni, XapiUuid,
+    BondMode, BridgeOwner, CompactString, Guard, IpsecDaemon, Name, NetworkId, RowUuid, Shared, SiteBridge,
+    StateVersion, StoredFence, TextMap, VlanPort, Vni, XapiUuid, gateway::patch_name,
 };
 
 /// A host's OVSDB at one moment. Rows that are not ours appear only as names taken and ports counted.
@@ -52,6 +52,11 @@ pub struct ObservedHost {
     pub bridges: BTreeMap<RowUuid, Shared<ObservedBridge>>,
     /// Other bridges that a pool made: what an adopted network is found on.
     pub pool_bridges: BTreeMap<RowUuid, PoolBridge>,
+    /// The bridges on which a gateway may find its VLAN.
+    #[serde(default)]
+    pub site_bridges: BTreeMap<RowUuid, SiteBridge>,
+    #[serde(default)]
+    pub vlan_ports: BTreeMap<NetworkId, VlanPort>,
     /// Names of all bridges, ports and interfaces that are not ours, nor a pool's bridge of a network of
     /// ours. A target that needs one of them must wait.
     pub foreign_names: BTreeSet<String>,
@@ -221,7 +226,27 @@ pub struct ObservedPort {
     /// The interface that a bond forwards over, by name: that whose `Interface.mac_in_use` is
     /// `Port.bond_active_slave`. `None` for a plain port, and where the switch does not say.
     pub active: Option<CompactString>,
+    /// Without the patch and the announcer.
     pub interfaces: Shared<BTreeMap<RowUuid, ObservedInterface>>,
+    /// A correct patch to a [gateway](crate::gateway)'s VLAN.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub patch: Option<RowUuid>,
+    /// A temporary member that never comes up. Adding it makes the switch announce all addresses that it has
+    /// learned on other ports, with a RARP frame each.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announcer: Option<RowUuid>,
+}
+
+impl ObservedPort {
+    /// The number of its interfaces that can carry frames.
+    pub fn members(&self) -> usize {
+        self.interfaces.len() + usize::from(self.patch.is_some())
+    }
+
+    /// Whether it sends into a gateway's VLAN.
+    pub fn uses_patch(&self) -> bool {
+        self.patch.is_some() && (self.interfaces.is_empty() || self.active == self.network.map(patch_name))
+    }
 }
 
 /// Schema: `Interface`, of a port of ours.

@@ -178,7 +178,7 @@ impl fmt::Display for PoolCall {
             Self::DestroyNetwork { network } => write!(f, "destroy network {network}"),
             Self::CreateTunnel { host, .. } => write!(f, "create a tunnel on host {host}"),
             Self::DestroyTunnel { host, .. } => write!(f, "destroy a tunnel on host {host}"),
-            Self::Plug { host, .. } => write!(f, "plug a tunnel's PIF on host {host}"),
+            Self::Plug { host, .. } => write!(f, "plug a PIF on host {host}"),
             Self::SetStatus { host, .. } => write!(f, "set a tunnel's status on host {host}"),
             Self::SyncDatabase => f.write_str("write the pool's database to disk"),
         }

@@ -85,6 +85,8 @@ pub struct PoolTarget {
     /// Whether the last CA that the pool is known to have had was ours.
     pub had_our_authority: bool,
     pub networks: BTreeMap<NetworkId, TargetPoolNetwork>,
+    /// The networks of gateways, by their bridges. A host plugs a VLAN's PIF only for a VM or an address.
+    pub plugged: BTreeSet<TransportName>,
 }
 
 /// A network's objects in one pool.

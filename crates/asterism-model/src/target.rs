@@ -5,7 +5,8 @@ use std::{collections::BTreeMap, net::IpAddr};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CompactString, Datapath, Encapsulation, HostId, NetworkId, Protection, TunnelKind, Vni, XapiUuid,
+    CompactString, Datapath, Encapsulation, HostId, NetworkId, Protection, TargetVlan, TunnelKind, Vni,
+    XapiUuid,
     encryption::GUARD_MARK,
     text_map::{ColumnValue, Pair, TextMap},
 };
@@ -38,6 +39,8 @@ pub struct TargetBridge {
     /// Whether the bridge passes guests' link-local frames, such as those of spanning tree. That includes
     /// LACP, to which an [open](BondMode::Open) bond would respond. So a bridge above one does not.
     pub forwards_bpdus: bool,
+    /// Set if, and only if, its uplink port has a patch.
+    pub vlan: Option<TargetVlan>,
     /// By name.
     pub ports: BTreeMap<CompactString, TargetPort>,
 }
@@ -78,17 +81,24 @@ pub struct TargetPort {
     /// The name for a new port. An existing port is identified by its tunnels.
     pub name: CompactString,
     pub role: PortRole,
-    /// Never empty; by preference, the active one first.
+    /// By preference, the active one first. Empty only if the port has a patch.
     pub tunnels: Vec<Tunnel>,
     /// Whether a bond accepts frames from its inactive members: [`BondMode::Open`], else
     /// [`BondMode::Backup`].
     pub is_open: bool,
+    /// Whether the [gateway](crate::gateway)'s patch is its last member. Only an uplink port has one.
+    pub has_patch: bool,
 }
 
 impl TargetPort {
     /// A port with one tunnel and its name.
     pub fn plain(role: PortRole, tunnel: Tunnel) -> Self {
-        Self { name: tunnel.name.clone(), role, tunnels: vec![tunnel], is_open: false }
+        Self { name: tunnel.name.clone(), role, tunnels: vec![tunnel], is_open: false, has_patch: false }
+    }
+
+    /// The number of its interfaces.
+    pub fn members(&self) -> usize {
+        self.tunnels.len() + usize::from(self.has_patch)
     }
 }
 
@@ -154,6 +164,8 @@ pub struct Tunnel {
     pub remote_ip: IpAddr,
     /// `options:key`.
     pub key: Vni,
+    /// `options:out_key`, if it sends with another key than it receives.
+    pub out_key: Option<Vni>,
     pub protection: Protection,
     /// `None` on a carrier, since the tunnels that it serves run BFD.
     pub bfd: Option<Bfd>,
@@ -241,10 +253,11 @@ impl Tunnel {
             Protection::Carrier(secret) => [None, Some((SECRET_OPTION, secret)), None],
             Protection::Certified(peer) => [None, None, Some((CERTIFIED_OPTION, peer))],
         };
-        let pairs: [Option<Pair<'_>>; 6] = [
+        let pairs: [Option<Pair<'_>>; 7] = [
             mark,
             Some(("key", &self.key)),
             Some(("local_ip", &self.local_ip)),
+            self.out_key.as_ref().map(|key| -> Pair<'_> { ("out_key", key) }),
             secret,
             Some(("remote_ip", &self.remote_ip)),
             name,
@@ -321,7 +334,7 @@ pub fn is_carrier_network(network: NetworkId) -> bool {
 }
 
 /// Written in base 36 without allocating memory: a leader formats the names of all tunnels very often.
-fn base36(mut left: u32) -> impl Iterator<Item = char> {
+pub(crate) fn base36(mut left: u32) -> impl Iterator<Item = char> {
     // Enough digits for the largest number.
     let mut digits = ['0'; 7];
     let mut first = digits.len();

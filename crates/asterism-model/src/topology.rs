@@ -24,8 +24,26 @@ pub struct Topology {
     /// thus exchange no frames.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub temporary_vni: Option<Vni>,
+    /// The keys of the stars' tunnels while the network has a gateway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directed: Option<DirectedKeys>,
     /// The state's revision when this record last changed.
     pub revision: u64,
+}
+
+/// One key for each direction. A tunnel then works only between an uplink and a downlink, so a frame that
+/// came down from a VLAN never travels up again, whatever the age of the hosts' rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DirectedKeys {
+    /// Of frames toward the root.
+    pub up: Vni,
+    pub down: Vni,
+}
+
+impl DirectedKeys {
+    pub fn both(self) -> [Vni; 2] {
+        [self.up, self.down]
+    }
 }
 
 /// The tunnels that a network has now.
@@ -56,6 +74,7 @@ impl Topology {
             next_pool: None,
             wiring: Wiring::of(shape),
             temporary_vni: None,
+            directed: None,
             revision: 0,
         }
     }
@@ -64,7 +83,15 @@ impl Topology {
         self.wiring == Wiring::Mesh
     }
 
-    /// The key of the network's tunnels.
+    /// All numbers that the network holds.
+    pub fn vnis(&self) -> impl Iterator<Item = Vni> + use<> {
+        [self.vni]
+            .into_iter()
+            .chain(self.temporary_vni)
+            .chain(self.directed.into_iter().flat_map(DirectedKeys::both))
+    }
+
+    /// The key of the network's tunnels, unless they are [directed](DirectedKeys).
     pub fn key(&self) -> Vni {
         self.temporary_vni.unwrap_or(self.vni)
     }
@@ -254,6 +281,8 @@ pub struct TopologyPlan {
     pub wiring: Wiring,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub temporary_vni: Option<Vni>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directed: Option<DirectedKeys>,
 }
 
 impl TopologyPlan {
@@ -266,6 +295,7 @@ impl TopologyPlan {
             next_pool: None,
             wiring: Wiring::Stars,
             temporary_vni: None,
+            directed: None,
         }
     }
 }

@@ -38,6 +38,15 @@ pub fn guest(port: &Row, interface: &Row, owner: BridgeOwner) -> Option<(String,
     is_plugged.then(|| (name.to_owned(), guest))
 }
 
+/// Whether an interface has the keys or the name that hypervisors give to those of VMs.
+pub(crate) fn is_of_vm(interface: &Row) -> bool {
+    let name = interface.text("name");
+    let mut keys = VM_KEYS.into_iter().chain(INTERFACE_KEYS).chain([MAC_KEY]);
+    keys.any(|key| interface.get("external_ids", key).is_some())
+        || ["tap", "vif", "vnet"].iter().any(|prefix| name.starts_with(prefix))
+        || by_proxmox(name).is_some()
+}
+
 fn mtu(interface: &Row, owner: BridgeOwner) -> Option<u16> {
     // A network's MTU is given to a VM's `vif1.0`, and not to the `tap1.0` that is used until the VM has
     // loaded its drivers.

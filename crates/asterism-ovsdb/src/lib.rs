@@ -21,6 +21,7 @@ pub mod config;
 pub mod connection;
 pub mod fencing;
 mod forwarding;
+mod gateway;
 mod guests;
 pub mod host_session;
 mod host_task;

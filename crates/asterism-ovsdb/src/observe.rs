@@ -11,12 +11,14 @@ use asterism_model::{
     ObservedHost, ObservedInterface, ObservedPort, OvsVersion, RowUuid, StoredFence, TunnelKind, Vni,
     encryption::{DAEMON_KEY, GUARD_KEY},
     fence::FENCE_KEY,
+    gateway::{announcer_name, patch_name, vlan_port_name},
     state_version::STATE_KEY,
     target::{CERTIFIED_OPTION, NETWORK_KEY, POOL_KEY, SECRET_OPTION, bridge_network},
 };
 
 use crate::{
     forwarding::{largest_mtu, needs_reset, settings},
+    gateway::{is_patch, site_bridges, vlan_port_of, vlan_ports},
     guests::guest,
     plugin::{known_name, plugin_ports, pool_bridges, pool_networks},
     replica::Replica,
@@ -59,6 +61,8 @@ pub fn observe(replica: &Replica, schema: &Schema, picture: u64) -> Option<Obser
         largest_mtu: largest_mtu(replica),
         foreign_tunnels: view.foreign_tunnels(),
         pool_bridges: pool_bridges(replica),
+        site_bridges: site_bridges(replica),
+        vlan_ports: vlan_ports(replica),
         foreign_names: view.foreign_names(),
         bridges: bridges
             .into_iter()
@@ -178,7 +182,7 @@ pub fn is_ours(row: &Row) -> bool {
 }
 
 /// The network of one of our rows; also `None` if our key is not a network id.
-fn network(row: &Row) -> Option<NetworkId> {
+pub(crate) fn network(row: &Row) -> Option<NetworkId> {
     let text = row.get("external_ids", NETWORK_KEY)?;
     text.parse().ok().map(NetworkId).filter(|network| network.0.to_string() == text)
 }
@@ -234,6 +238,7 @@ impl View<'_> {
             ports: ports
                 .into_iter()
                 .filter(|(_, port)| is_ours(port))
+                .filter(|(_, port)| network.is_some() || vlan_port_of(self.replica, port).is_none())
                 .map(|(uuid, port)| (uuid, self.port(row, port)))
                 .collect(),
         }
@@ -251,6 +256,14 @@ impl View<'_> {
     }
 
     fn port(&self, bridge: &Row, row: &Row) -> ObservedPort {
+        let find = |is_meant: fn(&Row, NetworkId) -> bool| {
+            let mut patches = self.interfaces(row).filter(|(_, it)| it.text("type") == "patch");
+            patches
+                .find(|(_, it)| network(row).is_some_and(|network| is_meant(it, network)))
+                .map(|(uuid, _)| uuid)
+        };
+        let patch = find(|it, network| is_patch(it, &patch_name(network), &vlan_port_name(network)));
+        let announcer = find(|it, network| it.text("name") == announcer_name(network));
         ObservedPort {
             name: row.text("name").into(),
             network: network(row),
@@ -261,8 +274,11 @@ impl View<'_> {
             active: self.active(row).map(Into::into),
             interfaces: self
                 .interfaces(row)
+                .filter(|(uuid, _)| ![patch, announcer].contains(&Some(*uuid)))
                 .map(|(uuid, interface)| (uuid, observe_interface(interface)))
                 .collect(),
+            patch,
+            announcer,
         }
     }
 

@@ -93,7 +93,7 @@ fn check_ends(
                 .flat_map(|port| &port.tunnels)
                 .find(|far| far.peer == *host);
             let agree = far.is_some_and(|far| {
-                far.key == near.key
+                far.key == near.out_key.unwrap_or(near.key)
                     && far.kind.encapsulation() == near.kind.encapsulation()
                     && is_end(*host, near.local_ip, far.remote_ip)
                     && is_end(near.peer, far.local_ip, near.remote_ip)

@@ -1,6 +1,9 @@
 //! Describes how a host differs from its target: for `verify`, for read-only mode, and for operators.
 
-use asterism_model::{BondMode, HostDiff, HostId, ObservedHost};
+use asterism_model::{
+    BondMode, HostDiff, HostId, ObservedHost,
+    gateway::{patch_name, vlan_port_name},
+};
 
 use crate::{Targets, diff::diff};
 
@@ -40,9 +43,15 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
     lines.extend(diff.remove_bridges.iter().map(|it| format!("- bridge {}", it.name)));
     lines.extend(diff.add_ports.iter().map(|it| format!("+ port {} on {}", it.port.name, it.bridge_name)));
     lines.extend(diff.remove_ports.iter().map(|it| format!("- port {} on {}", it.name, it.bridge_name)));
+    lines.extend(
+        diff.add_vlan_ports
+            .iter()
+            .map(|(network, it)| format!("+ port {} on {}", vlan_port_name(*network), it.bridge_name)),
+    );
     lines.extend(diff.change_bridges.iter().map(|it| format!("~ bridge {}", it.name)));
     for change in &diff.change_ports {
         let gained = change.add_tunnels.iter().map(|tunnel| format!("+{}", tunnel.name));
+        let gained = gained.chain(change.adds_patch.then(|| format!("+{}", patch_name(change.network))));
         let lost = change.remove_interfaces.iter().map(|(_, name)| format!("-{name}"));
         let turned =
             change.is_protected.map(|is_protected| if is_protected { "protected" } else { "downlink" });

@@ -2,13 +2,18 @@
 //!
 //! Roles are sticky: [`crate::succession`] replaces a host only if it has failed, or if an operator wants
 //! another one. The best candidate is the center of the fewest stars, then the standby of the fewest, then
-//! the one with the lowest id. Hosts without bonds come last.
+//! the one with the lowest id. Hosts without bonds, or without a gateway's VLAN, come last.
 
 use std::collections::BTreeMap;
 
-use asterism_model::{Cause, Host, HostId, NetworkId, NetworkState, PoolAttachment, PoolId, Star, Uplinks};
+use asterism_model::{
+    Cause, Gateway, Host, HostId, NetworkId, NetworkState, PoolAttachment, PoolId, Star, Uplinks,
+};
 
-use crate::{Evidence, HealthTimeouts, Tick, Verdict, Verdicts};
+use crate::{
+    Evidence, HealthTimeouts, Tick, Verdict, Verdicts,
+    gateway::{self, Obstacle},
+};
 
 /// The roles of each host, and the number of networks that each pool is the center of.
 #[derive(Debug, Default)]
@@ -94,6 +99,8 @@ pub struct Failure {
 #[derive(Clone, Copy)]
 pub struct Election<'a> {
     pub network: NetworkId,
+    /// With its pool.
+    pub gateway: Option<(PoolId, &'a Gateway)>,
     pub evidence: &'a Evidence,
     pub verdicts: &'a Verdicts,
     pub timeouts: &'a HealthTimeouts,
@@ -120,6 +127,12 @@ impl Election<'_> {
         seen.blocked.get(&self.network).map(String::as_str)
     }
 
+    /// Why a host of the gateway's pool can't be the gateway, if it shows that.
+    pub fn vlan_obstacle(&self, host: &Host) -> Option<Obstacle> {
+        let (_, wanted) = self.gateway.filter(|(pool, _)| *pool == host.pool)?;
+        gateway::examine(self.network, wanted, host, self.evidence)?.err()
+    }
+
     /// Why a host must be replaced: it is dead, or it can't have the network's bridge. `None` for a host that
     /// is only disabled or doubtful, since it works until it is replaced.
     pub fn failure(&self, host: HostId) -> Option<Failure> {
@@ -139,7 +152,7 @@ impl Election<'_> {
     /// The pool's preferred host and since when it is available, if it may be elected.
     pub fn able_preferred(&self, hosts: &[&Host], attachment: &PoolAttachment) -> Option<(HostId, Tick)> {
         let preferred = attachment.preferred_host?;
-        let host = hosts.iter().find(|host| host.id == preferred)?;
+        let host = hosts.iter().find(|host| host.id == preferred && self.vlan_obstacle(host).is_none())?;
         Some((preferred, self.eligibility(host).ok()?))
     }
 
@@ -156,6 +169,7 @@ impl Election<'_> {
         penalty: impl Fn(HostId) -> usize,
     ) -> Option<HostId> {
         let able = hosts.iter().filter(|host| Some(host.id) != except && self.eligibility(host).is_ok());
-        able.min_by_key(|host| (penalty(host.id), self.load.score(host))).map(|host| host.id)
+        able.min_by_key(|host| (self.vlan_obstacle(host).is_some(), penalty(host.id), self.load.score(host)))
+            .map(|host| host.id)
     }
 }

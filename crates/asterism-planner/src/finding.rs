@@ -46,6 +46,8 @@ pub enum Motion {
     Vni {
         to: Vni,
     },
+    /// The tunnels get or lose the directed keys of a gateway.
+    Keys,
 }
 
 /// What a move waits for. A move is never forced.
@@ -175,6 +177,7 @@ impl Described<'_> {
                 let to = to.map_or_else(|| "nobody".to_owned(), host);
                 format!("pool {}'s change of standby from {} to {to}", pool(of), host(from))
             }
+            Motion::Keys => "the change of the tunnels' keys for the gateway".into(),
             Motion::Shape { to } => format!("the conversion to {to}"),
             Motion::Vni { to } => format!("the return to VNI {to} after a conversion"),
             Motion::PoolCenter { to } => format!("the move of the pool-center to {}", pool(to)),

@@ -18,6 +18,7 @@ pub mod elect;
 pub mod evidence;
 pub mod explain;
 pub mod finding;
+pub mod gateway;
 pub mod judge;
 pub mod links;
 pub mod loop_guard;

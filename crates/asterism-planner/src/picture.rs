@@ -32,7 +32,7 @@ struct Contents {
     tunnels: Vec<TunnelEnd>,
     /// The tunnels that bonds send over, if the switch reports them.
     active: Vec<(NetworkId, HostId)>,
-    blocked_bonds: Vec<NetworkId>,
+    unfinished: Vec<NetworkId>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -149,23 +149,25 @@ impl Picture {
         self.contents.iter().flat_map(|contents| &contents.active).copied()
     }
 
-    /// The networks whose bond is blocked.
-    pub fn blocked_bonds(&self) -> impl Iterator<Item = NetworkId> {
-        self.contents.iter().flat_map(|contents| &contents.blocked_bonds).copied()
+    /// The networks whose bond may change again once the switch has applied the rows.
+    pub fn unfinished(&self) -> impl Iterator<Item = NetworkId> {
+        self.contents.iter().flat_map(|contents| &contents.unfinished).copied()
     }
 }
 
 impl Contents {
     fn of(bridge: &ObservedBridge, before: Option<(&ObservedBridge, &Self)>) -> Self {
         let mut tunnels = Vec::with_capacity(bridge.ports.len());
-        let (mut active, mut blocked_bonds) = (Vec::new(), Vec::new());
+        let (mut active, mut unfinished) = (Vec::new(), Vec::new());
         let mut networks = BTreeSet::new();
         for (uuid, port) in &bridge.ports {
             let Some(network) = port.network else { continue };
             networks.insert(network);
             let peer = port.active.as_ref().and_then(|name| tunnel_peer(network, name));
             active.extend(peer.map(|peer| (network, peer)));
-            blocked_bonds.extend((port.is_blocked && port.interfaces.len() > 1).then_some(network));
+            let is_blocked_bond = port.is_blocked && port.interfaces.len() > 1;
+            unfinished
+                .extend((is_blocked_bond || port.patch.or(port.announcer).is_some()).then_some(network));
             let is_same = |it: &ObservedPort| {
                 (it.network, it.is_protected) == (port.network, port.is_protected)
                     && it.interfaces.is_one_with(&port.interfaces)
@@ -195,7 +197,7 @@ impl Contents {
             let ports = ports.map(|port| (port[0].is_protected, port.iter().map(|tunnel| tunnel.peer)));
             (network, Layout::of_ports(ports))
         };
-        Self { layouts: networks.into_iter().map(layout).collect(), tunnels, active, blocked_bonds }
+        Self { layouts: networks.into_iter().map(layout).collect(), tunnels, active, unfinished }
     }
 }
 

@@ -10,6 +10,7 @@ use asterism_model::{
 
 use crate::{
     budget::{BfdClass, Budget},
+    gateway,
     links::{Fabric, UplinkPeers},
     participants::Participants,
 };
@@ -98,45 +99,58 @@ impl<'a> Targets<'a> {
             datapath: host.datapath,
             mtu: network.mtu,
             forwards_bpdus: !is_above_open_bond,
+            vlan: network
+                .gateway
+                .as_ref()
+                .filter(|_| ports.iter().any(|port| port.has_patch))
+                .map(|it| gateway::wanted(network.id, it, host)),
             ports: ports.into_iter().map(|port| (port.name.clone(), port)).collect(),
         }
     }
 
     fn ports(&self, host: &Host, network: &PrivateNetwork, fabric: &Fabric<'_>) -> Vec<TargetPort> {
-        let end = self.tunnels(host, network, fabric.topology(), None);
+        let end = self.tunnels(host, network, fabric.topology());
         let uplinks: Vec<Tunnel> =
-            fabric.uplinks(host).into_iter().filter_map(|peer| end(peer, false)).collect();
-        let uplink_port = (!uplinks.is_empty()).then(|| TargetPort {
+            fabric.uplinks(host).into_iter().filter_map(|peer| end(peer, PortRole::Uplink, false)).collect();
+        let has_patch = fabric.gateways().any(|it| it.id == host.id);
+        let uplink_port = (has_patch || !uplinks.is_empty()).then(|| TargetPort {
             name: uplink_name(network.id),
             role: PortRole::Uplink,
             is_open: uplinks.len() > 1 && fabric.is_open(host),
             tunnels: uplinks,
+            has_patch,
         });
         let downlinks = fabric.downlinks(host).into_iter();
-        let downlinks = downlinks.filter_map(|peer| end(peer, fabric.is_drained(host, peer)));
+        let downlinks =
+            downlinks.filter_map(|peer| end(peer, PortRole::Downlink, fabric.is_drained(host, peer)));
         let downlinks = downlinks.map(|tunnel| TargetPort::plain(PortRole::Downlink, tunnel));
         let role = if fabric.topology().is_mesh() { PortRole::Direct } else { PortRole::Probe };
-        let direct_end = self.tunnels(host, network, fabric.topology(), Some(BfdClass::Mesh));
         // Probes are drained, so that a peer's outdated bond does not use them.
         let direct = fabric
             .direct_peers(host)
             .into_iter()
-            .filter_map(|peer| Some(TargetPort::plain(role, direct_end(peer, role == PortRole::Probe)?)));
+            .filter_map(|peer| Some(TargetPort::plain(role, end(peer, role, role == PortRole::Probe)?)));
         uplink_port.into_iter().chain(downlinks).chain(direct).collect()
     }
 
-    /// Makes the host's end of a tunnel to a peer, drained or not. Without a class, the tunnel is a star's.
+    /// Makes the host's end of a tunnel to a peer, drained or not.
     fn tunnels(
         &self,
         host: &Host,
         network: &PrivateNetwork,
         topology: &Topology,
-        class: Option<BfdClass>,
-    ) -> impl Fn(HostId, bool) -> Option<Tunnel> {
+    ) -> impl Fn(HostId, PortRole, bool) -> Option<Tunnel> {
         let (transport, level) = (network.transport_of(host), self.members.state().level());
         let (budget, load) = (self.budget(), self.budget().host(host.id));
-        move |peer, is_drained| {
-            let interval_ms = load.interval(class.unwrap_or_else(|| budget.class(network, [host.id, peer])));
+        move |peer, role, is_drained| {
+            let is_of_star = matches!(role, PortRole::Uplink | PortRole::Downlink);
+            let class = if is_of_star { budget.class(network, [host.id, peer]) } else { BfdClass::Mesh };
+            let interval_ms = load.interval(class);
+            let (key, out_key) = match topology.directed.filter(|_| is_of_star) {
+                Some(keys) if role == PortRole::Uplink => (keys.down, Some(keys.up)),
+                Some(keys) => (keys.up, Some(keys.down)),
+                None => (topology.key(), None),
+            };
             let (peer, local_ip) = (self.members.get(peer)?, transport?.address);
             Some(Tunnel {
                 name: tunnel_name(network.id, peer.id),
@@ -144,7 +158,8 @@ impl<'a> Targets<'a> {
                 kind: TunnelKind::of(network.encapsulation, local_ip, host.datapath, level),
                 local_ip,
                 remote_ip: network.transport_of(peer)?.reached_at(),
-                key: topology.key(),
+                key,
+                out_key,
                 protection: if network.is_encrypted { Protection::Marked } else { Protection::None },
                 bfd: Some(Bfd { interval_ms, is_drained, has_address: level >= FeatureLevel::GUESTS_BFD }),
             })
@@ -171,11 +186,13 @@ impl Targets<'_> {
         host: HostId,
         network: NetworkId,
         peer: HostId,
+        is_uplink: bool,
         is_drained: bool,
     ) -> Option<Tunnel> {
         let state = self.members.state();
         let (network, topology) = (state.networks().get(&network)?, state.topologies().get(&network)?);
-        self.tunnels(self.members.get(host)?, network, topology, None)(peer, is_drained)
+        let role = if is_uplink { PortRole::Uplink } else { PortRole::Downlink };
+        self.tunnels(self.members.get(host)?, network, topology)(peer, role, is_drained)
     }
 
     /// The peers of a host in one network.

@@ -14,6 +14,9 @@ pub const TEMPORARY_MESH: u32 = 0xa0_0000;
 /// The same for stars. The ranges differ because a host may miss the end of one conversion and the start of
 /// the next.
 pub const TEMPORARY_STARS: u32 = 0xd0_0000;
+/// The first [directed keys](asterism_model::DirectedKeys), up and down. No key is ever used in both
+/// directions.
+pub const DIRECTED: [u32; 2] = [0xb0_0000, 0xc0_0000];
 
 /// The VNI of a network: the number of its id, or the next free one, counted from `first`. Ids are never
 /// reused, so a VNI is reused only after millions of networks. A host that missed the deletion of a network

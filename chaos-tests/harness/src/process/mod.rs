@@ -173,8 +173,9 @@ struct Monitors {
 impl Monitors {
     fn start(world: &World) -> Result<Self> {
         let lab: &Lab = &world.lab;
-        let probe = lab.probe(&ProbePlan::new().batched().all_pairs(lab.vms(), PROBE_INTERVAL))?;
-        let broadcasters = Broadcasters::start(lab.vms())?;
+        let machines = || lab.office().into_iter().chain(lab.vms());
+        let probe = lab.probe(&ProbePlan::new().batched().all_pairs(machines(), PROBE_INTERVAL))?;
+        let broadcasters = Broadcasters::start(machines())?;
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true)?;
         let (rows, since) = (lab.rows()?, probe.mark());
         Ok(Self { probe, broadcasters, rows, since, since_ms: world.record.now_ms() })

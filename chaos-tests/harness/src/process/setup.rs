@@ -48,6 +48,9 @@ pub(super) fn build(options: &Options) -> Result<World> {
     for network in [MAIN, OTHER] {
         create(&lab, network, options.pools)?;
     }
+    if has_gateway(options) {
+        add_gateway(&mut lab, options.pools)?;
+    }
     add_vms(&mut lab)?;
     let client_pool = ClientPool::of(&lab, (1..=all).collect())?;
     let budget = setting(&client_pool)?;
@@ -87,6 +90,17 @@ fn create(lab: &Lab, network: &str, pools: u8) -> Result<()> {
     let pools = pools.iter().flat_map(|pool| ["--pool", pool]);
     let words = ["network", "create", network, "--wait", "verified"].into_iter().chain(pools);
     lab.asterctl_ok(&words.collect::<Vec<_>>()).map(drop)
+}
+
+/// Half of the runs with all faults have a gateway. It is in the last pool, which must be a static one.
+fn has_gateway(options: &Options) -> bool {
+    let is_named = |names: &Vec<String>| names.iter().any(|name| name == nemesis::CARRIER.name);
+    options.pools > options.xapi_pools && options.faults.as_ref().map_or(options.seed % 2 == 1, is_named)
+}
+
+fn add_gateway(lab: &mut Lab, pool: u8) -> Result<()> {
+    let gateway = lab.add_vlan(pool, MAIN, Cidr::new([172, 16, 254, 1].into(), 16))?;
+    lab.ctl(&format!("network update {MAIN} --gateway {gateway} --yes --wait verified")).map(drop)
 }
 
 fn add_vms(lab: &mut Lab) -> Result<()> {

@@ -28,6 +28,7 @@ pub(crate) struct Node {
 enum Link {
     Transport,
     Management,
+    Vlan,
     Both,
 }
 
@@ -46,6 +47,7 @@ impl Cable {
         let link = match self.link {
             Link::Transport => "transport",
             Link::Management => "management",
+            Link::Vlan => "vlan",
             Link::Both => "both",
         };
         Request::Cable { node: self.node, link: link.into(), pulled }

@@ -3,7 +3,7 @@
 use std::{process::ExitCode, time::Instant};
 
 use anyhow::{Context, Result};
-use asterism_lab::{Lab, sandbox};
+use asterism_lab::{Cidr, Lab, OFFICE, sandbox};
 use clap::Args;
 
 use super::{Size, server::Server, wire};
@@ -19,6 +19,10 @@ pub(crate) struct Up {
     /// Do not initialize the cluster or register pools and hosts
     #[arg(long)]
     bare: bool,
+
+    /// Give the hosts of p1 VLAN 120, with the machine `office` at 192.168.7.254, to try a gateway
+    #[arg(long)]
+    vlan: bool,
 }
 
 impl Up {
@@ -26,7 +30,11 @@ impl Up {
         let inside = sandbox::enter_with(|| wire::bind(name).map(Some))?;
         let listener = inside.control.context("the control socket was not passed to the sandbox")?;
         let start = Instant::now();
-        let lab = self.size.builder(0).build()?;
+        let mut lab = self.size.builder(0).build()?;
+        if self.vlan {
+            let gateway = lab.add_vlan(1, OFFICE, Cidr::new([192, 168, 7, 254].into(), 24))?;
+            eprintln!("A network reaches the machine `{OFFICE}` with `--gateway {gateway}`.");
+        }
         if self.size.controllers > 0 && !self.bare {
             lab.bootstrap_cluster().inspect_err(|_| show_logs(&lab))?;
         }

@@ -11,7 +11,7 @@ use super::{
 };
 
 /// Time limit for the switches to fail over by themselves.
-const HEALED_WITHIN: Duration = Duration::from_millis(500);
+pub(super) const HEALED_WITHIN: Duration = Duration::from_millis(500);
 
 /// Kills the star-center of a pool other than the root's.
 pub(super) fn kill_star_center(testbed: &mut Testbed) -> Result<StepResult> {
@@ -85,7 +85,7 @@ fn wait_for_another(testbed: &Testbed, dead: HostName) -> Result<()> {
     Ok(asterism_lab::wait::until("another center is elected", TIMEOUT, replaced)?)
 }
 
-fn root(testbed: &Testbed) -> Result<HostName> {
+pub(super) fn root(testbed: &Testbed) -> Result<HostName> {
     let root = testbed.lab.topology(BLUE)?.root.context("the network has no root")?;
     Ok(root.parse()?)
 }

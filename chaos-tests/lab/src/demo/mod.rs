@@ -6,6 +6,7 @@
 
 mod centers;
 mod controllers;
+mod gateway;
 mod hosts;
 mod pools;
 mod report;
@@ -45,6 +46,7 @@ const STEPS: &[Group] = &[
     &[("reboot a host with an empty OVSDB", &hosts::reboot)],
     &[("move a VM to another pool", &vms::move_to_another_pool)],
     &[("fail over the master of a XAPI pool", &pools::change_master)],
+    &[("add a gateway to a VLAN, kill its host", &gateway::kill_gateway)],
 ];
 
 /// Runs the demo in a new laboratory, inside the sandbox. Copies logs and databases to `keep` at the end.

@@ -38,6 +38,9 @@ pub use vsctl::{BridgeRef, Vsctl};
 
 /// The bridge that holds a host's transport address.
 pub const TRANSPORT_BRIDGE: &str = "xenbr0";
+/// The bridge and the NIC with the VLANs of the site, on hosts that have them.
+pub(crate) const SITE_BRIDGE: &str = "xenbr2";
+pub(crate) const SITE_NIC: &str = "eth2";
 
 /// How a host's OVSDB listens on its management address.
 #[derive(Clone, Debug)]
@@ -110,6 +113,26 @@ impl Host {
         host.install()?;
         host.start()?;
         Ok(host)
+    }
+
+    /// Adds the NIC with the VLANs of the site.
+    pub(crate) fn join_site(&self, fabric: &Fabric) -> Result<()> {
+        fabric.plug(
+            &self.netns,
+            Underlay::Site,
+            SITE_NIC,
+            Ipv4Addr::new(10, 30, self.name.pool, self.name.host),
+        )?;
+        self.netns.ip("bringing up a NIC", format!("link set {SITE_NIC} up\n"))?;
+        self.add_site_bridge()
+    }
+
+    /// A XAPI pool makes this bridge itself.
+    fn add_site_bridge(&self) -> Result<()> {
+        if !self.netns.has_interface(SITE_NIC) || matches!(self.listen, OvsdbListen::ConfiguredByPool(_)) {
+            return Ok(());
+        }
+        self.vsctl().run(&site_bridge_commands(SITE_BRIDGE)).map(drop)
     }
 
     pub fn name(&self) -> HostName {
@@ -231,6 +254,7 @@ impl Host {
         self.expect(HostState::Dead, "kill it first")?;
         self.start_ovsdb()?;
         self.start_vswitchd()?;
+        self.add_site_bridge()?;
         self.state = HostState::Running;
         Ok(())
     }
@@ -326,4 +350,12 @@ impl Host {
             .enter(|| TcpStream::connect_timeout(&address, Duration::from_secs(1)).is_ok())
             .map_err(|source| LabError::io("entering a namespace", source))
     }
+}
+
+/// The arguments of `ovs-vsctl` that put the site's NIC into a bridge.
+pub(crate) fn site_bridge_commands(bridge: &str) -> String {
+    format!(
+        "--may-exist add-br {bridge} -- set Bridge {bridge} datapath_type=netdev \
+         -- --may-exist add-port {bridge} {SITE_NIC}"
+    )
 }

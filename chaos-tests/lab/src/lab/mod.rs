@@ -5,6 +5,7 @@
 //! node. Dropping the laboratory kills its daemons; the rest ends with the sandbox.
 
 mod faults;
+mod vlan;
 mod vms;
 mod watch;
 
@@ -32,6 +33,7 @@ use crate::{
     xapi::XapiPool,
 };
 
+pub use vlan::OFFICE;
 pub use watch::AllRows;
 
 /// A running laboratory.
@@ -53,6 +55,7 @@ pub struct Lab {
     pub(crate) intruder: Intruder,
     /// Built for the first probes that need it.
     pub(crate) control: OnceLock<ControlPair>,
+    pub(crate) vlan: Option<vlan::Vlan>,
 }
 
 /// How the OVSDBs of hosts listen.
@@ -258,7 +261,7 @@ impl Lab {
         let host = node.parse::<HostName>().ok();
         let of_host = host.and_then(|name| self.hosts.get(&name).map(Host::netns));
         let of_mute = || host.and_then(|name| self.mutes.get(&name).map(MuteHost::netns));
-        let of_vm = || self.vms.get(node).map(Vm::netns);
+        let of_vm = || self.vm(node).ok().map(Vm::netns);
         let of_controller = || {
             let number = node.strip_prefix('c')?.parse().ok()?;
             self.controllers.get(&number).map(Controller::netns)

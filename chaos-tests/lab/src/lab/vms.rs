@@ -19,7 +19,10 @@ impl Lab {
     /// # Errors
     /// [`LabError::Unknown`] with the valid names.
     pub fn vm(&self, name: &str) -> Result<&Vm> {
-        self.vms.get(name).ok_or_else(|| unknown("VM", name, self.vms.keys()))
+        self.vms
+            .get(name)
+            .or(self.office().filter(|it| it.name() == name))
+            .ok_or_else(|| unknown("VM", name, self.vms.keys()))
     }
 
     /// Creates a VM and plugs it in; waits up to 60 s for its bridge, or for its pool to be able to start it.
@@ -120,7 +123,7 @@ impl Lab {
     /// # Errors
     /// When `ip` fails.
     pub fn pin_neighbours(&self, network: &str) -> Result<()> {
-        let vms = || self.vms().filter(|vm| vm.spec().network == network);
+        let vms = || self.vms().chain(self.office()).filter(|vm| vm.spec().network == network);
         let entry =
             |vm: &Vm| format!("neigh replace {} lladdr {} dev eth0 nud permanent\n", vm.address(), vm.mac());
         let entries: String = vms().map(entry).collect();

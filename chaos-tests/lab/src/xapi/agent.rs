@@ -16,7 +16,7 @@ use asterism_xapi_sim::{
 
 use crate::{
     error::{LabError, Result},
-    host::{Host, OvsdbListen},
+    host::{Host, OvsdbListen, SITE_NIC, site_bridge_commands},
     netns::Netns,
     nic::Nic,
     pki::OvsdbTls,
@@ -139,10 +139,23 @@ impl HostAgent for LabAgent {
     fn bridge_up(&self, host: &AgentHost, bridge: &Bridge) -> std::result::Result<(), AgentError> {
         let Bridge { name, network_uuid, hwaddr, mtu, kind } = bridge;
         let mark = format!("set Bridge {name} external_ids:xs-network-uuids={network_uuid}");
+        let has_site = self.handle(host)?.netns.has_interface(SITE_NIC);
         match kind {
             // The transport bridge was created with the host. The management interface has no bridge.
             BridgeKind::Uplink { device } if device == "eth0" => self.vsctl(host, &format!("--if-exists {mark}")),
-            // Bonds and VLANs exist only in the pool's database.
+            BridgeKind::Uplink { device } if has_site && (device == SITE_NIC || device.starts_with("bond")) => {
+                // A bond replaces the bridge of its NIC, and the reverse.
+                if let Ok(old) = self.vsctl(host, &format!("port-to-br {SITE_NIC}"))
+                    && old.trim() != name
+                {
+                    self.bridge_down(host, old.trim())?;
+                }
+                self.vsctl(host, &site_bridge_commands(name))
+            }
+            BridgeKind::Vlan { parent, tag } if has_site => {
+                self.vsctl(host, &format!("--may-exist add-br {name} {parent} {tag}"))
+            }
+            // Other bonds and VLANs exist only in the pool's database.
             BridgeKind::Uplink { .. } | BridgeKind::Vlan { .. } => Ok(String::new()),
             BridgeKind::Tunnel | BridgeKind::Internal => self.vsctl(
                 host,

@@ -12,6 +12,7 @@ mod deposed;
 mod files;
 mod foreign;
 mod forwarding;
+mod gateway;
 mod hanging;
 mod hazards;
 mod history;

@@ -39,6 +39,7 @@ impl World {
             }
             self.hosts_have_their_targets()?;
             self.pools_have_their_targets()?;
+            self.gateways_work()?;
         }
         self.all_pairs_reach_one_another()?;
         self.no_host_takes_a_detour()
@@ -156,7 +157,7 @@ impl World {
             .filter(|(number, it)| !listed.contains(number) && !it.is_restored);
         for (_, machine) in others {
             let left = machine.db.rows.bridges.values().filter(|bridge| bridge.network.is_some()).count();
-            if left > 0 {
+            if left > 0 || !machine.db.rows.vlan_ports.is_empty() {
                 return Err(format!("{} was removed but still has {left} Asterism bridges", machine.label));
             }
         }

@@ -8,6 +8,7 @@ pub mod epochs;
 pub mod exactly_once;
 pub mod fences;
 pub mod foreign;
+mod gateways;
 pub mod interfaces;
 pub mod isolation;
 pub mod loops;

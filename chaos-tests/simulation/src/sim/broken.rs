@@ -47,6 +47,8 @@ breakages! {
     TwoLeaders "two-leaders",
     /// Switches do not look at tunnels' keys.
     KeysIgnored "keys-ignored",
+    /// Switches accept the key of either direction.
+    DirectionsIgnored "directions-ignored",
     /// Switches forward over all members of a bond.
     BondsIgnored "bonds-ignored",
     /// Timers never fire.

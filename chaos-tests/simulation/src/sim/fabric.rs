@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use asterism_model::BfdState;
-use asterism_testkit::fabric;
+use asterism_testkit::fabric::{self, Keys};
 
 use super::{
     Breakage,
@@ -17,9 +17,13 @@ pub type Place = fabric::Place<usize>;
 impl World {
     /// Re-evaluates all tunnels after a change of rows, power or links.
     pub fn rewire(&mut self) {
-        let ignores_keys = self.broken == Some(Breakage::KeysIgnored);
+        let keys = match self.broken {
+            Some(Breakage::KeysIgnored) => Keys::Ignored,
+            Some(Breakage::DirectionsIgnored) => Keys::Undirected,
+            _ => Keys::Exact,
+        };
         for (number, machine) in self.machines.iter().enumerate() {
-            self.fabric.survey(number, &machine.db.rows.bridges, ignores_keys);
+            self.fabric.survey(number, &machine.db.rows.bridges, keys);
         }
         self.fabric.connect(&self.addresses, |one, other| {
             let carries = |machine: &Machine| machine.switches() && machine.cut.is_empty();
@@ -30,6 +34,7 @@ impl World {
         self.expect_turns();
         self.follow_bonds();
         self.judge_fabric();
+        self.judge_vlans();
     }
 
     /// Operators give a host its new address when they tell the controllers. The old one stays until another

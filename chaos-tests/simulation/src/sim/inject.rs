@@ -89,6 +89,10 @@ impl World {
                 self.machines[machine].cut.insert(number);
                 self.rewire();
             }
+            FaultKind::Carrier => {
+                self.machines[machine].no_carrier.insert(number);
+                self.changed(machine);
+            }
             FaultKind::CutLink => {
                 let other = fault.other % self.machines.len();
                 if other == machine {
@@ -199,7 +203,7 @@ impl World {
         it.slowed.remove(&number);
         it.resets.remove(&number);
         it.management_cuts.remove(&number);
-        let was_disconnected = it.switch_disconnected.remove(&number);
+        let was_disconnected = it.switch_disconnected.remove(&number) | it.no_carrier.remove(&number);
         let did_serve = it.serves();
         let was_on = it.is_on();
         it.off.remove(&number);

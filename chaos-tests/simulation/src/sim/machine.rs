@@ -11,7 +11,7 @@ use asterism_model::{
     ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
 };
 use asterism_planner::{Event, reconciler::ClaimOutcome};
-use asterism_testkit::host::{FakeHost, apply_diff, empty};
+use asterism_testkit::host::{FakeHost, apply_diff, empty, set_carrier};
 
 use super::{
     Breakage,
@@ -40,6 +40,7 @@ pub struct Machine {
     pub management_cuts: BTreeMap<usize, Option<usize>>,
     /// Faults that cut its transport.
     pub cut: BTreeSet<usize>,
+    pub no_carrier: BTreeSet<usize>,
     pub slowed: BTreeSet<usize>,
     /// Faults that keep its switch from connecting to its `ovsdb-server` again.
     pub switch_disconnected: BTreeSet<usize>,
@@ -70,6 +71,10 @@ impl Machine {
         db.rows.foreign_names.extend(["xenbr0".to_owned(), "eth0".to_owned()]);
         // Simulated sessions take their own pictures, each with its own lag.
         db.lag = 0;
+        // Some hosts lack the VLANs, until they are installed again.
+        if number % 5 == 1 {
+            db.rows.site_bridges.clear();
+        }
         Self {
             label,
             pool,
@@ -80,6 +85,7 @@ impl Machine {
             dark: BTreeSet::new(),
             management_cuts: BTreeMap::new(),
             cut: BTreeSet::new(),
+            no_carrier: BTreeSet::new(),
             slowed: BTreeSet::new(),
             switch_disconnected: BTreeSet::new(),
             resets: BTreeSet::new(),
@@ -223,28 +229,25 @@ impl World {
         let fabric = &self.fabric;
         let is_reporting = self.machines[machine].switch_disconnected.is_empty();
         let state = |uuid| if is_reporting { fabric.bfd_state(machine, uuid) } else { BfdState::Unreported };
-        let active = |port: &ObservedPort| {
-            let mut members = port.interfaces.iter().filter(|_| is_reporting && port.interfaces.len() > 1);
-            members.find(|(uuid, _)| fabric.is_active(machine, **uuid)).map(|(uuid, _)| *uuid)
+        let active = |row: &RowUuid, port: &ObservedPort| {
+            fabric.active_member(machine, *row, port).filter(|_| is_reporting)
         };
-        let is_as_before = |port: &ObservedPort| {
-            let mut members = port.interfaces.iter();
-            let active = active(port).and_then(|uuid| port.interfaces.get(&uuid));
-            port.active.as_deref() == active.map(|interface| interface.name.as_str())
-                && members.all(|(uuid, it)| it.bfd_state == state(*uuid))
+        let is_as_before = |(row, port): (&RowUuid, &ObservedPort)| {
+            port.active == active(row, port)
+                && port.interfaces.iter().all(|(uuid, it)| it.bfd_state == state(*uuid))
         };
         let it = &mut self.machines[machine];
         let mut picture = it.db.rows.clone();
+        set_carrier(&mut picture, it.no_carrier.is_empty());
         for (uuid, bridge) in &mut picture.bridges {
             let known = it.shown.get(uuid).filter(|known| known.row.is_one_with(bridge));
-            if let Some(known) = known.filter(|known| known.reported.ports.values().all(is_as_before)) {
+            if let Some(known) = known.filter(|known| known.reported.ports.iter().all(is_as_before)) {
                 bridge.clone_from(&known.reported);
                 continue;
             }
             let row = bridge.clone();
-            for port in bridge.ports.values_mut() {
-                let active = active(port).and_then(|uuid| port.interfaces.get(&uuid));
-                port.active = active.map(|interface| interface.name.clone());
+            for (row, port) in &mut bridge.ports {
+                port.active = active(row, port);
                 for (uuid, interface) in port.interfaces.iter_mut() {
                     interface.bfd_state = state(*uuid);
                 }

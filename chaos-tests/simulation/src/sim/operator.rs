@@ -3,10 +3,11 @@
 use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 
 use asterism_model::{
-    Command, Detection, Effect, Encapsulation, HostChange, HostRef, HostSpec, Name, NetworkChange,
+    Command, Detection, Effect, Encapsulation, Gateway, HostChange, HostRef, HostSpec, Name, NetworkChange,
     NetworkSpec, Operation, OvsdbEndpoint, PoolAttachmentSpec, Reply, RequestId, Resilience, SessionId,
     Shape, Transport, TransportChange,
 };
+use asterism_testkit::host::SITE_BRIDGE;
 
 use super::{
     Rng,
@@ -28,6 +29,7 @@ pub struct Operator {
     /// Whether the operator creates and converts meshes. Most worlds keep their stars, which have more
     /// states.
     uses_meshes: bool,
+    uses_gateways: bool,
     session: Option<SessionId>,
     sequence: u64,
     request: Option<Request>,
@@ -81,6 +83,7 @@ impl Operator {
             number,
             rng: Rng::of(seed, &format!("operator {number}")),
             uses_meshes: seed.is_multiple_of(3),
+            uses_gateways: seed.is_multiple_of(2),
             session: None,
             sequence: 0,
             request: None,
@@ -274,6 +277,14 @@ impl World {
         let host = hosts.get(rng.index(hosts.len())).cloned();
         let pool = pools.get(rng.index(pools.len())).cloned();
         let (Some(host), Some(pool)) = (host, pool) else { return Operation::OpenSession };
+        let has_gateway = state.network_named(&network).is_some_and(|it| it.gateway.is_some());
+        if operator.uses_gateways && rng.chance(if has_gateway { 5 } else { 50 }) {
+            let vlan = u16::try_from(rng.below(6) + 1).ok();
+            let gateway = Gateway { pool, bridge: SITE_BRIDGE.into(), vlan, allow_unencrypted: false };
+            let gateway = Some(Some(gateway).filter(|_| !has_gateway));
+            let change = NetworkChange { gateway, prefer_pool: Some(None), ..Default::default() };
+            return Operation::UpdateNetwork { network, change };
+        }
         match rng.below(23) {
             0 | 1 => Operation::DeleteNetwork { network },
             2..=5 => Operation::UpdateNetwork { network, change: change(rng, &host, &pool) },
@@ -372,6 +383,7 @@ fn create(rng: &mut Rng, name: Name, shape: Shape, pools: &[Name]) -> Operation 
         is_encrypted: false,
         authentication: Default::default(),
         description: String::new(),
+        gateway: None,
     })
 }
 

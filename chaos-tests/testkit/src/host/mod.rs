@@ -9,7 +9,10 @@ use asterism_model::{
 };
 use asterism_planner::{loop_guard::Layout, reconciler::ClaimOutcome};
 
+mod gateway_rows;
 mod plugin_rows;
+
+pub use gateway_rows::{SITE_BRIDGE, set_carrier};
 
 /// One host.
 #[derive(Debug, Clone)]
@@ -254,6 +257,8 @@ pub fn empty() -> ObservedHost {
         largest_mtu: None,
         foreign_tunnels: BTreeSet::new(),
         pool_bridges: BTreeMap::new(),
+        site_bridges: gateway_rows::site_bridges(),
+        vlan_ports: BTreeMap::new(),
         foreign_names: BTreeSet::new(),
     }
 }
@@ -263,7 +268,8 @@ pub fn empty() -> ObservedHost {
 pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> Result<ObservedHost, String> {
     let mut rows = rows.clone();
     plugin_rows::apply_claims(&mut rows, diff)?;
-    for removal in &diff.remove_ports {
+    let vlan_ports = gateway_rows::apply_vlan_ports(&mut rows, diff, last_row)?;
+    for removal in diff.remove_ports.iter().filter(|it| !vlan_ports.contains(&it.port)) {
         let bridge = rows.bridges.get_mut(&removal.bridge).ok_or("a bridge to take a port from is gone")?;
         let port = bridge.ports.remove(&removal.port).ok_or("a port to remove is gone")?;
         same_name(&port.name, &removal.name)?;
@@ -324,7 +330,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
             bridge.own_interface = Some((own.ok_or("the bridge's own interface is gone")?.0, Some(mtu)));
         }
     }
-    for change in &diff.change_ports {
+    for change in diff.change_ports.iter().filter(|it| !vlan_ports.contains(&it.port)) {
         let mut bridges = rows.bridges.values_mut();
         let bridge = bridges.find(|bridge| bridge.ports.contains_key(&change.port));
         let port = bridge.and_then(|bridge| bridge.ports.get_mut(&change.port));
@@ -340,14 +346,17 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
         if change.mode.is_some() || change.primary.is_some() {
             port.active.clone_from(&change.primary);
         }
-        for (uuid, name) in &change.remove_interfaces {
+        let patches = [port.patch, port.announcer];
+        gateway_rows::apply_patches(port, change, last_row)?;
+        for (uuid, name) in change.remove_interfaces.iter().filter(|(row, _)| !patches.contains(&Some(*row)))
+        {
             let gone = port.interfaces.remove(uuid).ok_or("an interface to remove is gone")?;
             same_name(&gone.name, name)?;
         }
         for tunnel in &change.add_tunnels {
             port.interfaces.insert(next_row(last_row), new_interface(tunnel));
         }
-        if port.interfaces.is_empty() {
+        if port.members() == 0 {
             return Err(format!("constraint violation: port {} has no interface", port.name));
         }
     }
@@ -414,6 +423,8 @@ fn new_port(network: NetworkId, port: &TargetPort, last_row: &mut u128) -> (RowU
             mode: Some(BondMode::Backup),
             active: None,
             interfaces,
+            patch: port.has_patch.then(|| next_row(last_row)),
+            announcer: None,
         },
     )
 }

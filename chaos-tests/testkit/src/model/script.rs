@@ -9,6 +9,7 @@
 //! enable p1/a | disable p1/a | remove p1/a [force] | forget h1 [epoch=1] | uplinks h1 one|several [epoch=1]
 //! network n p1 p2:san:host encap=gre mtu=1400 vni=7 prefer=p2 resilience=dual detection=fast encrypted=yes by=certificates
 //! update n set=p2:san remove=p1 host=p2:b host=p1:- prefer=p2 prefer=- mtu=1400 detection=normal shape=mesh
+//! network n p1 gateway=p1:site:120 | update n gateway=p1:site:120:clear | update n gateway=-
 //! invite c4 10.0.0.4:7400 [learner] [replaces=c1] | join c4 | retire c4 | drain-node c1 | undrain-node c1
 //! renew c3 10.0.0.3:7400 | readmit c3 DIRECTORY
 //! batch JSON (its stored form)
@@ -32,8 +33,8 @@ use std::{
 
 use asterism_model::{
     Authentication, Caller, Cause, ClusterId, Command, Datapath, Detection, Drain, DrainExtent,
-    Encapsulation, Guard, HostChange, HostId, HostSpec, Invitation, MemberChange, MemberRole, Mode, Name,
-    NetworkChange, NetworkId, NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation,
+    Encapsulation, Gateway, Guard, HostChange, HostId, HostSpec, Invitation, MemberChange, MemberRole, Mode,
+    Name, NetworkChange, NetworkId, NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation,
     OvsdbEndpoint, PoolAttachmentSpec, PoolId, ReencryptedSecret, RequestId, Resilience, SealedSecret,
     SessionId, SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange,
     TransportName, Uplinks, Vni, Wiring,
@@ -291,7 +292,19 @@ fn parse_network(name: &str, words: &[&str]) -> NetworkSpec {
         is_encrypted: option(words, "encrypted") == Some("yes"),
         authentication: option(words, "by").map_or(Authentication::Keys, parse_authentication),
         description: String::new(),
+        gateway: option(words, "gateway").and_then(parse_gateway),
     }
+}
+
+fn parse_gateway(word: &str) -> Option<Gateway> {
+    let [pool, bridge, ref options @ ..] = word.split(':').collect::<Vec<_>>()[..] else { return None };
+    let vlan = options.first().and_then(|tag| tag.parse().ok());
+    Some(Gateway {
+        pool: parse_as(pool),
+        bridge: bridge.into(),
+        vlan,
+        allow_unencrypted: options.contains(&"clear"),
+    })
 }
 
 fn parse_authentication(word: &str) -> Authentication {
@@ -315,6 +328,7 @@ fn parse_change(words: &[&str]) -> NetworkChange {
         prefer_hosts: prefer_hosts.collect(),
         prefer_pool: option(words, "prefer").map(parse_unless_dash),
         description: None,
+        gateway: option(words, "gateway").map(parse_gateway),
     }
 }
 
@@ -359,6 +373,7 @@ fn parse_plan(word: &str) -> (NetworkId, TopologyPlan) {
         wiring: option(&parts, "wiring")
             .map_or(Wiring::Stars, |text| serde_json::from_value(text.into()).unwrap()),
         temporary_vni: option(&parts, "temporary").map(parse_vni),
+        directed: None,
     };
     (NetworkId(parse_id(parts[0], 'n')), plan)
 }

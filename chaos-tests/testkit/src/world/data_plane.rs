@@ -2,13 +2,16 @@
 //! with the lowest peer.
 
 use super::*;
-use crate::{broadcast::End, fabric::Place};
+use crate::{
+    broadcast::End,
+    fabric::{Keys, Place},
+};
 
 impl World {
     /// Updates the tunnels and their BFD states after a change of rows, power or links.
     pub(super) fn rewire(&mut self) {
         for (host, it) in &self.hosts {
-            self.fabric.survey(*host, &it.carried_out().bridges, false);
+            self.fabric.survey(*host, &it.carried_out().bridges, Keys::Exact);
         }
         let carries = |host: HostId| self.hosts[&host].is_alive && !self.cut.contains(&host);
         self.fabric.connect(&self.addresses, |one, other| {
@@ -22,6 +25,17 @@ impl World {
         }
     }
 
+    /// See [`crate::fabric::Fabric::vlan_loop`].
+    pub(crate) fn vlan_loop(&self) -> Option<(NetworkId, HostId)> {
+        self.fabric.vlan_loop()
+    }
+
+    /// Plugs or pulls a host's cables to the VLANs.
+    pub fn set_carrier(&mut self, host: HostId, is_up: bool) {
+        self.hosts.get_mut(&host).unwrap().edit(|rows| crate::host::set_carrier(rows, is_up));
+        self.changed(host);
+    }
+
     /// Lets the bonds fail over.
     pub fn follow_bonds(&mut self) {
         self.rewire();
@@ -31,11 +45,8 @@ impl World {
     pub(super) fn with_bfd(&self, host: HostId, rows: &ObservedHost) -> ObservedHost {
         let mut rows = rows.clone();
         let is_reporting = !self.switch_disconnected.contains(&host);
-        for port in rows.bridges.values_mut().flat_map(|bridge| bridge.ports.values_mut()) {
-            let members = port.interfaces.iter().filter(|_| is_reporting && port.interfaces.len() > 1);
-            let mut active = members.filter(|(row, _)| self.fabric.is_active(host, **row));
-            port.active = active.next().map(|(_, it)| it.name.clone());
-            drop(active);
+        for (uuid, port) in rows.bridges.values_mut().flat_map(|bridge| bridge.ports.iter_mut()) {
+            port.active = self.fabric.active_member(host, *uuid, port).filter(|_| is_reporting);
             for (row, interface) in port.interfaces.iter_mut() {
                 interface.bfd_state =
                     if is_reporting { self.fabric.bfd_state(host, *row) } else { BfdState::Unreported };

@@ -3,6 +3,7 @@
 mod access;
 mod attachment;
 mod force;
+mod gateway;
 mod member;
 pub mod password;
 mod transport;
@@ -16,6 +17,7 @@ pub use access::AccessArgs;
 pub use asterism_client::input::{KillArg, RequestIdArg, Stage, duration};
 pub use attachment::{AttachmentArg, attachments, complete_transports};
 pub use force::ForceArgs;
+pub use gateway::{GATEWAY, gateway};
 pub use member::MemberArg;
 pub use transport::{TransportArg, TransportChangeArg, transport_changes, transports};
 

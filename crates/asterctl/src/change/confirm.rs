@@ -10,11 +10,14 @@ use crate::{exit::usage, output, view::config_changes::ConfigChangesView};
 /// Prints the effect of a change, and asks for confirmation.
 ///
 /// # Errors
-/// The answer is no.
+/// The answer is no, or there is no terminal to ask on.
 pub fn confirm(effect: v1::AppliedConfiguration) -> Result<()> {
     let view = ConfigChangesView::new(effect, None);
     view.difference().lines().for_each(output::notice);
     output::warnings(&view.warnings);
+    if !can_ask() {
+        return Err(usage("nothing was changed: this change needs a confirmation; add --yes"));
+    }
     let question = if view.changes.len() > 1 { "Apply these changes?" } else { "Apply this change?" };
     write!(io::stderr(), "{question} [y/N] ").context("asking on stderr")?;
     let mut answer = String::new();

@@ -63,7 +63,7 @@ impl Context {
             }
         };
         let goals = goals::with_removals(vec![goal], &effect.changes);
-        if effect.disconnects && args.may_ask() {
+        if effect.disconnects && args.may_ask() || effect.ends_isolation && !args.yes {
             confirm(effect)?;
         } else {
             output::warnings(&effect.warnings);

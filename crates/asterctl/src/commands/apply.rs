@@ -76,7 +76,9 @@ impl Apply {
             take_over: self.take_over,
             ..Default::default()
         };
-        let answer = self.send(context, request).await.map_err(|error| explain(error, &files))?;
+        let has_gateways = files.configuration.networks.iter().any(|network| network.gateway.is_some());
+        let answer =
+            self.send(context, request, has_gateways).await.map_err(|error| explain(error, &files))?;
         if self.write.dry_run {
             let is_change = !answer.changes.is_empty();
             return show_dry_run(&self.write.output, answer, is_change);
@@ -99,16 +101,19 @@ impl Apply {
         &self,
         context: &mut Context,
         mut request: v1::ApplyConfigurationRequest,
+        has_gateways: bool,
     ) -> Result<v1::AppliedConfiguration> {
         if self.write.dry_run {
             return Ok(context.client.call(request).await?);
         }
-        if self.write.may_ask() && self.write.request_id.is_none() {
+        let may_ask = self.write.may_ask();
+        if (may_ask || has_gateways && !self.write.yes) && self.write.request_id.is_none() {
             let preview = v1::ApplyConfigurationRequest { dry_run: true, ..request.clone() };
             let preview = context.client.call(preview).await?;
             // Otherwise a concurrent change could lead to a removal that nobody confirmed.
             request.preconditions.insert(Resource::Cluster.to_string(), preview.based_on.clone());
-            if preview.disconnects || preview.changes.iter().any(needs_confirmation) {
+            let removes = preview.disconnects || preview.changes.iter().any(needs_confirmation);
+            if removes && may_ask || preview.ends_isolation {
                 confirm(preview)?;
             }
         }

@@ -19,6 +19,7 @@ use crate::{
 #[command(after_help = "\
 Examples:
   asterctl trace web db
+  asterctl trace web gateway
   asterctl trace web 192.168.7.2
   asterctl trace 0a:00:00:00:00:01 p2/c
   asterctl trace web db -o json | jq '.items[].problems'")]
@@ -27,7 +28,7 @@ pub struct Trace {
     #[arg(value_name = "FROM")]
     from: String,
 
-    /// Destination, in the same forms as FROM
+    /// Destination, in the same forms as FROM; or `gateway` for the VLAN of its network
     #[arg(value_name = "TO")]
     to: String,
 

@@ -41,6 +41,7 @@ const HELP = {
   Resilience: "With a standby, switches fail over by themselves. Without one, they wait for an election.",
   "Failure detection": "Fast detection sends more probes, and costs the hosts more CPU time.",
   Encryption: "IPsec between the hosts. Hosts that can't encrypt are left out.",
+  Gateway: "Joins the network to a VLAN of one pool's hosts. The network is then no longer isolated.",
   "Preferred pool-center": "The pool that carries the traffic between pools while it is available.",
 };
 
@@ -75,9 +76,31 @@ export function networkForm(config, status, isNew) {
       field("Encryption", encryption(config)),
       field("Preferred pool-center", choice(config, "preferred_pool", [["", "No preference"], ...pools])),
     ),
+    gatewayFields(config, pools),
     field("Description", input(config, "description", { maxlength: 255 })),
     config.shape === "mesh" && note("A mesh does not use resilience, detection and preferred centers."),
   ];
+}
+
+function gatewayFields(config, pools) {
+  const { gateway } = config;
+  const onchange = editing(({ value }) => (config.gateway = value ? { ...gateway, pool: value } : undefined));
+  const allow = editing(({ checked }) => (gateway.allow_unencrypted = checked || undefined));
+  const options = [["", "None: isolated"], ...pools.map(([pool]) => [pool, `To a VLAN of ${pool}`])];
+  return h(
+    "div.fields",
+    field("Gateway", select({ name: "gateway", value: gateway?.pool ?? "", onchange }, options)),
+    gateway && [
+      field("Bridge or XCP-ng network", input(gateway, "bridge", { required: true })),
+      field("VLAN tag", input(gateway, "vlan", { type: "number", min: 1, max: 4094, placeholder: "the bridge's own" })),
+      config.is_encrypted &&
+        h(
+          "label",
+          h("input", { type: "checkbox", checked: !!gateway.allow_unencrypted, onchange: allow }),
+          " Allow frames in clear on the VLAN",
+        ),
+    ],
+  );
 }
 
 function encryption(config) {

@@ -112,6 +112,9 @@ function flags(before, after, encrypted) {
     Object.entries(pools).map(
       ([pool, it]) => `${pool}:${it.transport}${it.preferred_host ? `,prefer=${it.preferred_host}` : ""}`,
     );
+  const gateway = ({ gateway: it }) =>
+    it &&
+    `${it.pool}:${it.bridge}${it.vlan ? `,vlan=${it.vlan}` : ""}${it.allow_unencrypted ? ",allow-unencrypted" : ""}`;
   const differs = (name) => after[name] !== before[name];
   return [
     attachments(after)
@@ -126,6 +129,7 @@ function flags(before, after, encrypted) {
       .map(([name, flag]) => [flag, after[name]]),
     before.description && !after.description ? ["--description", ""] : [],
     before.preferred_pool && !after.preferred_pool ? "--no-prefer-pool" : [],
+    gateway(after) === gateway(before) ? [] : after.gateway ? ["--gateway", gateway(after)] : "--no-gateway",
     ["--wait", "verified"],
   ].flat(2);
 }

@@ -66,9 +66,20 @@ function topologyCard(topology, vms) {
       note("Select a host, pool or link to see the effect of losing it."),
       h("div.actions", choiceFilter("pool", "All pools", pools)),
     ),
+    topology.gateway && gatewayBanner(topology.gateway),
     picture(topology, vms, forecast || null),
     topology.conversion && h("p.banner.note", topology.conversion.text),
     topology.waiting.map((step) => h("p.banner.note", prose(step))),
+  );
+}
+
+function gatewayBanner({ text, hosts }) {
+  return h(
+    "p.banner",
+    { class: hosts.some(({ state }) => state === "down") ? "warning" : "note" },
+    h("strong", "Gateway"),
+    ` to ${text}`,
+    hosts.map(({ host, state, problem }) => [" · ", hostLink(host), ` ${state}`, problem && [": ", prose(problem)]]),
   );
 }
 
@@ -93,6 +104,7 @@ function settingsCard(network) {
       Resilience: forStars(network.resilience),
       Detection: forStars(network.detection),
       Encryption: network.is_encrypted ? `IPsec with ${network.authentication}` : "none",
+      Gateway: network.gateway?.text,
       Pools: Object.entries(network.pools).map(attachment),
       "Preferred pool": forStars(poolLink(network.preferred_pool)),
       "Left out": network.left_out?.map(({ host, why }) => h("p", hostLink(host), ": ", prose(why))),

@@ -29,7 +29,7 @@ export function tracePage() {
     h(
       "form.card",
       { onsubmit },
-      note("Enter two VMs by name, MAC or address. The trace reads the state of the switches and sends no packet."),
+      note("Enter two VMs by name, MAC or address, or a VM and “gateway”. The trace sends no packet."),
       h("div.fields", field("From", endInput("from", from)), field("To", endInput("to", to))),
       h("datalist", { id: "vms" }, names.map((value) => h("option", { value }))),
       h("div.actions", h("button.primary", "Trace")),

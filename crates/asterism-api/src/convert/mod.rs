@@ -8,6 +8,7 @@ mod audit;
 mod config;
 mod enums;
 mod event;
+pub mod gateway;
 mod host;
 mod network;
 mod operation;

@@ -7,7 +7,9 @@ use asterism_model::{
     Shape, Vni,
 };
 
-use super::{FieldError, bytes_of_packet, enums::known, parse, parse_map, parse_name, parse_optional, shape};
+use super::{
+    FieldError, bytes_of_packet, enums::known, gateway, parse, parse_map, parse_name, parse_optional, shape,
+};
 use crate::{ApiError, v1};
 
 pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec, FieldError> {
@@ -23,6 +25,7 @@ pub(super) fn spec_from_proto(message: &v1::CreateNetwork) -> Result<NetworkSpec
         shape: shape::from_proto(message.shape)?.unwrap_or_default(),
         pools: parse_map("pools", &message.pools, attachment_from_proto)?,
         preferred_pool: parse_optional("preferred_pool", message.preferred_pool.as_ref())?,
+        gateway: message.gateway.as_ref().map(gateway::from_proto).transpose()?,
         is_encrypted: message.is_encrypted,
         authentication: known::<v1::Authentication>("authentication", message.authentication)?
             .unwrap_or_default(),
@@ -39,6 +42,7 @@ pub fn spec_to_proto(spec: &NetworkSpec) -> v1::CreateNetwork {
         resilience: v1::Resilience::from(spec.resilience).into(),
         pools: attachments_to_proto(&spec.pools),
         preferred_pool: spec.preferred_pool.as_ref().map(Name::to_string),
+        gateway: spec.gateway.as_ref().map(gateway::to_proto),
         detection: v1::Detection::from(spec.detection).into(),
         shape: shape::to_proto(spec.shape),
         is_encrypted: spec.is_encrypted,
@@ -61,6 +65,7 @@ pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<NetworkCh
         remove_pools: remove_pools
             .map(|(index, name)| parse(&format!("remove_pools[{index}]"), name))
             .collect::<Result<_, _>>()?,
+        gateway: gateway::change_from_proto(message)?,
         prefer_hosts: parse_map("prefer_hosts", &message.prefer_hosts, preference_from_proto)?,
         prefer_pool: match &message.prefer_pool {
             Some(preference) => {
@@ -87,6 +92,8 @@ pub fn change_to_proto(network: &Name, change: &NetworkChange) -> v1::UpdateNetw
         detection: change.detection.map_or(v1::Detection::Unspecified, v1::Detection::from).into(),
         shape: change.shape.map(shape::to_proto).unwrap_or_default(),
         is_encrypted: change.is_encrypted,
+        gateway: change.gateway.as_ref().and_then(Option::as_ref).map(gateway::to_proto),
+        remove_gateway: change.gateway == Some(None),
         authentication: change
             .authentication
             .map_or(v1::Authentication::Unspecified, v1::Authentication::from)
@@ -169,6 +176,7 @@ pub fn network(state: &NetworkState, network: &PrivateNetwork) -> v1::Network {
             is_one_star: network.shape == Shape::OneStar,
         }),
         is_encrypted: network.is_encrypted,
+        gateway: network.gateway.as_ref().map(gateway::to_proto),
         authentication: v1::Authentication::from(network.authentication).into(),
         left_out: left_out.collect(),
         vms: Vec::new(),

@@ -5,7 +5,7 @@ use asterism_model::{
     Topology, Vni,
 };
 
-use super::{host::standing, shape};
+use super::{gateway, host::standing, shape};
 use crate::v1;
 
 /// A network's topology from the state. The server adds the links, which the planner derives, and the health
@@ -30,6 +30,7 @@ pub fn topology(state: &NetworkState, network: &PrivateNetwork) -> v1::Topology 
         detection: v1::Detection::from(network.detection).into(),
         shape: shape::to_proto(network.shape),
         conversion: shape::conversion(state, network),
+        gateway: network.gateway.as_ref().map(gateway::to_proto),
         waiting: Vec::new(),
         next_pool: choices.and_then(|choices| choices.next_pool).map(|next| next_pool(state, next)),
     }

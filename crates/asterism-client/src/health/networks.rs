@@ -75,6 +75,7 @@ fn problem(problem: &v1::Problem) -> Symptom {
         | Kind::Moving
         | Kind::Detour
         | Kind::DuplicateMac
+        | Kind::Gateway
         | Kind::Unspecified => Check::Networks,
     };
     let host = problem.host.as_ref().map(|host| format!("host {host}"));
@@ -121,6 +122,7 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
             format!("check its CPU load and its link; then run `asterctl host undrain {host}`")
         }
         Kind::OldSwitch => format!("upgrade Open vSwitch on {host}"),
+        Kind::Gateway => "OPERATIONS: A gateway is down".to_owned(),
         Kind::NotEncrypting => "OPERATIONS: Encrypted networks".to_owned(),
         Kind::ComingUp | Kind::Changing | Kind::Moving => SOON.to_owned(),
         Kind::Detour => "the leader steers it back within about a minute".to_owned(),

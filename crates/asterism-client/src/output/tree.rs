@@ -7,6 +7,7 @@ use asterism_api::v1;
 
 use super::{mesh, table::first_names};
 use crate::view::{
+    gateway::GatewayView,
     shape::{is_mesh, shape_word},
     time, time_short,
     topology::{root_of, uplinks},
@@ -19,6 +20,7 @@ const NAMED_VMS: usize = 3;
 /// Renders one network, with a final newline.
 pub fn render(topology: &v1::Topology) -> String {
     let mut text = heading(topology);
+    text.extend(topology.gateway.iter().map(|it| format!("═ {}\n", GatewayView::from(it).line())));
     match root_of(topology) {
         Some(root) => write_root(&mut text, topology, root),
         None if is_mesh(topology) => write_mesh(&mut text, topology),
@@ -87,6 +89,10 @@ pub fn properties(topology: &v1::Topology) -> Vec<String> {
     if topology.detection() == v1::Detection::Fast && !is_mesh(topology) {
         properties.push("fast".into());
     }
+    properties.extend(topology.gateway.iter().map(|it| match it.vlan {
+        Some(tag) => format!("gateway to VLAN {tag}"),
+        None => format!("gateway to {}", it.bridge),
+    }));
     properties
 }
 

@@ -16,6 +16,7 @@ pub fn find(
     path: &Path<'_>,
     ends: Ends<'_>,
     found: &v1::Verification,
+    to_gateway: bool,
 ) -> Vec<Problem> {
     let is_broken = matches!(path, Path::Broken(_));
     let is_unverified =
@@ -34,7 +35,15 @@ pub fn find(
             problems.extend(missing_center(topology, star));
         }
     }
-    let mut verified: Vec<Problem> = found.problems.iter().filter_map(|it| on_path(it, path, ends)).collect();
+    let mut verified: Vec<Problem> = found
+        .problems
+        .iter()
+        .filter_map(|it| match it.kind() == Kind::Gateway {
+            // A standby that is not in use stops no frame.
+            true => (to_gateway && it.severity() != Severity::Degraded).then(|| it.clone()),
+            false => on_path(it, path, ends),
+        })
+        .collect();
     verified.sort_by_key(|it| (it.severity, matches!(it.kind(), Kind::LinkDown | Kind::CutOff)));
     problems.append(&mut verified);
 

@@ -6,13 +6,16 @@ mod path;
 use std::{collections::BTreeSet, net::IpAddr};
 
 use asterism_api::{Class, Client, Failure, v1};
-use asterism_model::{HostRef, observed::is_local_id};
+use asterism_model::{HostRef, NetworkId, gateway::patch_name, observed::is_local_id};
 
 use crate::{
     output::table::one_line,
     view::{index_of, trace::TraceView},
 };
 use path::Path;
+
+/// Names a gateway as an end, unless a VM has this name.
+const GATEWAY: &str = "gateway";
 
 #[derive(Debug, thiserror::Error)]
 pub enum TraceError {
@@ -35,12 +38,13 @@ pub async fn trace(
 ) -> Result<(u64, Vec<TraceView>), TraceError> {
     let (from, to) = (find(client, source).await?, find(client, destination).await?);
     let (index, topologies) = common_topologies(client, &from, &to).await?;
+    let to_gateway = matches!(from, End::Gateway) || matches!(to, End::Gateway);
     let mut traces = Vec::new();
     for topology in &topologies {
         let pairs = pairs(topology, &from, &to);
         if !pairs.is_empty() {
             let found = client.call(v1::VerifyRequest { network: Some(topology.network.clone()) }).await?;
-            traces.extend(pairs.into_iter().map(|pair| trace_pair(topology, &found, pair)));
+            traces.extend(pairs.into_iter().map(|pair| trace_pair(topology, &found, pair, to_gateway)));
         }
     }
     if traces.is_empty() {
@@ -57,6 +61,8 @@ enum End {
     /// The interfaces of one VM; never empty.
     Vm(Vec<v1::VmInterface>),
     Host(String),
+    /// The VLAN of the other end's network.
+    Gateway,
 }
 
 async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
@@ -77,6 +83,9 @@ async fn find(client: &mut Client, what: &str) -> Result<End, TraceError> {
     }
     if !answer.interfaces.is_empty() {
         return Ok(End::Vm(answer.interfaces));
+    }
+    if what == GATEWAY {
+        return Ok(End::Gateway);
     }
     if let Ok(host) = what.parse::<HostRef>() {
         let request = v1::ListHostsRequest { host: Some(host.to_string()), ..Default::default() };
@@ -119,18 +128,30 @@ async fn common_topologies(
 
 /// All pairs of a source and a destination interface on this network.
 fn pairs(topology: &v1::Topology, from: &End, to: &End) -> Vec<(v1::VmInterface, v1::VmInterface)> {
-    let to = to.on(topology);
-    let from = from.on(topology).into_iter();
-    from.flat_map(|from| to.iter().map(move |to| (from.clone(), to.clone()))).collect()
+    let gateway = |other: &v1::VmInterface| {
+        topology.gateway.as_ref().map(|_| v1::VmInterface {
+            name: GATEWAY.into(),
+            host: path::gateway_for(topology, &other.host).into(),
+            port: patch_name(NetworkId(topology.network_id)).into(),
+            ..Default::default()
+        })
+    };
+    let (sources, destinations) = (from.on(topology).into_iter(), to.on(topology));
+    match (from, to) {
+        (_, End::Gateway) => sources.filter_map(|from| gateway(&from).map(|to| (from, to))).collect(),
+        (End::Gateway, _) => destinations.into_iter().filter_map(|to| Some((gateway(&to)?, to))).collect(),
+        _ => sources.flat_map(|from| destinations.iter().map(move |to| (from.clone(), to.clone()))).collect(),
+    }
 }
 
 fn trace_pair(
     topology: &v1::Topology,
     found: &v1::Verification,
     (from, to): (v1::VmInterface, v1::VmInterface),
+    to_gateway: bool,
 ) -> TraceView {
     let path = Path::between(topology, &from.host, &to.host);
-    let problems = causes::find(topology, &path, [&from, &to], found);
+    let problems = causes::find(topology, &path, [&from, &to], found, to_gateway);
     TraceView {
         network: topology.network.clone(),
         from: (&from).into(),
@@ -150,7 +171,7 @@ impl End {
     fn networks(&self) -> Option<BTreeSet<String>> {
         match self {
             Self::Vm(interfaces) => Some(interfaces.iter().map(|it| it.network.clone()).collect()),
-            Self::Host(_) => None,
+            Self::Host(_) | Self::Gateway => None,
         }
     }
 
@@ -161,6 +182,7 @@ impl End {
                 let here = interfaces.iter().filter(|interface| interface.network == topology.network);
                 here.cloned().collect()
             }
+            Self::Gateway => Vec::new(),
             Self::Host(host) => {
                 let mut members = topology.stars.iter().flat_map(|star| &star.members);
                 members

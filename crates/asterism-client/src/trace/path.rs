@@ -6,7 +6,7 @@ use asterism_api::v1;
 
 use crate::view::{
     shape::is_mesh,
-    topology::{LinkView, is_inactive, is_probe, uplinks},
+    topology::{LinkView, is_inactive, is_probe, root_of, uplinks},
     trace::TunnelView,
 };
 
@@ -29,6 +29,9 @@ impl<'a> Path<'a> {
         let (up, down) = (path_to_root(topology, from), path_to_root(topology, to));
         let Some(turn) = up.iter().find_map(|host| down.iter().position(|other| other == host)) else {
             let ends = [up.last(), down.last()];
+            if ends.into_iter().flatten().all(|host| uses_vlan(topology, host)) {
+                return Self::Whole(up.iter().chain(down.iter().rev()).copied().collect());
+            }
             let is_beyond = |link: &&v1::Link| ends.into_iter().flatten().any(|host| link.from == **host);
             let beyond = uplinks(topology).filter(is_beyond).map(|link| link.to.as_str());
             return Self::Broken(up.iter().chain(&down).copied().chain(beyond).collect());
@@ -87,6 +90,17 @@ impl<'a> Path<'a> {
             }
         }
     }
+}
+
+/// The host through which frames from this one reach the gateway's VLAN, or should do so.
+pub fn gateway_for<'a>(topology: &'a v1::Topology, from: &'a str) -> &'a str {
+    let top = path_to_root(topology, from).pop().filter(|top| uses_vlan(topology, top));
+    top.or(root_of(topology)).unwrap_or(from)
+}
+
+fn uses_vlan(topology: &v1::Topology, host: &str) -> bool {
+    let mut hosts = topology.gateway.iter().flat_map(|gateway| &gateway.hosts);
+    hosts.any(|it| it.host == host && it.state() == v1::gateway_host::State::Active)
 }
 
 /// The path from a host toward the root, as far as the tunnels are up.

@@ -26,6 +26,28 @@ pub struct NetworkForecastView {
     pub cut: Option<InterruptionView>,
     /// The total number of pairs of live hosts.
     pub pairs: u64,
+    /// Omitted unless live hosts lose the VLAN of a gateway.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayForecastView>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct GatewayForecastView {
+    /// Null if no host gets the VLAN back.
+    pub heals_within_ms: Option<u32>,
+    /// The number of live hosts that stay without it.
+    pub hosts_cut: u32,
+    pub text: String,
+}
+
+impl From<v1::GatewayForecast> for GatewayForecastView {
+    fn from(v1::GatewayForecast { heals_within_ms, remedy, hosts_cut }: v1::GatewayForecast) -> Self {
+        let how = remedy_text(&word!(Remedy, "REMEDY_", remedy));
+        let heals = heals_within_ms.map(|ms| format!("interrupted for at most {ms} ms, restored {how}"));
+        let cut = (hosts_cut > 0).then(|| format!("permanently lost for {hosts_cut} of the live hosts"));
+        let text = format!("gateway: {}", Vec::from_iter(heals.into_iter().chain(cut)).join("; "));
+        Self { heals_within_ms, hosts_cut, text }
+    }
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -76,6 +98,7 @@ impl From<v1::NetworkForecast> for NetworkForecastView {
             interruptions: network.interruptions.into_iter().map(InterruptionView::from).collect(),
             cut: network.cut.filter(|cut| cut.pairs > 0).map(InterruptionView::from),
             pairs: network.pairs,
+            gateway: network.gateway.map(Into::into),
         }
     }
 }
@@ -155,6 +178,7 @@ impl NetworkForecastView {
             let within = interruption.heals_within_ms.unwrap_or_default();
             text.push_str(&indent(&format!("interrupted for at most {within} ms, restored {how}: {pairs}")));
         }
+        text.extend(self.gateway.iter().map(|gateway| indent(&gateway.text)));
         match &self.cut {
             Some(cut) => {
                 text.push_str(&indent(&format!("permanently disconnected: {}", cut.pairs_text(self.pairs))))

@@ -12,6 +12,7 @@ pub mod diagnosis;
 pub mod event;
 pub mod explanation;
 pub mod forecast;
+pub mod gateway;
 pub mod host;
 pub mod member;
 pub mod network;

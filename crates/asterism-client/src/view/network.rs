@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::{
     View,
+    gateway::GatewayView,
     pool_vm::{PoolVmView, listed},
     shape::{ConversionView, shape_word},
     vm::{self, VmView},
@@ -38,6 +39,9 @@ pub struct NetworkView {
     pub authentication: String,
     pub pools: BTreeMap<String, AttachmentView>,
     pub preferred_pool: Option<String>,
+    /// Omitted if the network is isolated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayView>,
     pub pool_center: Option<String>,
     /// `pool/host`.
     pub root: Option<String>,
@@ -130,6 +134,7 @@ impl From<v1::Network> for NetworkView {
             authentication: word!(Authentication, "AUTHENTICATION_", network.authentication),
             pools: pools.collect(),
             preferred_pool: network.preferred_pool,
+            gateway: network.gateway.as_ref().map(GatewayView::from),
             pool_center: network.pool_center,
             root: network.root,
             revision: network.revision,
@@ -300,6 +305,7 @@ impl View for NetworkView {
         ];
         rows.retain(|(label, _)| !(self.is_mesh() && matches!(*label, "pool-center" | "root")));
         rows.extend((!self.description.is_empty()).then(|| ("description", self.description.clone())));
+        rows.extend(self.gateway.as_ref().map(|gateway| ("gateway", gateway.line())));
         rows.extend(self.failover_text().map(|text| ("failover", text)));
         let left_out: Vec<String> =
             self.left_out.iter().map(|LeftOutView { host, why }| format!("{host}: {why}")).collect();

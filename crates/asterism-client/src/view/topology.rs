@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::{
     View,
+    gateway::GatewayView,
     shape::{ConversionView, shape_word},
     time, word,
 };
@@ -28,6 +29,9 @@ pub struct TopologyView {
     pub pool_center: Option<ChoiceView>,
     /// The next pool-center, during a move.
     pub next_pool: Option<NextPoolView>,
+    /// Omitted if the network is isolated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayView>,
     pub root: Option<String>,
     /// All pools with their hosts. In a mesh they have no centers.
     pub stars: Vec<StarView>,
@@ -135,6 +139,7 @@ impl From<v1::Topology> for TopologyView {
             next_pool: message.next_pool.as_ref().map(NextPoolView::from),
             waiting: message.waiting.clone(),
             pool_center: message.pool_center.as_ref().map(ChoiceView::from),
+            gateway: message.gateway.as_ref().map(GatewayView::from),
             root: root_of(&message).map(ToOwned::to_owned),
             stars: message.stars.iter().map(StarView::from).collect(),
             links: message.links.iter().map(LinkView::from).collect(),

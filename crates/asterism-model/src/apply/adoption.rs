@@ -52,6 +52,7 @@ impl NetworkState {
             detection: Detection::default(),
             pools: spec.pools.iter().map(|(pool, found)| (pool.clone(), attachment(found))).collect(),
             preferred_pool: None,
+            gateway: None,
             is_encrypted: false,
             authentication: Authentication::default(),
             description: String::new(),

@@ -9,6 +9,7 @@ mod adoption;
 mod audit;
 mod batch;
 mod clock;
+mod gateway;
 mod host;
 mod host_update;
 mod identity;

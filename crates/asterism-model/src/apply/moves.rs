@@ -3,7 +3,7 @@
 //! Nothing moves here. The planner reads `next` and `next_pool` and proposes each step; `adopt_topology`
 //! changes the center.
 
-use super::Applied;
+use super::{Applied, gateway::check_pool_center};
 use crate::{
     Cause, Effect, Host, HostRef, Name, NetworkId, NetworkState, NextCenter, NextPool, Refusal, Topology,
     pool::Standing,
@@ -45,6 +45,7 @@ impl NetworkState {
         self.check_has_centers(self.find_network(network)?)?;
         self.check_stars(self.find_network(network)?)?;
         let found = self.find_attached_pool(self.find_network(network)?, pool)?;
+        check_pool_center(self.find_network(network)?, pool)?;
         let preferred = self.networks.get(&id).and_then(|network| network.preferred_pool);
         if let Some(other) = preferred.filter(|preferred| *preferred != found) {
             let preferred = self.pool_name(other);

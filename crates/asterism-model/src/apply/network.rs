@@ -9,7 +9,7 @@ use super::{Applied, exhausted};
 use crate::{
     ETHERNET_MTU, Effect, Encapsulation, EventKind, FeatureLevel, Host, HostId, HostRef, Management, Name,
     NetworkChange, NetworkId, NetworkSpec, NetworkState, Pool, PoolAttachment, PoolAttachmentSpec, PoolId,
-    PrivateNetwork, Refusal, Shape, Transport, TransportName, Vni,
+    PrivateNetwork, Refusal, Shape, Topology, Transport, TransportName, Vni,
     target::{MAX_ID, bridge_name},
 };
 
@@ -58,10 +58,12 @@ impl NetworkState {
             adoption: None,
             is_encrypted: spec.is_encrypted,
             authentication: spec.authentication,
+            gateway: spec.gateway.clone(),
             revision: self.revision.saturating_add(1),
         };
         self.check_pools(&network)?;
         self.check_shape(None, &network)?;
+        self.check_gateway(None, &network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
         network.mtu = spec.mtu.unwrap_or_else(|| self.largest_mtu(&network));
@@ -105,6 +107,9 @@ impl NetworkState {
         if let Some(authentication) = change.authentication {
             network.authentication = authentication;
         }
+        if let Some(gateway) = &change.gateway {
+            network.gateway.clone_from(gateway);
+        }
         for pool in &change.remove_pools.iter().collect::<BTreeSet<_>>() {
             if change.set_pools.contains_key(*pool) {
                 return Err(Refusal::PoolSetAndRemoved { pool: (*pool).clone() });
@@ -136,6 +141,7 @@ impl NetworkState {
         }
         self.check_pools(&network)?;
         self.check_shape(Some(before), &network)?;
+        self.check_gateway(Some(before), &network)?;
         self.check_encryption(&network)?;
         self.check_fit(&network, self.hosts_in(&network))?;
         network.revision = self.bump();
@@ -391,10 +397,11 @@ impl NetworkState {
         self.topologies.get(&network.id).map(|topology| topology.vni).or(network.requested_vni)
     }
 
-    /// Its VNI, and the temporary one during a conversion.
+    /// Its VNI, and all other keys of its tunnels.
     pub(crate) fn vnis_of(&self, network: &PrivateNetwork) -> impl Iterator<Item = Vni> {
-        let temporary = self.topologies.get(&network.id).and_then(|topology| topology.temporary_vni);
-        self.vni_of(network).into_iter().chain(temporary)
+        let topology = self.topologies.get(&network.id);
+        let promised = network.requested_vni.filter(|_| topology.is_none());
+        topology.into_iter().flat_map(Topology::vnis).chain(promised)
     }
 
     fn resolve_attachment(&self, pool: &Name, spec: &PoolAttachmentSpec) -> Result<PoolAttachment, Refusal> {

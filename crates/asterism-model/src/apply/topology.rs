@@ -47,8 +47,7 @@ impl NetworkState {
             };
             let invalid = |what: String| Refusal::InvalidPlan { network: network.name.to_string(), what };
             self.check_plan(network, plan).map_err(invalid)?;
-            if let Some(vni) = [plan.vni].into_iter().chain(plan.temporary_vni).find(|vni| !vnis.insert(*vni))
-            {
+            if let Some(vni) = self.topology_of(plan, None).vnis().find(|vni| !vnis.insert(*vni)) {
                 return Err(invalid(format!("VNI {vni} is in use")));
             }
         }
@@ -118,6 +117,7 @@ impl NetworkState {
             next_pool: plan.next_pool,
             wiring: plan.wiring,
             temporary_vni: plan.temporary_vni,
+            directed: plan.directed,
             revision: before.map_or(0, |topology| topology.revision),
         }
     }

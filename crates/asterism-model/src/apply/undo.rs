@@ -44,6 +44,7 @@ impl NetworkState {
             self.pool_named(pool).is_some()
         });
         spec.preferred_pool.take_if(|pool| !spec.pools.contains_key(pool));
+        spec.gateway.take_if(|gateway| !spec.pools.contains_key(&gateway.pool));
         DeletedNetwork { spec, ..deleted.clone() }
     }
 

@@ -15,6 +15,8 @@ pub struct Change {
     /// Empty for a removal.
     pub fields: Vec<FieldChange>,
     pub impacts: Vec<Impact>,
+    /// Set if the change ends a network's isolation.
+    pub exposure: Option<Impact>,
     /// The network, and the pools that it leaves.
     pub withdrawal: Option<(NetworkId, Vec<Name>)>,
 }
@@ -56,6 +58,7 @@ pub fn changes<'a>(
                     let [before, after] = [&old.name, name].map(|name| Some(name.to_string()));
                     change.fields.insert(0, FieldChange { field: "name".into(), before, after });
                 }
+                change.exposure = new.and_then(|new| impact::exposure(old, new));
                 if let (None, Some(new)) = (old, new) {
                     change.impacts.extend(impact::of_new_network(state, new));
                 } else if let Some(old) = old {
@@ -82,7 +85,14 @@ impl Change {
             (None, Some(new)) => (Action::Create, changed_fields(&Value::Null, &new)),
             (Some(old), Some(new)) => (Action::Update, changed_fields(&with_shape(old), &with_shape(new))),
         };
-        Self { resource: resource.clone(), action, fields, impacts: Vec::new(), withdrawal: None }
+        Self {
+            resource: resource.clone(),
+            action,
+            fields,
+            impacts: Vec::new(),
+            exposure: None,
+            withdrawal: None,
+        }
     }
 }
 

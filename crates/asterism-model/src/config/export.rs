@@ -122,6 +122,7 @@ impl NetworkConfig {
             authentication: network.authentication,
             pools: pools.collect(),
             preferred_pool: network.preferred_pool.map(|pool| state.pool_name(pool)),
+            gateway: network.gateway.clone(),
         }
     }
 }

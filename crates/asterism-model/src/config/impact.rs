@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::HostConfig;
-use crate::{Host, HostId, HostRef, Listing, NetworkId, NetworkState, PoolId, PrivateNetwork};
+use crate::{Gateway, Host, HostId, HostRef, Listing, NetworkId, NetworkState, PoolId, PrivateNetwork};
 
 const REBUILT: &str = "traffic pauses while tunnels are rebuilt";
 
@@ -68,8 +68,27 @@ pub(super) fn of_network(
     } else if new.is_encrypted && (!old.is_encrypted || old.authentication != new.authentication) {
         impacts.push(impact(None, "traffic pauses until IPsec is up", false));
     }
+    if let Some(gateway) = only_gateway(old, Some(new)) {
+        impacts.push(impact(None, &format!("VMs lose their gateway to {gateway}"), true));
+    }
+    if old.gateway.is_some() != new.gateway.is_some() {
+        impacts.push(impact(None, "traffic pauses briefly while tunnels get new keys", false));
+    }
     impacts.extend(left_out(state, old, new));
     impacts
+}
+
+/// The effect of a new gateway.
+pub(super) fn exposure(old: Option<&PrivateNetwork>, new: &PrivateNetwork) -> Option<Impact> {
+    let gateway = only_gateway(new, old)?;
+    let text = format!("the network is no longer isolated: every machine on {gateway} can reach its VMs");
+    Some(Impact { scope: Scope::Network { network: new.id, pool: None }, text, disconnects: false })
+}
+
+/// The gateway that `network` has, and `other` lacks.
+fn only_gateway<'a>(network: &'a PrivateNetwork, other: Option<&PrivateNetwork>) -> Option<&'a Gateway> {
+    let other = other.and_then(|other| other.gateway.as_ref());
+    network.gateway.as_ref().filter(|gateway| !other.is_some_and(|other| other.has_same_place(gateway)))
 }
 
 /// A network that is restored, or that has the name of a deleted one.

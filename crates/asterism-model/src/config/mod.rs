@@ -10,7 +10,7 @@ mod identity;
 mod impact;
 mod plan;
 mod resource;
-mod scalars;
+pub(crate) mod scalars;
 mod schema;
 mod steps;
 mod types;

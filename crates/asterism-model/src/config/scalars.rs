@@ -9,7 +9,7 @@ use serde::{
 
 use crate::Vni;
 
-pub(super) trait Scalar: Sized {
+pub(crate) trait Scalar: Sized {
     const EXPECTED: &str;
 
     fn read(text: &str) -> Option<Self>;
@@ -52,13 +52,13 @@ impl Scalar for bool {
     }
 }
 
-pub(super) fn optional<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<Option<T>, D::Error> {
+pub(crate) fn optional<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<Option<T>, D::Error> {
     let Some(text) = deserializer.deserialize_any(Text(T::EXPECTED))? else { return Ok(None) };
     let invalid = || Error::custom(format_args!("`{text}` is not valid; expected {}", T::EXPECTED));
     T::read(&text).map(Some).ok_or_else(invalid)
 }
 
-pub(super) fn required<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<T, D::Error> {
+pub(crate) fn required<'de, D: Deserializer<'de>, T: Scalar>(deserializer: D) -> Result<T, D::Error> {
     optional(deserializer)?.ok_or_else(|| Error::invalid_type(Unexpected::Other("null"), &T::EXPECTED))
 }
 

@@ -26,6 +26,7 @@ enum Phase {
     Pools,
     AddHosts,
     Drain,
+    RemoveGateways,
     UpdateNetworks,
     CreateNetworks,
     RemovePools,
@@ -270,7 +271,14 @@ impl Steps<'_> {
             remove_pools: removed_keys(&current.pools, &wanted.pools),
             prefer_hosts: BTreeMap::new(),
             prefer_pool: changed(&current.preferred_pool, &wanted.preferred_pool).or(dangling.map(Some)),
+            gateway: changed(&current.gateway, &wanted.gateway).filter(Option::is_some),
         };
+        // Another network of the file may take its VLAN.
+        if current.gateway.is_some() && current.gateway != wanted.gateway {
+            let (network, change) =
+                (network.clone(), NetworkChange { gateway: Some(None), ..Default::default() });
+            self.push(Phase::RemoveGateways, resource, Operation::UpdateNetwork { network, change });
+        }
         if change != NetworkChange::default() {
             self.push(Phase::UpdateNetworks, resource, Operation::UpdateNetwork { network, change });
         }
@@ -307,6 +315,7 @@ impl NetworkConfig {
             preferred_pool: self.preferred_pool.clone(),
             is_encrypted: self.is_encrypted,
             authentication: self.authentication,
+            gateway: self.gateway.clone(),
         })
     }
 }

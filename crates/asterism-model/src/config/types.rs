@@ -14,8 +14,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use super::{Identity, NAME_PATTERN, scalars};
 use crate::{
     Authentication, CertificateFingerprint, ClusterSettings, Datapath, Detection, ETHERNET_MTU,
-    Encapsulation, HostRef, Mode, Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni, XapiAccess,
-    XapiAddress, XapiTrust,
+    Encapsulation, Gateway, HostRef, Mode, Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni,
+    XapiAccess, XapiAddress, XapiTrust,
     apply::{MAX_DESCRIPTION, MIN_MTU, TRANSPORT_MTU},
     network::is_default,
     pool::Standing,
@@ -170,6 +170,8 @@ pub struct NetworkConfig {
     pub pools: BTreeMap<Name, AttachmentConfig>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preferred_pool: Option<Name>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<Gateway>,
 }
 
 /// The shapes that an operator can choose.

@@ -260,6 +260,8 @@ pub enum Refusal {
         "network `{network}` would have {hosts} hosts, and a mesh has at most {limit}; use `--shape stars`"
     )]
     MeshTooLarge { network: Name, hosts: usize, limit: usize },
+    #[error("gateway of network `{network}`: {why}")]
+    GatewayImpossible { network: Name, why: String },
     #[error("network `{network}` is being released; it can't be changed any more")]
     NetworkReleasing { network: Name },
     #[error("{setting}: {value} is out of range; expected {min} to {max}")]

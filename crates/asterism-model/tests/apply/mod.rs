@@ -4,6 +4,7 @@ mod access;
 mod adoption;
 mod audit;
 mod config;
+mod gateway;
 mod history;
 mod host;
 mod host_update;

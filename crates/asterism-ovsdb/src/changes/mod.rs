@@ -12,11 +12,12 @@
 //! `next_cfg`, as `ovs-vsctl` does, and the switch copies it to `cur_cfg` when it is done (schema:
 //! `Open_vSwitch`).
 //!
-//! *Invariant:* a diff that names a foreign row is refused. There are two exceptions: our port may be removed
-//! from a foreign bridge, and the rows of Xen Orchestra's plugin on the bridge of an adopted network are
-//! taken over.
+//! *Invariant:* a diff that names a foreign row is refused. There are three exceptions: our port may be
+//! removed from a foreign bridge, a gateway's VLAN port is added to one, and the rows of Xen Orchestra's
+//! plugin on the bridge of an adopted network are taken over.
 
 mod bridge;
+mod gateway;
 mod plugin_rows;
 mod port;
 
@@ -120,6 +121,9 @@ impl Builder<'_> {
         }
         for addition in &diff.add_ports {
             self.add_port(addition)?;
+        }
+        for (network, place) in &diff.add_vlan_ports {
+            self.add_vlan_port(*network, place)?;
         }
         for change in &diff.change_bridges {
             self.change_bridge(change)?;

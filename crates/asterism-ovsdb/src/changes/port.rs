@@ -81,7 +81,7 @@ impl Builder<'_> {
             self.check_member(change, &members, *interface, name)?;
         }
         let left = members.len().saturating_sub(change.remove_interfaces.len());
-        if !change.add_tunnels.is_empty() && left + change.add_tunnels.len() > 1 {
+        if change.added() > 0 && left + change.added() > 1 {
             self.require(Table::Port, "bond_mode")?;
         }
         if change.resets {
@@ -188,7 +188,7 @@ impl Builder<'_> {
     /// switch would pick any member, even a new one whose BFD is not up, and announce that to the other
     /// switches. After the switch has chosen, the picture requests the removal of this setting.
     fn keep_active(&mut self, change: &PortChange, members: &[RowUuid], what: &str) {
-        if change.add_tunnels.is_empty() || !self.knows(Table::Port, "other_config") {
+        if change.added() == 0 || !self.knows(Table::Port, "other_config") {
             return;
         }
         let is_removed = |member: &RowUuid| change.remove_interfaces.iter().any(|(gone, _)| gone == member);
@@ -226,9 +226,11 @@ impl Builder<'_> {
     /// needs an interface (schema: `Port.interfaces`).
     fn change_members(&mut self, change: &PortChange, what: &str) -> Result<(), ChangeRefusal> {
         let mut mutations = Vec::new();
-        if !change.add_tunnels.is_empty() {
-            let added = self.insert_interfaces(change.network, &change.add_tunnels)?;
-            mutations.push(json!(["interfaces", "insert", added]));
+        if change.added() > 0 {
+            let mut added = self.insert_interfaces(change.network, &change.add_tunnels)?;
+            added.extend(change.adds_patch.then(|| self.insert_patch(change.network)));
+            added.extend(change.announces.then(|| self.insert_announcer(change.network)));
+            mutations.push(json!(["interfaces", "insert", ["set", added]]));
         }
         if !change.remove_interfaces.is_empty() {
             let removed: Vec<Value> =
@@ -260,9 +262,11 @@ impl Builder<'_> {
         network: NetworkId,
         port: &TargetPort,
     ) -> Result<Value, ChangeRefusal> {
-        let interfaces = self.insert_interfaces(network, &port.tunnels)?;
-        let mut row = json!({ "name": port.name, "interfaces": interfaces, "external_ids": mark(network) });
-        if port.tunnels.len() > 1 {
+        let mut interfaces = self.insert_interfaces(network, &port.tunnels)?;
+        interfaces.extend(port.has_patch.then(|| self.insert_patch(network)));
+        let mut row =
+            json!({ "name": port.name, "interfaces": ["set", interfaces], "external_ids": mark(network) });
+        if port.members() > 1 {
             self.require(Table::Port, "bond_mode")?;
         }
         // Also set on ports with one interface, where the switch ignores it. A port then becomes a bond by a
@@ -285,8 +289,12 @@ impl Builder<'_> {
         Ok(self.insert(Table::Port, &port.name, row))
     }
 
-    /// Inserts interfaces, and gives the set of references to them.
-    fn insert_interfaces(&mut self, network: NetworkId, tunnels: &[Tunnel]) -> Result<Value, ChangeRefusal> {
+    /// Inserts interfaces, and gives the references to them.
+    fn insert_interfaces(
+        &mut self,
+        network: NetworkId,
+        tunnels: &[Tunnel],
+    ) -> Result<Vec<Value>, ChangeRefusal> {
         let mut interfaces = Vec::new();
         for tunnel in tunnels {
             let mut row = self.tunnel_columns(tunnel)?;
@@ -294,7 +302,7 @@ impl Builder<'_> {
             row.insert("external_ids".to_owned(), mark(network));
             interfaces.push(self.insert(Table::Interface, &tunnel.name, row.into_iter().collect()));
         }
-        Ok(json!(["set", interfaces]))
+        Ok(interfaces)
     }
 
     /// The columns of an interface that a tunnel decides, and that a change rewrites.

@@ -37,6 +37,7 @@ impl Targets<'_> {
                 let network = carrier_network(encapsulation, place);
                 let name = tunnel_name(network, peer);
                 let tunnel = Tunnel {
+                    out_key: None,
                     name: name.clone(),
                     peer,
                     kind: TunnelKind::of(encapsulation, local_ip, host.datapath, state.level()),
@@ -48,6 +49,7 @@ impl Targets<'_> {
                 };
                 let port = TargetPort::plain(PortRole::Carrier, tunnel);
                 let bridge = bridges.entry(network).or_insert_with(|| TargetBridge {
+                    vlan: None,
                     name: bridge_name(network),
                     network,
                     owner: BridgeOwner::Ours,

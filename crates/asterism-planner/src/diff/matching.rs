@@ -57,12 +57,16 @@ fn plain_target<'a>(port: &ObservedPort, target: &'a TargetBridge) -> Option<&'a
 /// How well a port matches the uplink: by the number of shared members, then by their preference.
 fn shared(port: &ObservedPort, uplink: &TargetPort) -> Option<(usize, Reverse<usize>)> {
     let is_member = |name: &str| port.interfaces.values().any(|it| it.name == name);
-    let mut found = uplink.tunnels.iter().enumerate().filter(|(_, tunnel)| is_member(&tunnel.name));
+    let members = uplink.tunnels.iter().map(|tunnel| is_member(&tunnel.name));
+    let mut found = members
+        .chain([uplink.has_patch && port.patch.is_some()])
+        .enumerate()
+        .filter(|(_, is_shared)| *is_shared);
     let (best, _) = found.next()?;
     Some((found.count(), Reverse(best)))
 }
 
 /// Whether the port can have any member.
 fn can_be_had(port: &TargetPort, foreign: &BTreeSet<String>) -> bool {
-    port.tunnels.iter().any(|tunnel| !foreign.contains(tunnel.name.as_str()))
+    port.has_patch || port.tunnels.iter().any(|tunnel| !foreign.contains(tunnel.name.as_str()))
 }

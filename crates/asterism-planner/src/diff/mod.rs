@@ -5,7 +5,10 @@
 //! again unchanged. A port is identified by its tunnels, not by its name. Where a foreign row prevents a
 //! change, the diff omits the change and reports a [`Conflict`].
 
-use std::{borrow::Cow, collections::BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use asterism_model::{
     BondMode, BridgeChange, BridgeOwner, BridgeRemoval, CompactString, Datapath, HostDiff, HostTarget,
@@ -18,6 +21,7 @@ use matching::Matches;
 
 mod adopted_bridge;
 mod carriers;
+mod gateway;
 mod matching;
 mod mesh;
 
@@ -96,7 +100,10 @@ pub fn diff_within(scope: &Scope, target: &HostTarget, observed: &ObservedHost) 
     if observed.lacks_protected_ports {
         differ.leave_out_meshes(target.to_mut());
     }
+    let has_patches = target.bridges.values().any(|bridge| bridge.vlan.is_some());
+    let vlans = if has_patches { differ.locate_vlans(target.to_mut()) } else { BTreeMap::new() };
     differ.run(scope, &target);
+    differ.compare_vlan_ports(scope, vlans);
     differ.result
 }
 
@@ -172,12 +179,15 @@ impl Differ<'_> {
     fn compare_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let matches = Matches::of(bridge, target, &self.observed.foreign_names);
         let pairs = || bridge.ports.iter().zip(&matches.targets);
+        // Its new bond would announce the addresses that a former root has learned from below.
+        let gains_patch =
+            pairs().any(|((_, port), wanted)| port.patch.is_none() && wanted.is_some_and(|it| it.has_patch));
         for ((port_uuid, port), wanted) in pairs() {
             match wanted {
                 Some(wanted) => {
                     let was_uplink =
                         wanted.role == PortRole::Direct && self.may_be_uplink(port, bridge, &matches.missing);
-                    self.compare_port(*port_uuid, port, target, wanted, was_uplink);
+                    self.compare_port(*port_uuid, port, target, wanted, was_uplink || gains_patch);
                 }
                 None => {
                     self.result.scope.add(target.network);
@@ -211,7 +221,7 @@ impl Differ<'_> {
         port: &ObservedPort,
         bridge: &TargetBridge,
         target: &TargetPort,
-        was_uplink: bool,
+        forgets: bool,
     ) {
         let network = bridge.network;
         let has_new_key = self.compare_interfaces(port, bridge, target);
@@ -220,26 +230,29 @@ impl Differ<'_> {
         let missing = target.tunnels.iter().filter(|tunnel| !is_there(tunnel));
         let missing: Vec<Tunnel> =
             missing.filter(|tunnel| self.is_free(network, &tunnel.name)).cloned().collect();
-        let change = PortChange {
+        let mut change = PortChange {
             port: uuid,
             name: String::new(),
             network,
             is_protected: port.is_protected.filter(|it| *it != is_protected).map(|_| is_protected),
             is_blocked: Some(self.must_block(port, target, has_new_key))
                 .filter(|it| port.needs_reset || *it != port.is_blocked),
-            // The learned addresses are those of the other shape.
-            forgets: has_new_key || was_uplink,
+            // A new key means another shape or direction.
+            forgets: has_new_key || forgets,
             resets: port.needs_reset,
             primary: None,
             mode: port.mode.and_then(|mode| next_mode(mode, target)),
             remove_interfaces: superfluous(port, target),
             add_tunnels: missing,
+            adds_patch: false,
+            announces: false,
         };
+        self.compare_patch(port, target, &mut change);
         if change.is_protected.is_some()
             || change.is_blocked.is_some()
             || change.forgets
             || change.mode.is_some()
-            || !change.add_tunnels.is_empty()
+            || change.added() > 0
             || !change.remove_interfaces.is_empty()
         {
             self.result.scope.add(network);
@@ -361,7 +374,7 @@ impl Differ<'_> {
         let is_taken = |name: &str| names.contains(name) || self.observed.foreign_names.contains(name);
         let others = (1..).map(|number: u32| format!("{}.{number}", port.name).into());
         let name = [port.name.clone()].into_iter().chain(others).find(|name| !is_taken(name))?;
-        (!tunnels.is_empty()).then(|| {
+        (port.has_patch || !tunnels.is_empty()).then(|| {
             names.insert(name.clone());
             TargetPort { name, tunnels, ..port.clone() }
         })
@@ -379,7 +392,7 @@ impl Differ<'_> {
 }
 
 /// An empty type means the kernel's (schema: `Bridge.datapath_type`).
-fn same_datapath(observed: &str, wanted: Datapath) -> bool {
+pub(crate) fn same_datapath(observed: &str, wanted: Datapath) -> bool {
     observed == wanted.as_str() || (observed.is_empty() && wanted == Datapath::System)
 }
 
@@ -392,7 +405,7 @@ fn next_mode(mode: BondMode, target: &TargetPort) -> Option<BondMode> {
         BondMode::Backup if target.is_open => Some(BondMode::Ready),
         BondMode::Other if target.is_open => Some(BondMode::Ready),
         BondMode::Open | BondMode::Ready => Some(BondMode::Backup),
-        BondMode::Other => (target.tunnels.len() > 1).then_some(BondMode::Backup),
+        BondMode::Other => (target.members() > 1).then_some(BondMode::Backup),
         BondMode::Backup => None,
     }
 }

@@ -49,8 +49,8 @@ impl Evidence {
     }
 
     /// Whether a host reports that its switch has no tunnel of the network with another key.
-    pub fn uses_only(&self, network: NetworkId, host: HostId, key: Vni) -> bool {
-        self.view(network, host).is_some_and(|view| !view.picture.lags && view.has_only(key))
+    pub fn uses_only(&self, network: NetworkId, host: HostId, keys: &[Vni]) -> bool {
+        self.view(network, host).is_some_and(|view| !view.picture.lags && view.has_only(keys))
     }
 
     pub(crate) fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {

@@ -1,7 +1,7 @@
 //! What one host's picture shows of one network.
 
 use asterism_model::{
-    BfdState, BondMode, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, Vni,
+    BfdState, BondMode, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, OvsVersion, Vni,
     target::tunnel_peer,
 };
 
@@ -58,9 +58,22 @@ impl<'a> View<'a> {
         self.ports().any(|port| port.interfaces.len() > 1 && is_closed(port))
     }
 
-    /// Whether all its tunnels have this key.
-    pub fn has_only(self, key: Vni) -> bool {
-        self.interfaces().all(|interface| interface.has_key(key))
+    /// Its uplink port, if that has a gateway's patch.
+    pub fn patch_port(self) -> Option<&'a ObservedPort> {
+        self.ports().find(|port| port.patch.is_some())
+    }
+
+    /// Whether it sends into a gateway's VLAN, and could be steered to a working tunnel.
+    pub fn can_leave_patch(self) -> bool {
+        let works = |port: &ObservedPort| port.interfaces.values().any(|it| it.bfd_state == BfdState::Up);
+        let version = || self.picture.ovs_version.as_ref()?.parse().ok();
+        self.patch_port().is_some_and(|port| port.uses_patch() && works(port))
+            && version().is_some_and(OvsVersion::has_bond_primary)
+    }
+
+    /// Whether each of its tunnels has one of these keys.
+    pub fn has_only(self, keys: &[Vni]) -> bool {
+        self.interfaces().all(|interface| keys.iter().any(|key| interface.has_key(*key)))
     }
 
     fn bond_of(self, active: HostId) -> Option<&'a ObservedPort> {

@@ -72,8 +72,15 @@ pub fn explain<'a>(
     let Plan { changes, findings, .. } = plan(state, evidence, timeouts, now);
     let verdicts = judge(evidence, timeouts, now);
     let load = Load::of(state);
-    let election =
-        Election { network: network.id, evidence, verdicts: &verdicts, timeouts, now, load: &load };
+    let election = Election {
+        network: network.id,
+        gateway: state.gateway_of(network),
+        evidence,
+        verdicts: &verdicts,
+        timeouts,
+        now,
+        load: &load,
+    };
     let members = Participants::of(state);
     let fabric = Fabric::of(&members, network);
     let budget = Budget::of(&members);
@@ -91,11 +98,17 @@ pub fn explain<'a>(
                 lacks_bonds: network.resilience == Resilience::Dual && host.uplinks == Uplinks::One,
                 stars: load.host(host.id).centers,
                 standbys: load.host(host.id).standbys,
-                standing: election.eligibility(host).err().unwrap_or_else(|| "able".into()),
+                standing: election.eligibility(host).err().unwrap_or_else(|| {
+                    election
+                        .vlan_obstacle(host)
+                        .map_or_else(|| "able".into(), |why| format!("no gateway: {why}"))
+                }),
                 bfd: budget.host(host.id),
             })
             .collect();
-        let score = |candidate: &Candidate| members.get(candidate.host).map(|host| load.score(host));
+        let score = |candidate: &Candidate| {
+            members.get(candidate.host).map(|host| (election.vlan_obstacle(host).is_some(), load.score(host)))
+        };
         candidates.sort_by_key(|candidate| (!candidate.may_be_elected, score(candidate)));
         let star = topology.and_then(|topology| topology.stars.get(pool));
         PoolExplanation { pool: *pool, star, candidates }

@@ -41,6 +41,20 @@ impl<'a> Fabric<'a> {
         self.topology
     }
 
+    pub fn network(&self) -> &'a PrivateNetwork {
+        self.network
+    }
+
+    /// The hosts whose last uplink is the gateway's VLAN: the root and its standby, if they are in the
+    /// gateway's pool. None until the tunnels have directed keys.
+    pub fn gateways(&self) -> impl Iterator<Item = &'a Host> {
+        let pool =
+            self.topology.directed.and_then(|_| Some(self.members.state().gateway_of(self.network)?.0));
+        let Heads { center, standby } = self.heads(pool.and_then(|_| self.root_star()));
+        let standby = standby.filter(|(host, _)| host.uplinks == Uplinks::Several);
+        center.into_iter().chain(standby).map(|(host, _)| host).filter(move |host| Some(host.pool) == pool)
+    }
+
     /// The hosts toward the root to which `host` has a tunnel, by preference. Empty for the root, and for
     /// hosts whose pool has no star.
     pub fn uplinks(&self, host: &Host) -> UplinkPeers {

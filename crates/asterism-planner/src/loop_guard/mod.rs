@@ -28,6 +28,11 @@
 //! waits and is in no loop. Probes share this port with the uplinks: a path that arrives over one continues
 //! downward.
 //!
+//! **A gateway's VLAN** needs no entry in the ledger, which could not cover restored databases. A host has a
+//! patch only in its uplink port, and only together with [directed keys](asterism_model::DirectedKeys). A
+//! frame from the VLAN leaves it through downlinks, and only uplinks accept their key. So the frame never
+//! enters a host from below, and no host sends it back into a VLAN.
+//!
 //! **Loops that no decision made** are possible: a host's database was restored from a backup, or somebody
 //! edited it. Such a loop exists when all of its hosts are known, and it goes through no other host. The next
 //! of them that is compared opens it. Apart from this, no existing tunnel is removed because of a loop.

@@ -60,7 +60,7 @@ struct Planner<'a> {
 impl<'a> Planner<'a> {
     fn new(state: &'a NetworkState, evidence: &'a Evidence, timeouts: &'a HealthTimeouts, now: Tick) -> Self {
         let verdicts = judge(evidence, timeouts, now);
-        let allocated = state.topologies().values().flat_map(|topology| [topology.vni, topology.key()]);
+        let allocated = state.topologies().values().flat_map(Topology::vnis);
         let requested = state.networks().values().filter_map(|network| network.requested_vni);
         // If two tunnels have the same key and the same ends, the switch gives the frames of both to one of
         // them.
@@ -147,6 +147,12 @@ impl<'a> Planner<'a> {
             round.has_changed = true;
             self.convert(topology.to_mut(), converted);
         }
+        let directed = round.take(self.succession(network, topology).step_keys(&self.vnis));
+        if directed != topology.directed {
+            round.has_changed = true;
+            topology.to_mut().directed = directed;
+            self.vnis.extend(topology.vnis());
+        }
         if topology.is_mesh() {
             return round;
         }
@@ -197,7 +203,15 @@ impl<'a> Planner<'a> {
 
     fn succession<'b>(&'b self, network: &'b PrivateNetwork, topology: &'b Topology) -> Succession<'b> {
         let Self { evidence, verdicts, timeouts, now, load, members, .. } = self;
-        let election = Election { network: network.id, evidence, verdicts, timeouts, now: *now, load };
+        let election = Election {
+            network: network.id,
+            gateway: self.state.gateway_of(network),
+            evidence,
+            verdicts,
+            timeouts,
+            now: *now,
+            load,
+        };
         Succession { election, members, network, topology, nearby: &[] }
     }
 }
@@ -238,6 +252,7 @@ pub fn to_plan(topology: Topology) -> TopologyPlan {
         next_pool: topology.next_pool,
         wiring: topology.wiring,
         temporary_vni: topology.temporary_vni,
+        directed: topology.directed,
     }
 }
 
@@ -252,6 +267,7 @@ fn differs(before: &Topology, planned: &TopologyPlan) -> bool {
     (before.vni, before.wiring, before.temporary_vni) != (planned.vni, planned.wiring, planned.temporary_vni)
         || before.pool_center.as_ref().map(|choice| choice.holder)
             != planned.pool_center.map(|(pool, _)| pool)
+        || before.directed != planned.directed
         || before.next_pool != planned.next_pool
         || !stars_before.eq(stars_planned)
 }

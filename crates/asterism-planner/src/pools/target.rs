@@ -26,7 +26,10 @@ pub fn pool_target(
     // Hosts that stopped listening to us would keep the remains of the last network.
     let is_controlled = xapi.has_carried || !networks.is_empty();
     let had_our_authority = xapi.authority.as_ref().is_some_and(|known| known.other.is_none());
-    Some(PoolTarget { pool, cluster, is_controlled, had_our_authority, networks })
+    let gateways = state.networks().values().filter_map(|network| state.gateway_of(network));
+    let plugged =
+        gateways.filter(|(its, _)| *its == pool).filter_map(|(_, it)| it.bridge.parse().ok()).collect();
+    Some(PoolTarget { pool, cluster, is_controlled, had_our_authority, networks, plugged })
 }
 
 fn of_network(

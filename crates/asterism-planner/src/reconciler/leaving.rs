@@ -37,7 +37,7 @@ pub(super) fn keep_used(
             // A host that changes before its bond is open would drop frames that still arrive over the
             // old path.
             let is_drained = !is_above && !lanes.view(network, peer).is_some_and(View::is_closed);
-            let Some(tunnel) = targets.end(host, network, peer, is_drained) else { continue };
+            let Some(tunnel) = targets.end(host, network, peer, is_above, is_drained) else { continue };
             let is_useless = |shown: &ObservedInterface| {
                 !shown.has_key(tunnel.key) || leads_elsewhere(targets.members().state(), host, peer, shown)
             };

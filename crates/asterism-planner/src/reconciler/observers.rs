@@ -4,7 +4,13 @@
 
 use asterism_model::{HostId, NetworkState};
 
-use super::{context::Context, lanes::Lanes, mac_flush::MacFlusher, outbox::Outbox, overload::Overload};
+use super::{
+    context::Context,
+    lanes::Lanes,
+    mac_flush::{Gateways, MacFlusher},
+    outbox::Outbox,
+    overload::Overload,
+};
 use crate::{Picture, Tick};
 
 pub(super) trait Observer: Send {
@@ -26,9 +32,14 @@ pub(super) trait Observer: Send {
 
     /// When it needs a step without any event, and why.
     fn deadline(&self, lanes: &Lanes) -> Option<(Tick, &'static str)>;
+
+    /// Whether it will soon change rows.
+    fn has_pending_steps(&self, lanes: &Lanes) -> bool {
+        self.deadline(lanes).is_some()
+    }
 }
 
 /// Their order does not matter.
 pub(super) fn all() -> Vec<Box<dyn Observer>> {
-    vec![Box::new(MacFlusher), Box::<Overload>::default()]
+    vec![Box::new(MacFlusher), Box::<Gateways>::default(), Box::<Overload>::default()]
 }

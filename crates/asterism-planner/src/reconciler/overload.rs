@@ -36,6 +36,11 @@ pub(super) struct Overload {
 }
 
 impl Observer for Overload {
+    /// Its deadlines are minutes away.
+    fn has_pending_steps(&self, _: &Lanes) -> bool {
+        false
+    }
+
     fn follow_state(&mut self, context: &Context, before: &NetworkState, now: Tick) {
         let state = &*context.state;
         // New addresses, keys and shapes interrupt tunnels too, and a new limit needs new evidence.

@@ -7,7 +7,7 @@ use std::{
 
 use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
 
-use super::{Phase, Reconciler, lane::Lane, mac_flush};
+use super::{Phase, Reconciler, lane::Lane};
 use crate::{
     Budget, Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, loop_guard::Peers,
     pools::PoolLane,
@@ -112,7 +112,8 @@ impl Reconciler {
     /// Whether a bond may still be steered, or switches may have to clear addresses after a bond changed its
     /// uplink, a VM moved or a network was converted.
     pub fn has_pending_steps(&self) -> bool {
-        mac_flush::deadline(&self.lanes).or(self.steering.deadline()).is_some()
+        self.steering.deadline().is_some()
+            || self.observers.iter().any(|it| it.has_pending_steps(&self.lanes))
     }
 
     /// Whether there is nothing to plan and no lane has anything to do, except lanes without a session. In

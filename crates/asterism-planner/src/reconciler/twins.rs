@@ -45,9 +45,11 @@ impl Twin {
     pub fn own_rows(&self, picture: Arc<ObservedHost>) -> Arc<ObservedHost> {
         match self {
             Self::No(_) => picture,
-            Self::Of { .. } => {
-                Arc::new(ObservedHost { bridges: BTreeMap::new(), ..ObservedHost::clone(&picture) })
-            }
+            Self::Of { .. } => Arc::new(ObservedHost {
+                bridges: BTreeMap::new(),
+                vlan_ports: BTreeMap::new(),
+                ..ObservedHost::clone(&picture)
+            }),
         }
     }
 }

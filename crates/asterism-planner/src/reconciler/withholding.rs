@@ -52,7 +52,7 @@ impl Withholding {
                 for port in bridge.ports.values_mut() {
                     port.tunnels.retain(|tunnel| !waiting.contains(&tunnel.peer));
                 }
-                bridge.ports.retain(|_, port| !port.tunnels.is_empty());
+                bridge.ports.retain(|_, port| port.members() > 0);
                 withheld.insert(network, waiting);
             }
         }

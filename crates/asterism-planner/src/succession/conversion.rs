@@ -98,7 +98,7 @@ impl Succession<'_> {
     }
 
     /// A live host that can't be changed would be cut off.
-    fn silent_host(&self) -> Option<Wait> {
+    pub(super) fn silent_host(&self) -> Option<Wait> {
         self.live_hosts()
             .find(|host| !self.election.evidence.answers(*host))
             .map(|host| Wait::Answer { host })
@@ -129,7 +129,9 @@ impl Succession<'_> {
             return Some(Wait::Answer { host });
         }
         let is_in_log = self.members.state().topologies().get(&network).is_some_and(|it| it.key() == key);
-        let is_converted = |host: &HostId| is_in_log && evidence.uses_only(network, *host, key);
+        // Only stars have directed keys.
+        let keys = Vec::from_iter(self.topology.vnis().filter(|vni| *vni != self.topology.vni));
+        let is_converted = |host: &HostId| is_in_log && evidence.uses_only(network, *host, &keys);
         let hosts: Vec<HostId> = self.all_hosts().filter(|host| !is_converted(host)).collect();
         (!hosts.is_empty()).then_some(Wait::Settling { hosts })
     }

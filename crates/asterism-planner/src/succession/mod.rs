@@ -25,6 +25,9 @@
 //! | `g`'s traffic has left `c` | at once: drain all traffic from `c`, and remove its tunnel to `g` |
 //! | all traffic has left `c`, and the change has settled | `c` := `g`; `s` := the old `c` if dual, without tunnels to hosts below; else none |
 //!
+//! In a gateway's pool, hosts with the VLAN come first for `g` and `s`. If `c` lacks it and `s` has it, they
+//! exchange their roles at once. That pool is the preferred pool-center.
+//!
 //! The pool-center moves from pool `a` to pool `b` (the preferred pool is back, or `move-pool-center`):
 //!
 //! | when | then |
@@ -42,6 +45,7 @@
 //! cancelled and starts again.
 
 mod conversion;
+mod gateway;
 mod inheritance;
 mod pool_center;
 mod star;
@@ -107,6 +111,10 @@ impl Succession<'_> {
     /// Whether a host of that pool takes part and has not failed.
     fn works(&self, host: HostId, pool: PoolId) -> bool {
         self.host(host).is_some_and(|host| host.pool == pool) && self.election.failure(host).is_none()
+    }
+
+    fn is_electable(&self, host: HostId) -> bool {
+        self.host(host).is_some_and(|host| self.election.eligibility(host).is_ok())
     }
 
     fn is_root_pool(&self, pool: PoolId) -> bool {

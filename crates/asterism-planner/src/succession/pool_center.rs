@@ -52,7 +52,7 @@ impl Succession<'_> {
             Some(choice) if !stars.contains_key(&choice.holder) => Cause::Removed,
             Some(_) => Cause::Dead,
         };
-        let preferred = self.network.preferred_pool.filter(|pool| self.is_able(*pool));
+        let preferred = self.preferred_pool().filter(|pool| self.is_able(*pool));
         let able = stars.keys().filter(|pool| self.is_able(**pool));
         let missing_paths = |pool| self.star_center(pool).map(|center| self.missing_paths(center));
         let best =
@@ -77,7 +77,7 @@ impl Succession<'_> {
         next: Option<NextPool>,
         step: &mut Step<Centers>,
     ) -> Option<NextPool> {
-        let preferred = self.network.preferred_pool.filter(|preferred| *preferred != center);
+        let preferred = self.preferred_pool().filter(|preferred| *preferred != center);
         if let Some(pool) = preferred {
             if next.is_some_and(|next| next.pool == pool) {
                 return next;
@@ -85,7 +85,10 @@ impl Succession<'_> {
             let verdict = self.star_center(pool).map(|center| self.election.verdicts.of(center));
             let why = match verdict {
                 None => "it has no star-center".into(),
-                Some(Verdict::Able { since }) if self.election.is_back(*since) => {
+                // A gateway is down until its pool has the role.
+                Some(Verdict::Able { since })
+                    if self.election.is_back(*since) || self.election.gateway.is_some() =>
+                {
                     return Some(NextPool {
                         pool,
                         cause: Cause::Preferred,

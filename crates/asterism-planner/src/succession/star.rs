@@ -136,8 +136,9 @@ impl Succession<'_> {
         let is_member = |host: &HostId| self.host(*host).is_some_and(|host| host.pool == pool);
         star.standby = star.standby.filter(is_member);
         star.drained = star.drained.filter(|drain| is_member(&drain.host));
-        star.next = star.next.filter(|next| self.is_fit(next.host, pool));
-        let goal = self.goal(pool, &star, &mut step);
+        let keeps_vlan = |host| self.vlan_deficit(host, star.center.holder).is_none();
+        star.next = star.next.filter(|next| self.is_fit(next.host, pool) && keeps_vlan(next.host));
+        let goal = self.center_with_vlan(pool, &star).or_else(|| self.goal(pool, &star, &mut step));
         if !self.has_hosts_below(pool) {
             if let Some(next) = goal {
                 star.center = new(next.host, next.cause, None);
@@ -174,14 +175,18 @@ impl Succession<'_> {
         let network = self.network.id;
         let center = star.center.holder;
         let holder = self.host(center);
-        let standing = holder.map(|host| self.election.eligibility(host));
+        let mut standing = holder.map(|host| self.election.eligibility(host));
         let is_disabled = holder.is_some_and(|host| !host.is_eligible());
         let preferred = self.network.pools.get(&pool)?.preferred_host.filter(|host| *host != center);
         if let Some(preferred) = preferred {
             if star.next.is_some_and(|next| next.host == preferred) {
                 return star.next;
             }
-            let why = match self.host(preferred).map(|host| self.election.eligibility(host)) {
+            let standing = |host| match self.vlan_deficit(preferred, center) {
+                Some(obstacle) => Err(obstacle.to_string()),
+                None => self.election.eligibility(host),
+            };
+            let why = match self.host(preferred).map(standing) {
                 Some(Ok(since)) if is_disabled || self.election.is_back(since) => {
                     return Some(NextCenter { host: preferred, cause: Cause::Preferred });
                 }
@@ -201,11 +206,17 @@ impl Succession<'_> {
         }
         if is_disabled {
             let hosts = self.members.of_star(self.network, pool);
-            let is_able =
-                |host: &HostId| self.host(*host).is_some_and(|it| self.election.eligibility(it).is_ok());
-            let successor = star.standby.filter(is_able).or_else(|| self.election.best(hosts, Some(center)));
-            if let Some(host) = successor {
+            let able = [
+                star.standby.filter(|host| self.is_electable(*host)),
+                self.election.best(hosts, Some(center)),
+            ];
+            if let Some(host) =
+                able.into_iter().flatten().find(|host| self.vlan_deficit(*host, center).is_none())
+            {
                 return Some(NextCenter { host, cause: Cause::Disabled });
+            }
+            if able != [None; 2] {
+                standing = Some(Err("disabled, but the last available host with the gateway's VLAN".into()));
             }
         }
         if let Some(Err(why)) = standing {
@@ -218,8 +229,9 @@ impl Succession<'_> {
     fn wanted_standby(&self, pool: PoolId, star: &Star) -> Option<HostId> {
         match self.network.resilience {
             Resilience::Single => None,
-            Resilience::Dual => star
-                .standby
+            Resilience::Dual => self
+                .standby_with_vlan(pool, star)
+                .or(star.standby)
                 .filter(|standby| self.is_fit(*standby, pool))
                 .or_else(|| {
                     self.best_connected(self.members.of_star(self.network, pool), Some(star.center.holder))
@@ -320,6 +332,16 @@ impl Succession<'_> {
             return Some(Wait::Able { host: standby.id, why });
         }
         let with = self.with_star(pool, star);
+        // The gateway is down, so a drain would only prolong the outage. Lower hosts follow later.
+        if let Some(obstacle) = self.vlan_deficit(center.id, standby.id)
+            && self.network.resilience == Resilience::Dual
+            && self.is_root_pool(pool)
+            && self.tunnel_states(&with).lives(standby.id, center.id)
+        {
+            let choice = new(standby.id, Cause::CutOff, Some(obstacle.to_string()));
+            *star = Star { center: choice, standby: Some(center.id), next: None, drained: None };
+            return None;
+        }
         let peers = self.tunnel_states(&with).not_ready(standby, center.id);
         if !peers.is_empty() {
             star.drained = None;

@@ -42,7 +42,8 @@ impl Inspector<'_> {
         let may_carry = |(uplink, link): &(HostId, Link)| {
             *link == Link::ComingUp || self.end(network, host, *uplink) == End::Up
         };
-        let is_cut_off = !links.iter().any(may_carry);
+        let has_vlan = evidence.view(network.id, host).is_some_and(|view| view.patch_port().is_some());
+        let is_cut_off = !has_vlan && !links.iter().any(may_carry);
         if is_cut_off {
             let all: Vec<String> = uplinks.iter().map(|uplink| self.label(*uplink)).collect();
             let text = format!(

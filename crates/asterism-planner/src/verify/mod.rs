@@ -129,6 +129,8 @@ pub enum Kind {
     SlowedBfd,
     /// Several ports have one MAC address; see [`crate::vms::DuplicateMac`].
     DuplicateMac,
+    /// The network's gateway is down, has no standby, or has a larger MTU.
+    Gateway,
 }
 
 /// Checks one network, or all.
@@ -364,6 +366,7 @@ impl Inspector<'_> {
                 self.inspect_uplinks(network, host, &uplinks);
             }
             self.inspect_detours(network, &fabric);
+            self.inspect_gateway(&fabric);
             for pair in fabric.direct_links() {
                 self.inspect_direct_link(network, pair, !has_stars);
             }
@@ -413,6 +416,7 @@ impl Place {
     }
 }
 
+mod gateway;
 mod links;
 mod pending;
 mod stars;

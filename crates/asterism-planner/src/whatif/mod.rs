@@ -22,7 +22,7 @@ use std::{collections::BTreeSet, time::Duration};
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId, PrivateNetwork, Resilience, Uplinks};
 
 use crate::{Evidence, HealthTimeouts, Targets, budget::Noticed, links::Fabric, participants::Participants};
-use reach::{Damage, Reach};
+use reach::{Damage, Reach, VLAN};
 use trial::Trial;
 
 /// The time from a possible election until all hosts are changed: proposal, commit, and writing to all hosts
@@ -86,6 +86,17 @@ pub struct NetworkForecast {
     pub cut: Option<Pairs>,
     /// The number of pairs of live hosts that had contact before.
     pub pairs: u64,
+    /// `None` unless live hosts lose a gateway's VLAN.
+    pub gateway: Option<GatewayForecast>,
+}
+
+/// The effect on the live hosts that reach a gateway's VLAN.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GatewayForecast {
+    /// When and how the last of the interrupted hosts gets it back.
+    pub heals: Option<(Duration, Remedy)>,
+    /// The number of hosts that lose it until the failed parts are back.
+    pub cut: usize,
 }
 
 /// A role that moves to another host.
@@ -141,7 +152,8 @@ pub fn whatif(state: &NetworkState, evidence: Option<&Evidence>, delays: &Delays
         let is_touched = !(found.killed.is_empty()
             && found.successions.is_empty()
             && found.interruptions.is_empty()
-            && found.cut.is_none());
+            && found.cut.is_none()
+            && found.gateway.is_none());
         if is_touched {
             forecast.networks.push(found);
         } else {
@@ -179,16 +191,31 @@ impl NetworkFailure<'_> {
         }
 
         let observed = fabric.zip(evidence).map(|(fabric, seen)| Reach::observed(fabric, network.id, seen));
-        let before = Reach::of(fabric, self.members, network, self.before, observed.as_ref());
+        let before = Reach::of(fabric, self.members, network, self.before, observed.as_ref()).with_vlan(
+            fabric,
+            evidence,
+            self.before,
+        );
         let at_once = before.without(self.after);
-        let healed = Reach::of(fabric, self.members, network, self.after, Some(&before));
-        let elected = Reach::of(fabric_after, members_after, network, self.after, Some(&healed));
+        let healed = Reach::of(fabric, self.members, network, self.after, Some(&before))
+            .with_vlan(fabric, evidence, self.after);
+        let elected = Reach::of(fabric_after, members_after, network, self.after, Some(&healed)).with_vlan(
+            fabric_after,
+            evidence,
+            self.after,
+        );
 
         let pairs = before.pairs(&living);
         let (kept, by_switches) = (at_once.pairs(&living), healed.pairs(&living));
         let in_the_end = elected.pairs(&living).max(by_switches);
         let mut interruptions = Vec::new();
         let detection = self.detection(&before, &healed);
+        let election = || {
+            let chosen = trial.elected_within.get(&network.id).copied().unwrap_or_default();
+            let waits = |host: &&HostId| waits_for_bfd(fabric, network, self.members, **host, &elected);
+            let start = living.iter().filter(waits).map(|host| self.bfd_start(*host, &elected)).max();
+            chosen + PROGRAMMING + start.unwrap_or_default()
+        };
         if by_switches > kept {
             let examples = healed.parted(&at_once, &living);
             let pairs = Pairs { count: by_switches - kept, examples };
@@ -197,13 +224,15 @@ impl NetworkFailure<'_> {
         if in_the_end > by_switches.max(kept) {
             let count = in_the_end - by_switches.max(kept);
             let pairs = Pairs { count, examples: elected.parted(&healed, &living) };
-            let chosen = trial.elected_within.get(&network.id).copied().unwrap_or_default();
-            let waits = |host: &&HostId| waits_for_bfd(fabric, network, self.members, **host, &elected);
-            let start = living.iter().filter(waits).map(|host| self.bfd_start(*host, &elected)).max();
-            let start = start.unwrap_or_default();
-            let heals_within = chosen + PROGRAMMING + start;
-            interruptions.push(Interruption { pairs, heals_within, remedy: Remedy::Election });
+            interruptions.push(Interruption { pairs, heals_within: election(), remedy: Remedy::Election });
         }
+        let [had, keep, switched, last] =
+            [&before, &at_once, &healed, &elected].map(|reach| reach.on_vlan(&living));
+        let by_election = (last > switched).then(|| (election(), Remedy::Election));
+        let gateway = (keep < had).then(|| GatewayForecast {
+            heals: by_election.or((switched > keep).then_some((detection, Remedy::DataPlane))),
+            cut: had.saturating_sub(last.max(switched)),
+        });
         let cut = pairs.checked_sub(in_the_end.max(kept)).filter(|count| *count > 0);
         NetworkForecast {
             network: network.id,
@@ -211,6 +240,7 @@ impl NetworkFailure<'_> {
             successions: trial.successions.get(&network.id).cloned().unwrap_or_default(),
             interruptions,
             cut: cut.map(|count| Pairs { count, examples: before.parted(&elected, &living) }),
+            gateway,
             pairs,
         }
     }
@@ -234,6 +264,7 @@ impl NetworkFailure<'_> {
             successions: Vec::new(),
             interruptions: Vec::new(),
             cut: (cut.count > 0).then_some(cut),
+            gateway: None,
             pairs,
         }
     }
@@ -248,7 +279,10 @@ impl NetworkFailure<'_> {
 
     /// How long the slowest of the hosts that change their uplink takes to notice.
     fn detection(&self, before: &Reach, after: &Reach) -> Duration {
-        let turned = before.active.iter().filter(|(host, uplink)| after.active.get(host) != Some(uplink));
+        let turned = before
+            .active
+            .iter()
+            .filter(|(host, uplink)| **uplink != VLAN && after.active.get(host) != Some(uplink));
         let noticed =
             turned.map(|(host, uplink)| self.targets.budget().noticed(self.network, [*host, *uplink]));
         let time = |noticed: Noticed| match self.kill.has_no_quorum {
@@ -270,7 +304,7 @@ fn waits_for_bfd(
 ) -> bool {
     let (Some(uplink), Some(host)) = (reach.active.get(&host), members.get(host)) else { return false };
     let can_bond = network.resilience == Resilience::Dual && host.uplinks == Uplinks::Several;
-    can_bond && !before.is_some_and(|before| before.uplinks(host).contains(uplink))
+    can_bond && *uplink != VLAN && !before.is_some_and(|before| before.uplinks(host).contains(uplink))
 }
 
 #[cfg(test)]

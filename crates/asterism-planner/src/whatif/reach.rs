@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use asterism_model::{HostId, NetworkId, PrivateNetwork};
 
 use super::{EXAMPLES, Kill};
-use crate::{Evidence, HealthTimeouts, Tick, judge, links::Fabric, participants::Participants};
+use crate::{Evidence, HealthTimeouts, Tick, gateway, judge, links::Fabric, participants::Participants};
+
+/// Stands for a gateway's VLAN, which is above the root. No host has this id.
+pub(super) const VLAN: HostId = HostId(0);
 
 /// What does not work.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -85,6 +88,27 @@ impl Reach {
             }
         }
         Self { active }
+    }
+
+    /// Lets the live gateways without another uplink use the VLAN.
+    pub fn with_vlan(
+        mut self,
+        fabric: Option<&Fabric<'_>>,
+        evidence: Option<&Evidence>,
+        damage: &Damage,
+    ) -> Self {
+        let unknown = Evidence::default();
+        for end in fabric.into_iter().flat_map(|fabric| gateway::ends(fabric, evidence.unwrap_or(&unknown))) {
+            if !damage.dead.contains(&end.host) && !matches!(end.vlan, Some(Err(_))) {
+                self.active.entry(end.host).or_insert(VLAN);
+            }
+        }
+        self
+    }
+
+    /// How many of these hosts reach the VLAN.
+    pub fn on_vlan(&self, hosts: &[HostId]) -> usize {
+        hosts.iter().filter(|host| self.top(**host) == VLAN).count()
     }
 
     /// The state right after the failure, before it is detected.

@@ -31,6 +31,7 @@ enum Step {
     CutLink(usize, usize),
     MendLink(usize),
     Empty(usize),
+    Carrier(usize, bool),
     /// A switch stops applying its rows, or continues.
     Stall(usize),
     Operate(Verb, usize, usize),
@@ -61,6 +62,7 @@ enum Verb {
     MoveCenter,
     MovePoolCenter,
     Bonds,
+    Gateway,
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -84,6 +86,7 @@ fn step() -> impl Strategy<Value = Step> {
         5 => Just(Verb::MoveCenter),
         4 => Just(Verb::MovePoolCenter),
         1 => Just(Verb::Bonds),
+        5 => Just(Verb::Gateway),
     ];
     let place = || any::<u8>().prop_map(usize::from);
     prop_oneof![
@@ -102,6 +105,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (place(), place()).prop_map(|(one, other)| Step::CutLink(one, other)),
         2 => place().prop_map(Step::MendLink),
         2 => place().prop_map(Step::Empty),
+        2 => (place(), any::<bool>()).prop_map(|(place, is_up)| Step::Carrier(place, is_up)),
         3 => place().prop_map(Step::Stall),
         8 => (verb, place(), place()).prop_map(|(verb, one, other)| Step::Operate(verb, one, other)),
         2 => Just(Step::Elect),
@@ -116,7 +120,7 @@ fn pools() -> impl Strategy<Value = Vec<usize>> {
 }
 
 fn world(pools: &[usize], resilience: Resilience) -> World {
-    let mut script = "level 3\n".to_owned();
+    let mut script = "level 4\n".to_owned();
     for (pool, hosts) in pools.iter().enumerate() {
         script.push_str(&format!("pool p{pool}\n"));
         for host in 0..*hosts {
@@ -183,6 +187,7 @@ impl Step {
                     world.set_link_cut(one, other, false);
                 }
             }
+            Self::Carrier(place, is_up) => world.set_carrier(host(*place), *is_up),
             Self::Empty(place) => world.empty(host(*place)),
             Self::Stall(place) => world.hosts.get_mut(&host(*place)).unwrap().is_stalled ^= true,
             Self::Operate(verb, one, other) => {
@@ -249,7 +254,7 @@ fn choose(world: &mut World, dice: &[u8]) {
         let plan = if wiring == Wiring::Mesh {
             plan
         } else {
-            TopologyPlan { stars, pool_center, next_pool, ..plan }
+            TopologyPlan { stars, pool_center, next_pool, directed: topology.directed, ..plan }
         };
         changes.insert(network.id, plan);
     }
@@ -302,6 +307,8 @@ impl Verb {
             Self::Stars => format!("update {} shape=stars", network?),
             Self::MoveCenter => format!("move {} {}", network?, host?),
             Self::MovePoolCenter => format!("move-pool {} {}", network?, pool?),
+            Self::Gateway if one.is_multiple_of(4) => format!("update {} gateway=-", network?),
+            Self::Gateway => format!("update {} gateway={}:site:{} prefer=-", network?, pool?, other + 1),
             Self::Bonds => {
                 let id = pick(state.hosts().keys().copied().collect::<Vec<_>>(), one)?;
                 format!("uplinks {id} {}", if other.is_multiple_of(2) { "one" } else { "several" })
@@ -341,6 +348,17 @@ proptest! {
     ) {
         let resilience = if is_dual { Resilience::Dual } else { Resilience::Single };
         let mut world = world(&pools, resilience);
+        for step in &steps {
+            step.happen(&mut world);
+        }
+        heal(&mut world);
+    }
+
+    #[test]
+    fn no_order_of_events_returns_a_frame_to_the_vlan(pools in pools(), steps in collection::vec(step(), 0..150)) {
+        let mut world = world(&pools, Resilience::Dual);
+        world.operate("update n0 gateway=p0:site:4000");
+        world.settle();
         for step in &steps {
             step.happen(&mut world);
         }

@@ -38,6 +38,18 @@ pub(super) fn label(health: &PoolHealth, transports: &mut BTreeMap<String, v1::T
     }
 }
 
+/// The pool's networks on NICs, bonds and VLANs, also those without addresses.
+pub(super) fn networks(health: &PoolHealth) -> Option<Vec<v1::PoolTransport>> {
+    let connected = connected(health)?;
+    let networks = connected.picture.networks.iter().map(|(name, known)| v1::PoolTransport {
+        name: name.to_string(),
+        label: known.label.clone(),
+        uuid: known.uuid.map(|uuid| uuid.to_string()).unwrap_or_default(),
+        ..Default::default()
+    });
+    Some(networks.collect())
+}
+
 fn name_of(health: &PoolHealth, transport: &str) -> Option<NetworkLabel> {
     let transport: TransportName = transport.parse().ok()?;
     connected(health)?.picture.networks.get(&transport).cloned()

@@ -59,7 +59,8 @@ impl AdminService {
         };
         let is_change = next.revision() != state.revision();
         let changes = config::changes(state, &next, &Resource::changed_by(operation).filter(|_| is_change));
-        let effect = based_on(view, self.reader.effect(state, changes)?);
+        let mut effect = based_on(view, self.reader.effect(state, changes)?);
+        effect.warnings.extend(self.writer.check_gateways(operation)?);
         Ok(v1::WritePreview { choices: self.reader.choices(state, &next), effect: Some(effect), is_change })
     }
 }

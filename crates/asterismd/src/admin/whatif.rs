@@ -138,6 +138,11 @@ fn to_proto(state: &NetworkState, forecast: &NetworkForecast) -> v1::NetworkFore
         interruptions: forecast.interruptions.iter().map(|lost| interruption(state, lost)).collect(),
         cut: forecast.cut.as_ref().map(|pairs| lasting(state, pairs)),
         pairs: forecast.pairs,
+        gateway: forecast.gateway.map(|it| v1::GatewayForecast {
+            heals_within_ms: it.heals.map(|(time, _)| millis(time)),
+            remedy: it.heals.map_or(v1::Remedy::Unspecified, |(_, by)| remedy(by)).into(),
+            hosts_cut: live::count(it.cut),
+        }),
         killed: forecast.killed.iter().map(|host| state.host_label(*host)).collect(),
     }
 }

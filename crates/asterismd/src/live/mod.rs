@@ -1,5 +1,6 @@
 //! Converts the leader's view of the hosts for the API and the metrics.
 
+mod gateway;
 mod links;
 pub mod losses;
 mod traffic;
@@ -17,6 +18,7 @@ use asterism_planner::{
 };
 
 use crate::{clock::Clock, leader::LeadingView};
+pub use gateway::gateway;
 pub use links::{Link, LinkKind, ends, links, links_among};
 pub use traffic::Meters;
 
@@ -37,7 +39,7 @@ pub fn role_waits(
             *pool == host.pool
         }
         Finding::Waiting {
-            motion: Motion::PoolCenter { .. } | Motion::Shape { .. } | Motion::Vni { .. },
+            motion: Motion::Keys | Motion::PoolCenter { .. } | Motion::Shape { .. } | Motion::Vni { .. },
             ..
         }
         | Finding::NoStandby { .. }
@@ -182,7 +184,7 @@ impl End<'_> {
 
     /// Whether the host sends over it, if the switch reports this.
     pub fn is_active(self) -> Option<bool> {
-        match self.port.interfaces.len() {
+        match self.port.members() {
             1 => Some(true),
             _ => self.port.active.as_ref().map(|active| *active == self.interface.name),
         }

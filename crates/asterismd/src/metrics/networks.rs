@@ -1,10 +1,16 @@
 //! Metrics of each network: its hosts and links, and how many of them work.
 
-use asterism_api::{convert, v1::NetworkStatus};
+use asterism_api::{
+    convert,
+    v1::{NetworkStatus, gateway_host::State},
+};
 use asterism_model::NetworkState;
 
 use super::Sheet;
-use crate::{leader::LeadingView, live::network_status};
+use crate::{
+    leader::LeadingView,
+    live::{gateway, network_status},
+};
 
 pub(super) fn fill(sheet: &mut Sheet, state: &NetworkState, leading: Option<&LeadingView>) {
     sheet.gauge("asterism_networks", "Private networks", state.networks().len() as f64);
@@ -14,6 +20,24 @@ pub(super) fn fill(sheet: &mut Sheet, state: &NetworkState, leading: Option<&Lea
     });
     let help = "On the leader: 1 while a network changes its shape";
     sheet.gauges("asterism_network_converting", help, ["network"], converting);
+    let gateways =
+        state.networks().values().filter_map(|it| Some((&it.name, gateway(state, leading?, it)?.hosts)));
+    let states = [
+        (State::Active, "active"),
+        (State::Standby, "standby"),
+        (State::Down, "down"),
+        (State::Unknown, "unknown"),
+    ];
+    let gateways = gateways.flat_map(|(name, hosts)| {
+        states.map(|(state, word)| {
+            (
+                [name.to_string(), word.into()],
+                hosts.iter().filter(|host| host.state() == state).count() as f64,
+            )
+        })
+    });
+    let help = "On the leader: the root and the standby of a network's gateway, by state";
+    sheet.gauges("asterism_network_gateway_hosts", help, ["network", "state"], gateways);
     let stats: Vec<(String, NetworkStatus)> = leading
         .into_iter()
         .flat_map(|leading| {

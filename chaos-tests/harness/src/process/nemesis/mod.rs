@@ -1,6 +1,7 @@
 //! The fault types. Each defines its prerequisites, its injection and its repair.
 
 mod blackout;
+mod carrier;
 mod certificate;
 mod clock;
 mod conversion;
@@ -100,6 +101,7 @@ pub const ALL: &[&Nemesis] = &[
     &host::FREEZE,
     &host::HANG,
     &path::PATH,
+    &CARRIER,
     &conversion::CONVERT,
     &pool::HANG,
     &pool::AWAY,
@@ -174,6 +176,7 @@ macro_rules! target {
 }
 use target;
 
+pub(super) use carrier::CARRIER;
 pub(super) use clock::prepare as prepare_clock;
 pub(super) use members::replace;
 

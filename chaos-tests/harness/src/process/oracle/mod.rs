@@ -52,6 +52,10 @@ pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<(Vec<P
     let foreign = foreign::judge(world, evidence.rows)?;
     let interfaces = interfaces::judge(world)?;
     let logs = logs::judge(world)?;
+    let site = match world.lab.stray_frames()? {
+        0 => Ok(()),
+        frames => Err(format!("the site got {frames} BPDUs or frames of other VLANs")),
+    };
     let bounds = bounds::judge(world);
     let records = records::judge(world)?;
     let silences = silences::judge(world, evidence, &delays::read(world)?);
@@ -74,6 +78,7 @@ pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<(Vec<P
         ("interfaces", interfaces),
         ("logs", logs),
         ("bounds", bounds),
+        ("networks apart", site),
         ("records", records.1),
     ] {
         seen.judge(oracle, at_ms, verdict);

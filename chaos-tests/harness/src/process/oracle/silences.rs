@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{HostName, probe::Gap};
+use asterism_lab::{HostName, OFFICE, probe::Gap};
 
 use super::{
     super::{
@@ -46,7 +46,8 @@ pub(super) fn judge(world: &World, evidence: &Evidence<'_>, delays: &[Delay]) ->
     };
     // Any fault can prolong a conversion's gap, because hosts of different shapes exchange no frames.
     let is_converted = |gap: &Gap| world.conversions > 0 && gap.from.starts_with(OTHER);
-    evidence.gaps.iter().filter(|gap| !is_converted(gap)).map(silence).collect()
+    // Only a leader replaces a root that has lost the VLAN, so faults of controllers prolong that gap.
+    evidence.gaps.iter().filter(|gap| !is_converted(gap) && gap.from != OFFICE).map(silence).collect()
 }
 
 /// The gap that a monitor stall of this length excuses.

@@ -8,13 +8,14 @@ use asterism_api::{
     v1::{self, write_request::Operation},
 };
 use asterism_model::{
-    Authentication, Detection, Encapsulation, Name, NetworkSpec, Resilience, Vni, config::ShapeConfig,
+    Authentication, Detection, Encapsulation, Gateway, Name, NetworkSpec, Resilience, Vni,
+    config::ShapeConfig,
 };
 use clap::Args;
 
 use super::parse_vni;
 use crate::{
-    args::{AttachmentArg, WriteArgs, attachments, complete_transports},
+    args::{AttachmentArg, GATEWAY, WriteArgs, attachments, complete_transports, gateway},
     context::Context,
     remarks,
 };
@@ -29,6 +30,7 @@ Examples:
   asterctl network create voice --pool p1:storage --detection fast   # find dead tunnels within 50 ms
   asterctl network create data --pool p1:storage --shape mesh        # direct tunnels, no centers
   asterctl network create gray --pool xcp:network=Storage --pool p1:storage
+  asterctl network create office --pool p1:storage --gateway p1:br1,vlan=120
   asterctl network create plain --pool p1:storage --resilience single
   asterctl network create secret --pool p1:storage --encrypted       # by IPsec, on hosts that are prepared for it")]
 pub struct Create {
@@ -84,6 +86,11 @@ pub struct Create {
     #[arg(long, value_name = "POOL")]
     prefer_pool: Option<Name>,
 
+    /// Join the network to a VLAN of this pool's hosts, which ends its isolation (stars only). In an XCP-ng
+    /// pool, POOL:network=NAME selects the VLAN by its label
+    #[arg(long, value_name = GATEWAY, value_parser = gateway)]
+    gateway: Option<Gateway>,
+
     #[command(flatten)]
     write: WriteArgs,
 }
@@ -112,6 +119,7 @@ impl Create {
             preferred_pool: self.prefer_pool.clone(),
             is_encrypted: self.encrypted,
             authentication: self.authentication,
+            gateway: self.gateway.clone(),
         };
         Ok(v1::CreateNetwork {
             pools: attached.pools,

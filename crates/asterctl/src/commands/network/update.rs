@@ -8,12 +8,12 @@ use asterism_api::{
     v1::{self, write_request::Operation},
 };
 use asterism_model::{
-    Authentication, Detection, HostRef, Name, NetworkChange, Resilience, config::ShapeConfig,
+    Authentication, Detection, Gateway, HostRef, Name, NetworkChange, Resilience, config::ShapeConfig,
 };
 use clap::{Args, ValueEnum};
 
 use crate::{
-    args::{AttachmentArg, WriteArgs, attachments, complete_transports},
+    args::{AttachmentArg, GATEWAY, WriteArgs, attachments, complete_transports, gateway},
     context::Context,
     exit::usage,
     remarks,
@@ -35,6 +35,7 @@ Examples:
   asterctl network update blue --resilience dual      # no packet loss, also when changing back
   asterctl network update blue --shape mesh           # waits until all hosts have direct paths
   asterctl network update blue --encrypted on --mtu 1413     # IPsec takes 37 bytes of each packet
+  asterctl network update blue --gateway p1:br1,vlan=120
   asterctl network update blue --no-prefer-pool --no-prefer-host p1")]
 pub struct Update {
     /// Network to change
@@ -96,6 +97,15 @@ pub struct Update {
     #[arg(long = "no-prefer-host", value_name = "POOL")]
     no_prefer_hosts: Vec<Name>,
 
+    /// Join the network to a VLAN of this pool's hosts, which ends its isolation (stars only). In an XCP-ng
+    /// pool, POOL:network=NAME selects the VLAN by its label
+    #[arg(long, value_name = GATEWAY, value_parser = gateway, conflicts_with = "no_gateway")]
+    gateway: Option<Gateway>,
+
+    /// Remove the gateway, and isolate the network again
+    #[arg(long)]
+    no_gateway: bool,
+
     #[command(flatten)]
     write: WriteArgs,
 }
@@ -118,6 +128,7 @@ impl Update {
             detection: self.detection,
             is_encrypted: self.encrypted.map(|switch| matches!(switch, Switch::On)),
             authentication: self.authentication,
+            gateway: self.gateway.clone().map(Some).or(self.no_gateway.then_some(None)),
             shape: self.shape.map(Into::into),
             set_pools: BTreeMap::new(),
             remove_pools: self.remove_pools.clone(),

@@ -153,6 +153,7 @@ impl Obstacle {
 pub fn difference(state: &NetworkState, target: &PoolTarget, observed: &ObservedPool) -> PoolDifference {
     let mut differ = Differ { state, target, observed, found: PoolDifference::default() };
     differ.compare_control();
+    differ.plug_vlans();
     let mut ours: BTreeMap<NetworkId, Vec<(&ObjectRef, &ObservedPoolNetwork)>> = BTreeMap::new();
     for (reference, network) in &observed.networks {
         let key = network.key.parse::<PoolNetworkKey>().ok().filter(|key| key.cluster == target.cluster);
@@ -200,6 +201,14 @@ struct Differ<'a> {
 }
 
 impl Differ<'_> {
+    fn plug_vlans(&mut self) {
+        for (uuid, host) in self.observed.hosts.iter().filter(|(_, host)| host.is_live && host.is_enabled) {
+            let pifs = self.target.plugged.iter().filter_map(|name| host.transports.get(name));
+            let unplugged = pifs.filter(|it| !it.is_attached);
+            self.found.calls.extend(unplugged.map(|it| PoolCall::Plug { host: *uuid, pif: it.pif.clone() }));
+        }
+    }
+
     fn create(&mut self, network: NetworkId, wanted: &TargetPoolNetwork) {
         if self.observed.foreign_bridges.contains(&wanted.bridge) {
             let (network, bridge) = (wanted.label.clone(), wanted.bridge.clone());

@@ -51,7 +51,7 @@ impl Affected {
                 .state()
                 .topologies()
                 .get(&id)
-                .map_or_else(Default::default, |it| (it.wiring, it.temporary_vni))
+                .map_or_else(Default::default, |it| (it.wiring, it.temporary_vni, it.directed))
         };
         if network_of(before) != network_of(after) || wiring_of(before) != wiring_of(after) {
             for members in [before, after] {
@@ -61,6 +61,11 @@ impl Affected {
                 }
             }
         } else if topology_of(before) != topology_of(after) {
+            for members in [before, after] {
+                let fabric =
+                    members.state().networks().get(&id).and_then(|network| Fabric::of(members, network));
+                fabric.iter().flat_map(Fabric::gateways).for_each(|host| self.add(host.id, id));
+            }
             let pools = changed_stars(before.state(), after.state(), id);
             let [before, after] = [before, after].map(|members| ends(members, id, pools.as_deref()));
             let hosts: BTreeSet<HostId> = before.keys().chain(after.keys()).copied().collect();

@@ -147,7 +147,8 @@ impl Lane {
         // A host with a new picture is alive.
         let evidence =
             HostEvidence { session, paths, agreeing_since, given_up: None, ..self.evidence.clone() };
-        let is_news = evidence != self.evidence;
+        let has_other_vlans = self.picture.as_ref().is_some_and(|it| it.site_bridges != picture.site_bridges);
+        let is_news = evidence != self.evidence || has_other_vlans;
         self.coming = rows::coming(&picture, &self.coming, now);
         self.lags_since = picture.lags.then(|| self.lags_since.unwrap_or(now));
         self.flushes.note(&picture, now);
@@ -162,7 +163,7 @@ impl Lane {
         }
         self.agenda.extend(changed);
         if lagged && !picture.lags {
-            self.agenda.extend(Scope::Networks(picture.blocked_bonds().collect()));
+            self.agenda.extend(Scope::Networks(picture.unfinished().collect()));
         }
         let is_same_fence = self.stored_fence() == picture.fence;
         if !is_same_fence {

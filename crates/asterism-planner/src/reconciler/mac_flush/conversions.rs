@@ -21,7 +21,7 @@ pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick)
     let Some(picture) = lane.picture().map(AsRef::as_ref).filter(|picture| !picture.lags) else { return };
     let converted = state.topologies().iter().filter_map(|(network, topology)| {
         let view = View { picture, network: *network };
-        Some((*network, topology.temporary_vni.filter(|vni| view.has_only(*vni))?))
+        Some((*network, topology.temporary_vni.filter(|vni| view.has_only(&[*vni]))?))
     });
     let converted: Vec<_> = converted.collect();
     lane.flushes.converted.set(converted.into_iter(), now + DELAY);

@@ -7,7 +7,9 @@
 //! would then send over the old path, where frames are dropped, until the VMs send something. VMs that only
 //! answer never do. In a mesh, a VM that moves has the same effect ([`vm_moves`]).
 
+mod chores;
 mod conversions;
+mod gateways;
 mod switchover;
 mod timers;
 mod unreported;
@@ -29,6 +31,8 @@ use super::{
 use crate::{
     Picture, Tick, diff::Difference, evidence::View, loop_guard::Peers, scope::Scope, target::Targets,
 };
+use chores::Chores;
+pub(super) use gateways::Gateways;
 use switchover::{ActiveUplink, outdated_ports};
 use timers::Timers;
 
@@ -69,7 +73,9 @@ impl Observer for MacFlusher {
     }
 
     fn deadline(&self, lanes: &Lanes) -> Option<(Tick, &'static str)> {
-        deadline(lanes)
+        let deadlines =
+            [switchover::deadline, conversions::deadline, vm_moves::deadline, unreported::deadline];
+        deadlines.into_iter().filter_map(|deadline| deadline(lanes)).min()
     }
 }
 
@@ -92,6 +98,7 @@ pub(super) struct MacFlushes {
     due: Peers,
     /// A transaction for this is in progress.
     sent: Peers,
+    chores: Chores,
 }
 
 impl MacFlushes {
@@ -115,6 +122,7 @@ impl MacFlushes {
         if picture.lags {
             return;
         }
+        self.chores.send(scope, picture, found);
         let (due, later): (Peers, Peers) =
             std::mem::take(&mut self.due).into_iter().partition(|(network, _)| scope.contains(*network));
         self.due = later;
@@ -131,28 +139,23 @@ impl MacFlushes {
     /// The transaction was applied.
     pub fn end(&mut self) {
         self.sent.clear();
+        self.chores.sent.clear();
     }
 
     /// The transaction was not applied, or its outcome is unknown.
     pub fn take_back(&mut self) {
+        self.chores.due.append(&mut self.chores.sent);
         for (network, peers) in std::mem::take(&mut self.sent) {
             self.due.entry(network).or_default().extend(peers);
         }
     }
 }
 
-/// When the next delayed flush is due.
-pub(super) fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    let deadlines = [switchover::deadline, conversions::deadline, vm_moves::deadline, unreported::deadline];
-    deadlines.into_iter().filter_map(|deadline| deadline(lanes)).min()
-}
-
 /// Schedules the flushes that have waited for a host's switch to apply its rows.
 fn resume(lanes: &mut Lanes, host: HostId) {
-    if let Some(lane) =
-        lanes.get(host).filter(|lane| lane.lags_since().is_none() && !lane.flushes.due.is_empty())
-    {
-        let networks = lane.flushes.due.keys().copied().collect();
+    if let Some(lane) = lanes.get(host).filter(|lane| lane.lags_since().is_none()) {
+        let chores = lane.flushes.chores.due.iter().map(|(network, _)| network);
+        let networks = lane.flushes.due.keys().chain(chores).copied().collect();
         lanes.invalidate(Stale::Networks(host, Scope::Networks(networks)));
     }
 }

@@ -104,7 +104,8 @@ fn complete_port(port: &mut ObservedPort, known: &ObservedPort) {
     let is_member =
         |name: &CompactString| port.interfaces.values().any(|it: &ObservedInterface| it.name == name);
     if port.active.is_none() {
-        port.active = known.active.clone().filter(is_member);
+        port.active =
+            known.active.clone().filter(|name| is_member(name) || known.uses_patch() && port.patch.is_some());
     }
 }
 

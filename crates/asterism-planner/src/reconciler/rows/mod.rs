@@ -85,7 +85,9 @@ pub(super) fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     if names.any(|name| is_spelt_like_ours(name)) {
         return Scope::All;
     }
-    if before.lacks_protected_ports != after.lacks_protected_ports {
+    if before.lacks_protected_ports != after.lacks_protected_ports
+        || before.site_bridges != after.site_bridges
+    {
         return Scope::All;
     }
     // Any of them may belong to an adopted network.
@@ -113,6 +115,8 @@ pub(super) fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     let is_carried_otherwise = before.encrypted_by_others != after.encrypted_by_others;
     match changed.iter().map(its_own).collect::<Option<BTreeSet<NetworkId>>>() {
         Some(mut networks) => {
+            let gateways = before.vlan_ports.keys().chain(after.vlan_ports.keys());
+            networks.extend(gateways.filter(|id| before.vlan_ports.get(id) != after.vlan_ports.get(id)));
             networks.extend(is_carried_otherwise.then(|| carrier_network(Encapsulation::default(), 0)));
             Scope::Networks(networks)
         }
@@ -120,10 +124,9 @@ pub(super) fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
     }
 }
 
-/// See [`asterism_model::target::bridge_name`] and [`asterism_model::target::tunnel_name`] and
-/// [`asterism_model::target::uplink_name`].
+/// See the names in [`asterism_model::target`] and [`asterism_model::gateway`].
 fn is_spelt_like_ours(name: &str) -> bool {
-    name.starts_with("ast") || name.starts_with("at") || name.starts_with("au")
+    ["ast", "at", "au", "ag", "av", "an"].iter().any(|prefix| name.starts_with(prefix))
 }
 
 fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {
@@ -161,6 +164,7 @@ fn same_port(one: &ObservedPort, other: &ObservedPort) -> bool {
         && one.is_blocked == other.is_blocked
         && one.needs_reset == other.needs_reset
         && one.mode == other.mode
+        && (one.patch, one.announcer) == (other.patch, other.announcer)
         && (one.interfaces.is_one_with(&other.interfaces) || same_interfaces(one, other))
 }
 

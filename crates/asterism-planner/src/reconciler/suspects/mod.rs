@@ -10,6 +10,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use asterism_model::{
     BfdState, BondMode, HostId, HostTarget, NetworkId, ObservedBridge, ObservedHost, ObservedInterface,
     OvsVersion, PortChange, PortRole,
+    gateway::patch_name,
     target::{MARK_OPTION, tunnel_peer},
 };
 
@@ -105,11 +106,10 @@ impl Suspects {
             let ports = target.bridges.get(&network).into_iter().flat_map(|bridge| bridge.ports.values());
             let mut uplinks =
                 ports.filter(|port| port.role == PortRole::Uplink).flat_map(|port| &port.tunnels);
-            let Some(best) = uplinks.find(|tunnel| view.alternatives(peer).any(|it| it == tunnel.peer))
-            else {
-                continue;
-            };
+            let best = uplinks.find(|tunnel| view.alternatives(peer).any(|it| it == tunnel.peer));
             let Some((uuid, port)) = port_to(picture, network, peer) else { continue };
+            let patch = || port.patch.filter(|_| view.sends_by(peer)).map(|_| patch_name(network));
+            let Some(best) = best.map(|tunnel| tunnel.name.clone()).or_else(patch) else { continue };
             let (unchanged, changes) =
                 (PortChange::none(uuid, &port.name, network), &mut found.diff.change_ports);
             let only_mode =
@@ -123,7 +123,7 @@ impl Suspects {
             }
             changes.retain(|change| change.port != uuid);
             if !has_primary {
-                changes.push(PortChange { primary: Some(best.name.clone()), ..unchanged });
+                changes.push(PortChange { primary: Some(best), ..unchanged });
                 found.scope.add(network);
             }
         }
@@ -172,7 +172,10 @@ fn is_intact(
 ) -> bool {
     let targets = context.targets();
     let is_right = |host, peer, end: &ObservedInterface| {
-        targets.end(host, network, peer, false).is_some_and(|tunnel| tunnel.is_carried_by(&end.options))
+        let is_uplink = targets.uplinks(host, network).contains(&peer);
+        targets
+            .end(host, network, peer, is_uplink, false)
+            .is_some_and(|tunnel| tunnel.is_carried_by(&end.options))
     };
     let has_far_end = |picture| {
         let far = View { picture, network }.tunnel(host);

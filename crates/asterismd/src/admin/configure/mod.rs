@@ -53,9 +53,10 @@ impl Configurator {
         // A failed precondition takes precedence over errors from pools.
         run_blocking(|| Configuration::of(&view.state).require(&request.preconditions))?;
         self.prepare_pools(&view, &mut request, &message.passwords).await?;
-        let Plan { batch, outcome, based_on, warnings } = run_blocking(|| self.plan(&view, request))?;
+        let Plan { batch, outcome, based_on, mut warnings } = run_blocking(|| self.plan(&view, request))?;
         let (is_change, batch) = (!batch.is_empty(), Operation::Batch(batch.into()));
         self.writer.require_distinct_hosts(&batch).await?;
+        warnings.extend(self.writer.check_gateways(&batch)?);
         let is_committed = is_change && !message.dry_run;
         // A batch that the plan found invalid is proposed too, so that the audit trail has the refusal.
         let changes = if is_committed { outcome.unwrap_or_default() } else { outcome? };

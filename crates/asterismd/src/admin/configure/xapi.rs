@@ -47,14 +47,19 @@ impl Configurator {
             let tested = self.test_access(&view.state, pool, passwords.get(pool.name.as_str())).await;
             tested.map_err(|error| error.of(&Resource::Pool(pool.name.clone())))
         });
-        let mut transports = Transports::new();
+        let (mut transports, mut surveyed) = (Transports::new(), Transports::new());
         for (pool, tested) in pools.iter().zip(try_join_all(tests).await?) {
             let Some((access, seen)) = tested else { continue };
             request.accesses.insert(pool.name.clone(), access);
-            transports.insert(pool.name.clone(), transports_of(seen));
+            transports.insert(pool.name.clone(), networks_of(&seen, true));
+            surveyed.insert(pool.name.clone(), networks_of(&seen, false));
         }
         for network in &mut request.wanted.networks {
             let resource = Resource::Network(network.name.clone());
+            if let Some(gateway) = &mut network.gateway {
+                let networks = surveyed.get(&gateway.pool).cloned();
+                self.writer.resolve_gateway(gateway, networks).map_err(|error| error.of(&resource))?;
+            }
             for (pool, attachment) in network.pools.iter_mut().filter(|(_, it)| it.transport.is_none()) {
                 let Some(label) = attachment.xapi_network.take() else { continue };
                 let transport = self.resolve_label(view, &mut transports, pool, &label);
@@ -150,7 +155,13 @@ fn confirmed_trust(trust: TrustRequest, seen: &PoolSurvey) -> XapiTrust {
     XapiTrust::Fingerprints(fingerprints)
 }
 
-fn transports_of(seen: PoolSurvey) -> Vec<v1::PoolTransport> {
-    let usable = seen.networks.into_iter().filter(|network| network.hosts.values().any(Option::is_some));
-    usable.map(|it| v1::PoolTransport { name: it.bridge, label: it.label, ..Default::default() }).collect()
+fn networks_of(seen: &PoolSurvey, needs_address: bool) -> Vec<v1::PoolTransport> {
+    let usable = seen.networks.iter().filter(|it| !needs_address || it.hosts.values().any(Option::is_some));
+    usable
+        .map(|it| v1::PoolTransport {
+            name: it.bridge.clone(),
+            label: it.label.clone(),
+            ..Default::default()
+        })
+        .collect()
 }

@@ -25,6 +25,11 @@ impl Reader {
         let (mut index, mut all_silent) = (None, BTreeSet::new());
         effect.warnings.extend(shown.leading.iter().flat_map(|leading| new_vlans(state, leading, &changes)));
         for mut change in changes {
+            if let Some(exposure) = change.exposure.take() {
+                effect.ends_isolation = true;
+                effect.warnings.push(format!("{}: {}", change.resource, exposure.text));
+                change.impacts.insert(0, exposure);
+            }
             let mut impacts = Vec::new();
             for Impact { scope, text, disconnects } in change.impacts.drain(..) {
                 let leading = require_leading(&shown)?;

@@ -120,6 +120,7 @@ impl Reader {
             if let Some(leading) = &shown.leading {
                 message.status = Some(live::network_status(&view.state, leading, network));
                 message.conversion = live::conversion(&view.state, leading, network);
+                message.gateway = live::gateway(&view.state, leading, network);
                 pool_vms::add(&view.state, leading, network, &mut message);
             }
             if let Some(inventory) = &inventory {
@@ -151,6 +152,7 @@ impl Reader {
                     topology.waiting.push(live::READ_ONLY.into());
                 }
                 topology.conversion = live::conversion(&view.state, leading, network);
+                topology.gateway = live::gateway(&view.state, leading, network);
                 add_uplinks(&mut topology);
                 add_health(&view.state, leading, verdicts, &mut topology);
             }
@@ -164,7 +166,7 @@ impl Reader {
 }
 
 /// The view for a read that only the leader can answer.
-fn require_leading(shown: &LeaderView) -> Result<&LeadingView, ApiError> {
+pub(super) fn require_leading(shown: &LeaderView) -> Result<&LeadingView, ApiError> {
     shown.leading.as_ref().ok_or_else(|| {
         ApiError::Busy("this replica has just become leader and is still connecting to the hosts".into())
     })

@@ -103,5 +103,6 @@ fn kind(kind: Kind) -> v1::problem::Kind {
         Kind::SmallMtu => v1::problem::Kind::SmallMtu,
         Kind::LeftOut => v1::problem::Kind::LeftOut,
         Kind::DuplicateMac => v1::problem::Kind::DuplicateMac,
+        Kind::Gateway => v1::problem::Kind::Gateway,
     }
 }

@@ -1,5 +1,6 @@
 //! Checks and commits operators' changes of the replicated state.
 
+mod gateway;
 mod tunnel_secret;
 mod twins;
 
@@ -60,6 +61,8 @@ impl Writer {
             let state = self.consensus.read().await?.state;
             *from = run_blocking(|| self.reader.deleted_with_vms(&state, network))?.map(Box::new);
         }
+        self.resolve_gateway_of(&mut operation)?;
+        self.check_gateways(&operation)?;
         self.require_free_key(&operation)?;
         self.require_distinct_hosts(&operation).await?;
         Ok(operation)

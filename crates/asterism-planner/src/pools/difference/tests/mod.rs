@@ -120,7 +120,7 @@ fn a_rebooted_host_is_plugged_once_it_is_enabled() {
     assert_eq!(fixture.difference().calls, []);
     fixture.pool.shows.hosts.get_mut(&XapiUuid(1)).unwrap().is_enabled = true;
     fixture.check(expect![[r#"
-        plug a tunnel's PIF on host 00000000-0000-0000-0000-000000000001
+        plug a PIF on host 00000000-0000-0000-0000-000000000001
         1 calls in all
     "#]]);
 }

@@ -1,0 +1,125 @@
+#!/bin/bash
+# Tests the failures of a gateway on the kernel datapath. Hosts a and b have VLAN 120, and this machine is on it.
+# Times come from an emulated CPU, so they are reported but not checked.
+# shellcheck disable=SC1091,SC2034,SC2154
+set -euo pipefail
+trap '[ $? = 0 ] || print_diagnostics' EXIT
+. /share/networks.sh
+
+networks=("red 101 --gateway p1:br1,vlan=120 --yes")
+
+main() {
+    modprobe 8021q
+    ip link add name site up type bridge
+    ip link add link site name office mtu 1400 up type vlan id 120
+    ip address add 192.168.101.254/24 dev office
+    join_site a
+    join_site b
+    controllers 1
+    create_networks
+    start_vms
+
+    local leader
+    for leader in with without; do
+        try "root without power" off boot root
+        try "root frozen" freeze thaw root
+        try "root cut off" unplug plug root
+        try "root and standby partitioned" part unpart root
+        try "standby without power" off boot standby
+    done
+    leader=with
+    try "root without carrier" lose_carrier restore_carrier root
+    settle
+    cp "/tmp/hosts/$root/conf.db" backup.db
+    try "planned exchange" promote true standby
+    leader=without
+    try "former root with its old database" restore true standby
+    settle
+}
+
+# try WHAT FAULT REPAIR ROLE: both commands get the host with that role.
+try() {
+    settle
+    local host=${!4} pings gap
+    [ "$leader" = with ] || kill -KILL "${controller_pids[1]}"
+    ping -D -i 0.05 -w 12 192.168.101.4 >pings &
+    pings=$!
+    sleep 1
+    "$2" "$host"
+    wait $pings || true
+    gap=$(awk -F '[][]' '/time=/ { if (last && $2 - last > gap) gap = $2 - last; last = $2 } END { printf "%d", gap * 1000 }' pings)
+    within 10 answers 4
+    check_quiet
+    "$3" "$host"
+    check_quiet
+    [ "$leader" = with ] || start_controller 1
+    report "$1, $leader a controller: a gap of $gap ms, no loop"
+}
+
+# Waits until the standby could take over and all VMs answer. Sets `root` and `standby`.
+settle() {
+    local number
+    within 180 is_at_rest
+    for number in 1 2 3 4; do within 60 answers $number; done
+    root=$(root_of red)
+    standby=$([ "$root" = a ] && echo b || echo a)
+}
+
+is_at_rest() {
+    local found
+    found=$(asterctl verify red 2>&1) && ! grep -q 'detour\|changed\|waits' <<<"$found"
+}
+
+answers() { ping -c 1 -W 1 "192.168.101.$1" >/dev/null; }
+
+# In a loop, one broadcast would return thousands of times.
+check_quiet() {
+    local counter=/sys/class/net/site/statistics/rx_packets before
+    before=$(cat $counter)
+    ping -b -c 1 -W 2 192.168.101.255 >/dev/null 2>&1 || true
+    [ $(($(cat $counter) - before)) -lt 200 ] || { echo "the VLAN has a loop"; exit 1; }
+}
+
+join_site() {
+    ip link add name "site-$1" master site up type veth peer name eth1 netns "$1"
+    at "$1" "ip link set eth1 up; ovs-vsctl --may-exist add-br br1 -- --may-exist add-port br1 eth1"
+}
+
+# The VMs send no ARP and no IPv6, from which switches would learn their places.
+start_vms() {
+    local number mac
+    vms
+    for number in "${!hosts[@]}"; do
+        mac=$(at "${hosts[$number]}" "sysctl -qw net.ipv6.conf.vm101.disable_ipv6=1
+            ip neigh replace 192.168.101.254 lladdr $(cat /sys/class/net/office/address) dev vm101
+            ip -br link show vm101" | awk '{ print $3 }')
+        ip neigh replace "192.168.101.$((number + 1))" lladdr "$mac" dev office
+    done
+}
+
+boot() {
+    while ip link show "site-$1" >/dev/null 2>&1; do sleep 0.1; done
+    host "$1" "$(cat "/tmp/hosts/$1/number")"
+    join_site "$1"
+    start_vms
+    # A VM that boots sends a broadcast.
+    at "$1" "ping -b -c 1 -W 1 192.168.101.255" >/dev/null 2>&1 || true
+}
+
+restore() {
+    off "$1"
+    cp backup.db "/tmp/hosts/$1/conf.db"
+    boot "$1"
+}
+
+freeze() { ip netns pids "$1" | xargs kill -STOP; }
+thaw() { ip netns pids "$1" | xargs kill -CONT; }
+unplug() { ip link set "to-$1" down; }
+plug() { ip link set "to-$1" up; }
+part() { ip -n a route add blackhole 10.0.0.2; }
+unpart() { ip -n a route del blackhole 10.0.0.2; }
+lose_carrier() { ip link set "site-$1" down; }
+restore_carrier() { ip link set "site-$1" up; }
+promote() { asterctl network move-center red --to "p1/$1" >/dev/null; }
+
+main

@@ -1,0 +1,39 @@
+//! A machine on a VLAN reaches VMs through a gateway, also when its host fails.
+
+use anyhow::Result;
+use asterism_lab::{Cidr, OFFICE, probe::ProbePlan};
+
+use super::{
+    centers::{HEALED_WITHIN, root},
+    report::StepResult,
+    testbed::{BLUE, CALM, TICK, TIMEOUT, Testbed, announce},
+};
+
+/// Joins the network to a VLAN of the root's pool, and kills the root. The VMs only answer the machine.
+pub(super) fn kill_gateway(testbed: &mut Testbed) -> Result<StepResult> {
+    if testbed.lab.office().is_none() {
+        let pool = root(testbed)?.pool;
+        let gateway = testbed.lab.add_vlan(pool, BLUE, Cidr::new([192, 168, 7, 254].into(), 24))?;
+        let command = format!("network update {BLUE} --gateway {gateway} --yes --wait verified");
+        announce(&format!("   asterctl {command}"));
+        testbed.lab.ctl(&command)?;
+    }
+    let host = root(testbed)?;
+    let lab = &mut testbed.lab;
+    announce(lab.asterctl_ok(&["topology", BLUE])?.trim_end());
+    let vms = lab.vms().filter(|vm| vm.spec().network == BLUE && vm.host() != host);
+    let probe =
+        lab.probe(&vms.fold(ProbePlan::new().with_control(), |plan, vm| plan.pair(OFFICE, vm.name(), TICK)))?;
+    probe.wait_until_calm(probe.mark(), 2 * CALM, TIMEOUT, |_| true)?;
+    let mark = probe.mark();
+    lab.kill_host(host)?;
+    probe.wait_until_calm(mark, CALM, TIMEOUT, |_| true)?;
+    let probes = probe.report(mark);
+    lab.revive_host(host)?;
+    lab.replug_vms(host)?;
+    let strays = lab.stray_frames()?;
+    Ok(StepResult::new(&probes)
+        .invariant(strays == 0, || format!("the site got {strays} BPDUs or frames of other VLANs"))
+        .took("gap from the VLAN", probes.longest_gap(), Some(HEALED_WITHIN))
+        .note(format!("{host} was killed")))
+}

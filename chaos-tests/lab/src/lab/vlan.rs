@@ -1,0 +1,99 @@
+//! A VLAN of the site with one machine on it, for gateways.
+//!
+//! The fabric's bridge is the physical switch. The machine is a VM behind an access port of a switch that no
+//! controller knows. That switch also counts the frames that no gateway may send.
+
+use asterism_xapi_sim::InterfaceSpec;
+
+use super::Lab;
+use crate::{
+    address::{HostName, POOLS_MAX},
+    error::{LabError, Result},
+    host::{BridgeRef, Host, OvsdbListen, SITE_BRIDGE, SITE_NIC},
+    tool::Tool,
+    vm::{Cidr, MTU_DEFAULT, Vm, VmSpec},
+    xapi::label,
+};
+
+/// The machine's name, and the label of the VLAN's network in a XAPI pool.
+pub const OFFICE: &str = "office";
+const TAG: u16 = 120;
+
+#[derive(Debug)]
+pub(crate) struct Vlan {
+    switch: Host,
+    machine: Vm,
+}
+
+impl Lab {
+    /// Gives the hosts of a pool a NIC with VLAN 120, and starts the machine [`OFFICE`] there. Probes count it
+    /// among the VMs of `network`. Returns the argument for `--gateway`.
+    ///
+    /// # Errors
+    /// When the laboratory has a VLAN already, or a program fails.
+    pub fn add_vlan(&mut self, pool: u8, network: &str, cidr: Cidr) -> Result<String> {
+        let name = HostName::new(POOLS_MAX + 4, 1);
+        let switch = Host::build(name, &self.fabric, &self.dir.join(OFFICE), OvsdbListen::Tcp)?;
+        switch.join_site(&self.fabric)?;
+        switch.vsctl().run(&format!("add-br {OFFICE} {SITE_BRIDGE} {TAG}"))?;
+        let bridge = BridgeRef::Named(OFFICE.into());
+        let spec = VmSpec {
+            name: OFFICE.into(),
+            host: name,
+            network: network.into(),
+            bridge,
+            cidr,
+            mtu: MTU_DEFAULT,
+        };
+        let machine = Vm::build(spec, u16::MAX)?;
+        machine.plug(&switch)?;
+        for flow in [
+            "priority=3,cookie=1,dl_dst=01:80:c2:00:00:00,actions=drop".to_owned(),
+            format!("priority=2,dl_vlan={TAG},actions=normal"),
+            "priority=1,cookie=1,actions=drop".to_owned(),
+        ] {
+            ofctl(&switch, "add-flow", &format!("in_port={SITE_NIC},{flow}"))?;
+        }
+        self.vlan = Some(Vlan { switch, machine });
+        for host in self.hosts.values().filter(|host| host.name().pool == pool) {
+            host.join_site(&self.fabric)?;
+            let Some(xapi) = self.xapi.get(&pool).map(|pool| pool.simulator()) else { continue };
+            let nic =
+                InterfaceSpec { device: SITE_NIC.into(), network: "site".into(), address: None, mtu: 1500 };
+            xapi.add_interface(&label(host.name()), &nic);
+            xapi.add_vlan(&label(host.name()), &nic.network, TAG.into(), OFFICE).map_err(|error| {
+                LabError::Xapi { what: "creating a VLAN".into(), source: Box::new(error) }
+            })?;
+        }
+        Ok(self.gateway(pool))
+    }
+
+    /// The argument of `--gateway` for the VLAN.
+    pub fn gateway(&self, pool: u8) -> String {
+        match self.is_behind_xapi(pool) {
+            true => format!("p{pool}:network={OFFICE}"),
+            false => format!("p{pool}:{SITE_BRIDGE},vlan={TAG}"),
+        }
+    }
+
+    /// The machine on the VLAN, if there is one.
+    pub fn office(&self) -> Option<&Vm> {
+        self.vlan.as_ref().map(|vlan| &vlan.machine)
+    }
+
+    /// How many BPDUs and frames outside of the VLAN the site has received.
+    ///
+    /// # Errors
+    /// When its switch does not answer.
+    pub fn stray_frames(&self) -> Result<u64> {
+        let Some(vlan) = &self.vlan else { return Ok(0) };
+        let text = ofctl(&vlan.switch, "dump-aggregate", "cookie=1/-1")?;
+        let count = text.split_whitespace().find_map(|word| word.strip_prefix("packet_count=")?.parse().ok());
+        count.ok_or(LabError::Unreadable { what: "ovs-ofctl dump-aggregate".into(), problem: text })
+    }
+}
+
+fn ofctl(switch: &Host, command: &str, flow: &str) -> Result<String> {
+    let bridge = format!("unix:{}/{SITE_BRIDGE}.mgmt", switch.dir().display());
+    Tool::new("ovs-ofctl").args([command, &bridge, flow]).run("asking the switch of the site")
+}

@@ -1,0 +1,165 @@
+//! The gateway survives the failures of its hosts, and never forms a loop.
+
+use std::{fs, time::Duration};
+
+use asterism_lab::{Cidr, Daemons, HostName, Lab, OFFICE, Result, Underlay, VmSpec, probe::Flow};
+
+use super::{
+    super::stage::{self, CALM, PATIENCE, TICK, end_to_end},
+    BLUE, FAR, joined, plan, settle, vm_on,
+};
+
+type Action = fn(&mut Lab, HostName) -> Result<()>;
+
+/// Each with its repair.
+const FAULTS: [(&str, Action, Action); 3] = [
+    ("killed", Lab::kill_host, |lab, host| {
+        // The VM boots too.
+        lab.revive_host(host)?;
+        lab.vm(&vm_on(host))?.announce()
+    }),
+    ("frozen", |lab, host| lab.freeze(host, Daemons::Both), Lab::thaw),
+    (
+        "cut off",
+        |lab, host| lab.cut(host, Underlay::Transport),
+        |lab, host| lab.restore(host, Underlay::Transport),
+    ),
+];
+
+#[test]
+fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_controller() {
+    end_to_end!(|| {
+        let mut lab = joined(0)?;
+        // A second VM asks, so that the others stay silent.
+        let (cidr, id) = (Cidr::new([192, 168, 7, 200].into(), 24), lab.network(BLUE)?.id);
+        lab.add_vm(VmSpec { name: "asking".into(), cidr, ..stage::vm(BLUE, id, FAR) })?;
+        lab.pin_neighbours(BLUE)?;
+        let plan =
+            stage::hosts(&lab).into_iter().fold(plan(&lab), |plan, it| plan.pair("asking", &vm_on(it), TICK));
+        let probe = lab.probe(&plan)?;
+        for (has_controller, (fault, inject, repair)) in
+            [true, false].into_iter().flat_map(|it| FAULTS.map(|fault| (it, fault)))
+        {
+            let [root, ..] = settle(&lab, &probe)?;
+            if !has_controller {
+                lab.controller_mut(1)?.kill()?;
+            }
+            let (mark, survives) = (probe.mark(), |flow: &Flow| flow.to != vm_on(root));
+            inject(&mut lab, root)?;
+            probe.wait_until_calm(mark, 2 * CALM, PATIENCE, survives)?;
+            stage::assert_report(&probe, mark, |report| {
+                let gap =
+                    |from| report.clone().only(|flow| survives(flow) && flow.from == from).longest_gap();
+                let [vlan, vms] = [OFFICE, "asking"].map(gap);
+                eprintln!(
+                    "GAP root {fault}, controller {has_controller}: {vlan:.0?} from the VLAN, {vms:.0?} between VMs"
+                );
+                assert!(vlan <= vms.mul_f64(1.2), "root {fault}:\n{report}");
+            })?;
+            repair(&mut lab, root)?;
+            if !has_controller {
+                lab.controller_mut(1)?.start()?;
+            }
+        }
+        settle(&lab, &probe)?;
+        assert_broadcasts_arrive_once(&lab)
+    });
+}
+
+#[test]
+fn silent_vms_stay_reachable_through_drains_lost_carriers_and_partitions() {
+    end_to_end!(|| {
+        let mut lab = joined(0)?;
+        let probe = lab.probe(&plan(&lab))?;
+        let measure =
+            |lab: &mut Lab, event: &str, limit_ms, act: &dyn Fn(&mut Lab, [HostName; 3]) -> Result<()>| {
+                let (roles, mark) = (settle(lab, &probe)?, probe.mark());
+                act(lab, roles)?;
+                probe.wait_until_calm(probe.mark(), 2 * CALM, PATIENCE, |_| true)?;
+                stage::assert_report(&probe, mark, |report| {
+                    eprintln!("GAP {event}: {:.0?} from the VLAN", report.longest_gap());
+                    assert!(report.longest_gap() < Duration::from_millis(limit_ms), "{event}:\n{report}");
+                })
+                .map(|()| roles)
+            };
+        let [root, ..] = measure(&mut lab, "root drained", 1500, &|lab, [root, ..]| {
+            lab.ctl(&format!("host drain {root}")).map(drop)
+        })?;
+        lab.ctl(&format!("host undrain {root}"))?;
+
+        let [root, standby, _] =
+            measure(&mut lab, "carrier lost", 2500, &|lab, [root, ..]| lab.cut(root, Underlay::Site))?;
+        assert_eq!(lab.star_centers(BLUE)?["p1"], standby);
+        let refused = lab.ctl(&format!("network move-center blue --to {root}")).unwrap_err().chain();
+        assert!(refused.contains("no carrier"), "{refused}");
+        lab.restore(root, Underlay::Site)?;
+
+        let [root, standby, _] =
+            measure(&mut lab, "root and standby partitioned", 1500, &|lab, [root, standby, _]| {
+                lab.cut_path(root, standby)
+            })?;
+        stage::wait_for_output(&lab, "verify", 9, "detour through the VLAN")?;
+        assert_broadcasts_arrive_once(&lab)?;
+        lab.restore_path(root, standby)?;
+        settle(&lab, &probe)?;
+        assert_broadcasts_arrive_once(&lab)
+    });
+}
+
+/// Both hosts then believe that they are the root, and have a downlink to each other.
+#[test]
+fn a_former_root_with_its_old_database_forms_no_loop() {
+    end_to_end!(|| {
+        let mut lab = joined(0)?;
+        let probe = lab.probe(&plan(&lab))?;
+        let [root, standby, _] = settle(&lab, &probe)?;
+        let database = lab.host(root)?.dir().join("conf.db");
+        let backup = fs::read(&database).expect("the host has a database");
+        lab.ctl(&format!("network move-center blue --to {standby}"))?;
+        settle(&lab, &probe)?;
+        lab.controller_mut(1)?.kill()?;
+        lab.kill_host(root)?;
+        fs::write(&database, backup).expect("the file is ours");
+        lab.revive_host(root)?;
+        assert_broadcasts_arrive_once(&lab)?;
+        lab.controller_mut(1)?.start()?;
+        settle(&lab, &probe).map(drop)
+    });
+}
+
+/// Such a bond drops frames from the addresses that its bridge has learned on another port.
+#[test]
+fn a_former_root_with_a_balance_slb_bond_reaches_the_vms() {
+    end_to_end!(|| {
+        let lab = joined(0)?;
+        let probe = lab.probe(&plan(&lab))?;
+        let [root, standby, _] = settle(&lab, &probe)?;
+        let host = lab.host(root)?;
+        let bond = "ip link add name eth3 type veth peer name unplugged
+            ovs-vsctl del-port eth2 -- add-bond xenbr2 bond0 eth2 eth3 bond_mode=balance-slb";
+        stage::shell(host, bond).run("bonding NICs")?;
+        settle(&lab, &probe)?;
+        lab.ctl(&format!("network move-center blue --to {standby}"))?;
+        settle(&lab, &probe)?;
+        let neighbour = format!(
+            "ip link add name tap9 type veth peer name inner; ip link set tap9 up; ip link set inner up
+            ovs-vsctl add-port xenbr2 tap9 tag=120; ip address add 192.168.7.250/24 dev inner
+            ping -c 1 -w 10 {}",
+            lab.vm(&vm_on(FAR))?.address()
+        );
+        stage::shell(host, &neighbour).run("pinging from the VLAN's bridge").map(drop)
+    });
+}
+
+fn assert_broadcasts_arrive_once(lab: &Lab) -> Result<()> {
+    let machines = || lab.vms().chain(lab.office());
+    let mut probe = lab.broadcast_probe(&machines().map(|it| it.name()).collect::<Vec<_>>())?;
+    machines().try_for_each(|from| probe.broadcast(from, from.name().as_bytes()))?;
+    for (to, received) in probe.listen(CALM / 2, PATIENCE)? {
+        for from in machines().map(|it| it.name()) {
+            assert_eq!(received.get(from.as_bytes()), Some(&1), "from {from} to {to}");
+        }
+    }
+    assert_eq!(lab.stray_frames()?, 0);
+    Ok(())
+}

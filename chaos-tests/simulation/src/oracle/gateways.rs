@@ -1,0 +1,38 @@
+//! Checks that no frame from a VLAN can return to one, and that gateways work after all repairs.
+
+use asterism_model::Host;
+
+use crate::sim::world::World;
+
+impl World {
+    /// Unlike other loops, one through a VLAN is not tolerated on restored databases.
+    pub fn judge_vlans(&mut self) {
+        let Some((network, machine)) = self.fabric.vlan_loop() else { return };
+        let why =
+            format!("a frame of {network} can return to a VLAN through {}", self.machines[machine].label);
+        self.judge("loops", Err(why));
+    }
+
+    /// # Errors
+    /// A root has no patch, although an enabled host has the VLAN.
+    pub fn gateways_work(&self) -> Result<(), String> {
+        let state = self.consensus.state();
+        let rows = |host: &Host| Some(&self.machines[self.machine_at(&host.ovsdb)?].db.rows);
+        for network in state.networks().values() {
+            let Some(((pool, _), topology)) =
+                state.gateway_of(network).zip(state.topologies().get(&network.id))
+            else {
+                continue;
+            };
+            let candidates =
+                state.participants_of(network).filter(|host| host.pool == pool && host.is_eligible());
+            let is_possible =
+                !topology.is_mesh() && candidates.filter_map(rows).any(|it| !it.site_bridges.is_empty());
+            let root = topology.root().and_then(|root| rows(state.hosts().get(&root)?));
+            if is_possible && !root.is_some_and(|root| root.vlan_ports.contains_key(&network.id)) {
+                return Err(format!("the root of {} is not joined to its VLAN", network.id));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,39 @@
+//! Converts a network's gateway.
+
+use asterism_model::{Gateway, gateway::TAGS};
+
+use super::{FieldError, parse};
+use crate::v1;
+
+pub fn from_proto(message: &v1::Gateway) -> Result<Gateway, FieldError> {
+    let tag = |tag: u32| {
+        let problem = format!("{tag} is out of range; expected {} to {}", TAGS.start(), TAGS.end());
+        u16::try_from(tag).map_err(|_| FieldError::new("gateway.vlan", problem))
+    };
+    Ok(Gateway {
+        pool: parse("gateway.pool", &message.pool)?,
+        bridge: message.bridge.clone(),
+        vlan: message.vlan.map(tag).transpose()?,
+        allow_unencrypted: message.allow_unencrypted,
+    })
+}
+
+pub(super) fn change_from_proto(message: &v1::UpdateNetwork) -> Result<Option<Option<Gateway>>, FieldError> {
+    match (&message.gateway, message.remove_gateway) {
+        (Some(_), true) => {
+            Err(FieldError::new("remove_gateway", "`gateway` is set too; expected one of the two"))
+        }
+        (Some(gateway), false) => Ok(Some(Some(from_proto(gateway)?))),
+        (None, removes) => Ok(removes.then_some(None)),
+    }
+}
+
+pub fn to_proto(gateway: &Gateway) -> v1::Gateway {
+    v1::Gateway {
+        pool: gateway.pool.to_string(),
+        bridge: gateway.bridge.clone(),
+        vlan: gateway.vlan.map(u32::from),
+        allow_unencrypted: gateway.allow_unencrypted,
+        hosts: Vec::new(),
+    }
+}

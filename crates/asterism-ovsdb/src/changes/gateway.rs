@@ -1,0 +1,51 @@
+//! Inserts the patch interfaces of a gateway.
+
+use asterism_model::{
+    NetworkId, VlanPlace,
+    gateway::{announcer_name, patch_name, vlan_port_name},
+};
+use serde_json::{Value, json};
+
+use super::{Builder, ChangeRefusal, mark};
+use crate::{fencing::this, schema::Table, transaction::mutate, value::map_json};
+
+impl Builder<'_> {
+    /// An access port drops tagged frames, so guests reach no other VLAN.
+    pub(super) fn add_vlan_port(
+        &mut self,
+        network: NetworkId,
+        place: &VlanPlace,
+    ) -> Result<(), ChangeRefusal> {
+        self.require(Table::Port, "vlan_mode")?;
+        self.check_name(Table::Bridge, place.bridge, &place.bridge_name);
+        let name = vlan_port_name(network);
+        let interface = self.insert(Table::Interface, &name, patch(network, &name, &patch_name(network)));
+        let row = json!({
+            "name": name,
+            "interfaces": interface,
+            "external_ids": mark(network),
+            "tag": place.tag,
+            "vlan_mode": "access",
+        });
+        let adding = json!([["ports", "insert", self.insert(Table::Port, &name, row)]]);
+        self.write(format!("adding port {name}"), mutate(Table::Bridge, this(place.bridge), adding));
+        Ok(())
+    }
+
+    pub(super) fn insert_patch(&mut self, network: NetworkId) -> Value {
+        let name = patch_name(network);
+        self.insert(Table::Interface, &name, patch(network, &name, &vlan_port_name(network)))
+    }
+
+    /// It has no peer, so its BFD stays down.
+    pub(super) fn insert_announcer(&mut self, network: NetworkId) -> Value {
+        let name = announcer_name(network);
+        let mut row = patch(network, &name, &format!("{name}-none"));
+        row["bfd"] = map_json([("enable", "true")]);
+        self.insert(Table::Interface, &name, row)
+    }
+}
+
+fn patch(network: NetworkId, name: &str, peer: &str) -> Value {
+    json!({ "name": name, "type": "patch", "options": map_json([("peer", peer)]), "external_ids": mark(network) })
+}

@@ -1,0 +1,74 @@
+//! The parts of a comparison that concern only gateways.
+
+use std::collections::BTreeMap;
+
+use asterism_model::{
+    BondMode, HostTarget, NetworkId, ObservedPort, PortChange, PortRemoval, TargetPort, VlanPlace, VlanPort,
+    gateway::{announcer_name, patch_name, vlan_port_name},
+};
+
+use super::{Conflict, Differ};
+use crate::{gateway::locate, scope::Scope};
+
+impl Differ<'_> {
+    /// Finds the VLAN of each patch in the target, and removes the patches that have none.
+    pub(super) fn locate_vlans(&self, target: &mut HostTarget) -> BTreeMap<NetworkId, VlanPlace> {
+        let mut places = BTreeMap::new();
+        for bridge in target.bridges.values_mut() {
+            match bridge.vlan.as_ref().map(|wanted| locate(wanted, self.observed)) {
+                Some(Ok(vlan)) => places.extend([(bridge.network, vlan.place)]),
+                Some(Err(_)) => {
+                    bridge.ports.values_mut().for_each(|port| port.has_patch = false);
+                    bridge.ports.retain(|_, port| port.members() > 0);
+                }
+                None => {}
+            }
+        }
+        places
+    }
+
+    /// Runs after the bridges were compared: a VLAN port exists only together with its network's bridge.
+    pub(super) fn compare_vlan_ports(&mut self, scope: &Scope, mut wanted: BTreeMap<NetworkId, VlanPlace>) {
+        for conflict in &self.result.conflicts {
+            if let Conflict::BridgeAwaited { network, .. } | Conflict::BridgeNameTaken { network, .. } =
+                conflict
+            {
+                wanted.remove(network);
+            }
+        }
+        for (network, VlanPort { port, place }) in &self.observed.vlan_ports {
+            if wanted.get(network) == Some(place) {
+                wanted.remove(network);
+            } else if scope.contains(*network) {
+                let VlanPlace { bridge, bridge_name, .. } = place.clone();
+                let name = vlan_port_name(*network).into();
+                self.result.scope.add(*network);
+                self.result.diff.remove_ports.push(PortRemoval { bridge, bridge_name, port: *port, name });
+            }
+        }
+        wanted.keys().for_each(|network| self.result.scope.add(*network));
+        self.result.diff.add_vlan_ports.extend(wanted);
+    }
+
+    /// Adds the patch and the announcer to the change of a port.
+    pub(super) fn compare_patch(&self, port: &ObservedPort, target: &TargetPort, change: &mut PortChange) {
+        let network = change.network;
+        change.adds_patch = target.has_patch && port.patch.is_none();
+        let unwanted = port.patch.filter(|_| !target.has_patch);
+        change.remove_interfaces.extend(unwanted.map(|row| (row, patch_name(network).into())));
+        let becomes_root = port.patch.is_some() && target.tunnels.is_empty() && !port.interfaces.is_empty();
+        if becomes_root {
+            // The old root's VMs are below it now, and the VLAN must learn of all others.
+            change.forgets = true;
+            change.announces = !port.uses_patch() && port.announcer.is_none();
+        }
+        let has_primary = port.mode == Some(BondMode::Other);
+        if self.observed.lags && (port.announcer.is_some() || port.patch.is_some() && has_primary) {
+            // The switch must have seen the announcer or the primary member before they are removed.
+            change.mode = None;
+        } else if let Some(row) = port.announcer {
+            change.remove_interfaces.push((row, announcer_name(network).into()));
+            change.mode = change.mode.or(has_primary.then_some(BondMode::Backup));
+        }
+    }
+}

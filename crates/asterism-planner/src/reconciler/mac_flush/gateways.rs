@@ -1,0 +1,133 @@
+//! Makes physical switches relearn where a gateway's VMs are, and steers the standby back to the root.
+//!
+//! Switches of the site can't be flushed. They may have missed an announcement, or learned a VM from the late
+//! frames of a former root. So after each change of a path, all hosts of the network flush our ports and then
+//! announce their VMs. Without the flush they would also announce outdated addresses, and a `balance-slb` bond
+//! of a former gateway would drop their frames.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
+
+use super::{COUNTED, Context, Lanes, Observer, Outbox, Stale, chores::Chore};
+use crate::{FlapDamping, Picture, Tick, evidence::View, scope::Scope};
+
+/// The steps of a repair, each with the pause before it. The second round corrects what slow switches have
+/// learned or missed during the first.
+const REPAIR: [(Duration, Chore); 4] = [
+    (COUNTED, Chore::Flush),
+    (Duration::from_millis(50), Chore::Announce),
+    (Duration::from_millis(700), Chore::Flush),
+    (Duration::from_millis(300), Chore::Announce),
+];
+/// How long the standby's tunnel must work before it leaves its patch. Each recent return doubles this.
+const HOLD: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(in crate::reconciler) struct Gateways {
+    repairs: BTreeMap<NetworkId, Repair>,
+    /// When standbys leave their patches.
+    returns: BTreeMap<(NetworkId, HostId), Tick>,
+    /// How often the standby has returned since the network's choices got this revision.
+    flaps: BTreeMap<NetworkId, (u64, FlapDamping)>,
+}
+
+struct Repair {
+    /// The index of the next step.
+    step: usize,
+    at: Tick,
+}
+
+impl Observer for Gateways {
+    fn follow_state(&mut self, context: &Context, _: &NetworkState, _: Tick) {
+        let topologies = context.state.topologies();
+        self.flaps.retain(|id, (revision, _)| topologies.get(id).is_some_and(|it| it.revision == *revision));
+    }
+
+    fn observe(
+        &mut self,
+        context: &Context,
+        lanes: &mut Lanes,
+        host: HostId,
+        before: Option<&Picture>,
+        now: Tick,
+    ) {
+        let Some(picture) = lanes.picture(host) else { return };
+        let has_gateway =
+            |id: &NetworkId| context.state.networks().get(id).is_some_and(|it| it.gateway.is_some());
+        for network in picture.bridges.values().filter_map(|bridge| bridge.network).filter(has_gateway) {
+            let view = View { picture, network };
+            // A new leader does not know what happened without one.
+            if before.is_none_or(|picture| has_new_path(View { picture, network }, view)) {
+                self.repair(network, now);
+            }
+            if view.can_leave_patch() {
+                let flaps = self.flaps.get(&network).map(|(_, flaps)| *flaps).unwrap_or_default();
+                self.returns.entry((network, host)).or_insert(now + flaps.extend_timeout(HOLD, now));
+            } else {
+                self.returns.remove(&(network, host));
+            }
+        }
+    }
+
+    fn step(&mut self, context: &Context, lanes: &mut Lanes, _: &mut Outbox, now: Tick) {
+        let state = &context.state;
+        for ((network, host), _) in self.returns.extract_if(.., |_, at| *at <= now) {
+            let Some(topology) = state.topologies().get(&network) else { continue };
+            self.flaps.entry(network).or_insert((topology.revision, FlapDamping::default())).1.add(now, now);
+            assign(lanes, host, network, Chore::Return);
+        }
+        self.repairs.retain(|id, repair| {
+            let Some(network) = state.networks().get(id).filter(|it| it.gateway.is_some()) else {
+                return false;
+            };
+            if repair.at <= now {
+                state
+                    .participants_of(network)
+                    .for_each(|it| assign(lanes, it.id, *id, REPAIR[repair.step].1));
+                let Some((pause, _)) = REPAIR.get(repair.step + 1) else { return false };
+                *repair = Repair { step: repair.step + 1, at: now + *pause };
+            }
+            true
+        });
+    }
+
+    fn deadline(&self, _: &Lanes) -> Option<(Tick, &'static str)> {
+        let times = self.repairs.values().map(|repair| repair.at).chain(self.returns.values().copied());
+        times.min().map(|at| (at, "the paths to a gateway"))
+    }
+}
+
+impl Gateways {
+    /// A repair in its first round continues, so that frequent changes can't postpone all announcements.
+    fn repair(&mut self, network: NetworkId, now: Tick) {
+        if self.repairs.get(&network).is_none_or(|repair| repair.step > 1) {
+            self.repairs.insert(network, Repair { step: 0, at: now + REPAIR[0].0 });
+        }
+    }
+}
+
+fn assign(lanes: &mut Lanes, host: HostId, network: NetworkId, chore: Chore) {
+    let Some(lane) = lanes.get_mut(host) else { return };
+    lane.flushes.chores.due.insert((network, chore));
+    lanes.invalidate(Stale::Networks(host, Scope::of(network)));
+}
+
+/// Whether a tunnel has come up, a bond has switched, or the host's way into the VLAN has changed.
+fn has_new_path<'a>(before: View<'a>, after: View<'a>) -> bool {
+    let network = after.network;
+    let [then, now] = [before, after].map(|view| {
+        let port = view.picture.vlan_ports.get(&network);
+        let nics = port.and_then(|port| view.picture.site_bridges.get(&port.place.bridge)).map(|it| &it.nics);
+        (view.patch_port().map(|port| (port.patch, port.uses_patch())), port, nics)
+    });
+    // An announcer makes a plain port a bond, which is no switch.
+    let [left, taken] = [before, after].map(|view| {
+        view.picture
+            .ports_of(network)
+            .find(|(_, port)| port.members() > 1)
+            .and_then(|(_, it)| it.active.as_ref())
+    });
+    let mut up = after.picture.tunnels_of(network).filter(|(_, state)| *state == BfdState::Up);
+    then != now || taken.is_some() && left != taken || up.any(|(peer, _)| !before.lives(peer))
+}

@@ -1,0 +1,61 @@
+//! What a gateway adds to the choices: directed keys, and a root and a standby that have its VLAN.
+
+use std::collections::BTreeSet;
+
+use asterism_model::{Cause, DirectedKeys, HostId, NextCenter, PoolId, Star, Vni};
+
+use super::{Step, Succession};
+use crate::{Finding, finding::Motion, gateway::Obstacle, vni};
+
+impl Succession<'_> {
+    /// The directed keys after one step. `taken` has all VNIs in use.
+    pub fn step_keys(&self, taken: &BTreeSet<Vni>) -> Step<Option<DirectedKeys>> {
+        let (network, current) = (self.network.id, self.topology.directed);
+        let is_wanted = self.network.gateway.is_some() && !self.topology.is_mesh();
+        if is_wanted == current.is_some() {
+            return Step::to(current);
+        }
+        let known = self.members.state().topologies().get(&network);
+        let is_in_use = !self.topology.is_mesh() && known.is_some_and(|known| known.root().is_some());
+        if let Some(wait) = self.silent_host().filter(|_| is_in_use) {
+            return Step { findings: vec![self.waiting(Motion::Keys, wait)], ..Step::to(current) };
+        }
+        match vni::DIRECTED.map(|first| vni::allocate(network, first, taken)) {
+            _ if !is_wanted => Step::to(None),
+            [Some(up), Some(down)] if up != down => Step::to(Some(DirectedKeys { up, down })),
+            _ => Step { findings: vec![Finding::NoVni { network }], ..Step::to(None) },
+        }
+    }
+
+    /// The gateway's pool, or else the one that the operator prefers.
+    pub(super) fn preferred_pool(&self) -> Option<PoolId> {
+        self.election.gateway.map(|(pool, _)| pool).or(self.network.preferred_pool)
+    }
+
+    /// Why `host` lacks the VLAN, unless `other` lacks it too.
+    pub(super) fn vlan_deficit(&self, host: HostId, other: HostId) -> Option<Obstacle> {
+        self.election.gateway?;
+        let obstacle = |host| self.election.vlan_obstacle(self.host(host)?);
+        obstacle(host).filter(|_| obstacle(other).is_none())
+    }
+
+    /// The host that should replace a center without the VLAN.
+    pub(super) fn center_with_vlan(&self, pool: PoolId, star: &Star) -> Option<NextCenter> {
+        let center = star.center.holder;
+        self.election.vlan_obstacle(self.host(center)?)?;
+        let best = self.election.best(self.members.of_star(self.network, pool), Some(center));
+        let is_better =
+            |host: &HostId| self.is_electable(*host) && self.vlan_deficit(center, *host).is_some();
+        let host =
+            [star.standby, star.next.map(|next| next.host), best].into_iter().flatten().find(is_better)?;
+        Some(NextCenter { host, cause: Cause::CutOff })
+    }
+
+    /// The host that should replace a standby without the VLAN.
+    pub(super) fn standby_with_vlan(&self, pool: PoolId, star: &Star) -> Option<HostId> {
+        let standby = star.standby?;
+        self.election.vlan_obstacle(self.host(standby)?)?;
+        let best = self.election.best(self.members.of_star(self.network, pool), Some(star.center.holder))?;
+        self.vlan_deficit(standby, best).map(|_| best)
+    }
+}

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. Scrape every replica's [metrics] listener under the job name `asterism`:
+# Alert rules for Prometheus. Scrape every controller's [metrics] listener under the job name `asterism`:
 #
 #   scrape_configs:
 #     - job_name: asterism
@@ -15,15 +15,15 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "Replica {{ $labels.instance }} does not answer"
-          action: "Run `asterctl cluster status` and restart the replica; a cluster of three tolerates no second failure"
+          summary: "Controller {{ $labels.instance }} does not answer"
+          action: "Run `asterctl cluster status` and restart the controller; a cluster of three tolerates no second failure"
       - alert: AsterismNoLeader
-        # Without any replica, only `up` is left.
+        # Without any controller, only `up` is left.
         expr: (sum by (job) (asterism_leader_active) or sum by (job) (up{job=~"asterism.*"}) * 0) < 1
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "No replica leads: changes and repairs are impossible; networks keep working"
+          summary: "No controller leads: changes and repairs are impossible; networks keep working"
           action: "OPERATIONS: `no quorum`, or no leader"
       - alert: AsterismQuorumCritical
         expr: >-
@@ -32,27 +32,27 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The quorum is lost if one more replica fails"
+          summary: "The quorum is lost if one more controller fails"
           action: "`asterctl check quorum-critical`"
       - alert: AsterismLeaderChanges
         expr: sum by (job) (increase(asterism_leaderships_total[15m])) > 3
         labels: { severity: warning }
         annotations:
           summary: "Leadership changed more than three times in 15 minutes"
-          action: "Check the disk sync times and the network between replicas"
+          action: "Check the disk sync times and the network between controllers"
       - alert: AsterismReplicaBehind
         expr: max by (job, node) (asterism_raft_member_lag_entries) > 1000
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "Node {{ $labels.node }} is more than 1000 entries behind"
+          summary: "Controller {{ $labels.node }} is more than 1000 entries behind"
           action: "Run `asterctl cluster status`; check the node's disk and network"
       - alert: AsterismReplicasDiverged
         expr: max by (job) (asterism_replicas_diverged) > 0
         labels: { severity: critical }
         annotations:
-          summary: "The state of a replica differs from the majority's"
-          action: "`asterctl check digest`; OPERATIONS: A replica's state differs"
+          summary: "The state of a controller differs from the majority's"
+          action: "`asterctl check digest`; OPERATIONS: A controller's state differs"
       - alert: AsterismChangesLost
         expr: max by (job) (asterism_lost_changes_hosts) > 0
         labels: { severity: critical }
@@ -70,7 +70,7 @@ groups:
         expr: asterism_disk_free_bytes < asterism_disk_free_min_bytes
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left; a full disk stops the replica"
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B left; a full disk stops the controller"
           action: "`asterctl check disk`"
       - alert: AsterismBackupOverdue
         expr: asterism_backup_overdue > 0

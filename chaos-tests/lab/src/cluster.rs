@@ -102,7 +102,7 @@ impl Lab {
             .collect();
         let members = members.iter().flat_map(|member| ["--member", member.as_str()]);
         let words: Vec<&str> = ["cluster", "init", "--cluster-id", &id].into_iter().chain(members).collect();
-        until("the replicas become a cluster", READY, || {
+        until("the controllers become a cluster", READY, || {
             self.asterctl_ok(&words).map_err(|error| error.chain())
         })?;
         self.wait_for_leader(READY).map(drop)
@@ -140,7 +140,7 @@ impl Lab {
             let leader = status.replicas.iter().find(leads).map(|replica| replica.node);
             leader
                 .and_then(|node| u8::try_from(node).ok())
-                .ok_or_else(|| format!("no replica leads: {status:?}"))
+                .ok_or_else(|| format!("no controller leads: {status:?}"))
         })
     }
 
@@ -150,7 +150,7 @@ impl Lab {
     /// # Errors
     /// [`LabError::Deadline`] with the progress of each replica.
     pub fn wait_for_all_replicas(&self, deadline: Duration) -> Result<u64> {
-        until("all replicas hold the same state", deadline, || {
+        until("all controllers hold the same state", deadline, || {
             let status = self.cluster_status().map_err(|error| error.chain())?;
             let states: Vec<&ReplicaState> =
                 status.replicas.iter().filter_map(|replica| replica.status.as_ref()).collect();

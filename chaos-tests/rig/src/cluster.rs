@@ -157,7 +157,7 @@ impl Cluster {
 
     pub async fn ended(&mut self, node: u64) -> ExitStatus {
         let process = self.processes.get_mut(&node).unwrap();
-        until("the replica ends", async || process.try_wait().unwrap().ok_or("it runs")).await
+        until("the controller ends", async || process.try_wait().unwrap().ok_or("it runs")).await
     }
 
     // Files.
@@ -219,7 +219,7 @@ impl Drop for Cluster {
             // It may have ended by itself.
             drop((process.kill(), process.wait()));
             if std::thread::panicking() {
-                eprintln!("--- log of node {node}:\n{}", self.log(node));
+                eprintln!("--- log of controller {node}:\n{}", self.log(node));
             }
         }
     }

@@ -81,6 +81,6 @@ impl Cluster {
     }
 
     pub async fn log_has(&self, node: u64, text: &str) {
-        until_true(&format!("node {node} logs `{text}`"), || self.log(node).contains(text)).await;
+        until_true(&format!("controller {node} logs `{text}`"), || self.log(node).contains(text)).await;
     }
 }

@@ -43,7 +43,7 @@ pub enum Fault {
 
 impl Fault {
     pub fn no_quorum() -> Self {
-        Self::Refuse(ApiError::NoQuorum("1 of 3 replicas answers".into()).into())
+        Self::Refuse(ApiError::NoQuorum("1 of 3 controllers answers".into()).into())
     }
 }
 

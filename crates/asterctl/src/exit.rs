@@ -129,7 +129,7 @@ fn pasted_input() -> Vec<String> {
 fn hint(error: &anyhow::Error) -> &'static str {
     match failure_in(error) {
         Some(failure) if failure.is(Reason::NoQuorum) => {
-            "\n`asterctl cluster status` shows which replicas are missing; reads with --stale need no quorum"
+            "\n`asterctl cluster status` shows which controllers are missing; reads with --stale need no quorum"
         }
         Some(_) | None => "",
     }

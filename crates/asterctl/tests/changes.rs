@@ -125,7 +125,8 @@ test!(a_usage_error_sends_no_request, |setup| {
 test!(no_quorum_is_unavailable, |setup| {
     setup.relay.fail(vec![Fault::no_quorum(); 1000]);
     let message = setup.exits(5, "pool list --timeout 3s");
-    for part in ["retrying for 3s", "no quorum: 1 of 3 replicas answers", "reads with --stale need no quorum"]
+    for part in
+        ["retrying for 3s", "no quorum: 1 of 3 controllers answers", "reads with --stale need no quorum"]
     {
         assert!(message.contains(part), "{message}");
     }
@@ -171,9 +172,9 @@ async fn a_cluster_is_made_by_its_first_member() {
     cluster.log_has(1, "asterctl cluster init").await;
     Setup::of(cluster).check(expect![[r#"
         $ cluster init --member 1=$NODE --name test --cluster-id 00000000000000000000000000000007
-        cluster test created with 1 replica, id 00000000000000000000000000000007
+        cluster test created with 1 controller, id 00000000000000000000000000000007
         $ cluster init --member 1=$NODE --name test --cluster-id 00000000000000000000000000000008
-        ! asterctl: the cluster is already initialised, as `test`; `asterctl member add` adds replicas to it
+        ! asterctl: the cluster is already initialised, as `test`; `asterctl member add` adds controllers to it
         exit 3
     "#]]);
 }

@@ -7,7 +7,7 @@ use asterism_rig::{Fault, pool::PASSWORD, until_true};
 use expect_test::expect;
 
 test!(health_goes_through_the_log_or_says_that_there_is_no_quorum, |setup| {
-    assert!(setup.ok("health").starts_with("healthy: replica 1 committed entry"));
+    assert!(setup.ok("health").starts_with("healthy: controller 1 committed entry"));
     setup.relay.fail(vec![Fault::no_quorum(); 50]);
     setup.exits(5, "health --timeout 100ms");
 });
@@ -26,7 +26,7 @@ test!(checks_end_with_the_code_of_the_worst, |setup| {
         note      cluster  one voter tolerates no failure
         $ doctor
         note  cluster: one voter tolerates no failure
-            do: run three replicas
+            do: run three controllers
         1 note
         $ check weather
         ! error: invalid value 'weather' for '<CHECK>...'
@@ -82,12 +82,12 @@ test!(a_live_view_prints_one_frame_where_there_is_no_terminal, |setup| {
         ! asterctl: top needs a terminal: `asterctl top --once` prints one frame, `asterctl status -o json` prints JSON
         exit 2
         $ top hosts --once --filter P1/
-        test: replica 1 leads, 1 of 1 voters answer
+        test: controller 1 leads, 1 of 1 voters answer
          1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs   filter `P1/`
         HOST    STANDING    OVSDB  [..]  TRANSPORTS         SESSION    TARGET    TUNNELS    REMARK
         p1/a    enabled     $OVSDB1  storage=10.20.1.1  connected  reached   0/0        -
         $ top events --once --filter added
-        test: replica 1 leads, 1 of 1 voters answer
+        test: controller 1 leads, 1 of 1 voters answer
          1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs   filter `added`
         AT                        SEQUENCE    EVENT
         [..]  host p1/a added

@@ -96,7 +96,7 @@ impl Three {
     /// Follows the remedy that names `asterismd recover`, and adds node 4. Returns the report of the
     /// recovery.
     async fn recover_as_advised(&mut self, symptom: &str, running: &[u64]) -> String {
-        const ADVICE: &str = "stop all replicas and run `asterismd recover` on replica ";
+        const ADVICE: &str = "stop all controllers and run `asterismd recover` on controller ";
         let advice = self.shows("doctor", 9, symptom).await;
         let (_, rest) = advice.split_once(ADVICE).expect(&advice);
         let node = rest[..1].parse().unwrap();
@@ -123,13 +123,13 @@ impl Three {
     }
 }
 
-const TWO_HISTORIES: &str = "two histories: replica 1 has acknowledged changes";
+const TWO_HISTORIES: &str = "two histories: controller 1 has acknowledged changes";
 
 #[tokio::test]
 async fn of_two_histories_the_one_that_was_lost_can_be_kept() {
     let mut three = Three::with_two_histories().await;
     three.shows("check lost-changes", 9, TWO_HISTORIES).await;
-    three.shows("status", 0, "leader:    replica").await;
+    three.shows("status", 0, "leader:    controller").await;
     three.add_pool("meanwhile").await;
     let report = three.recover_as_advised(TWO_HISTORIES, &[1, 2, 3]).await;
     assert!(report.contains("This copy could not take part: two histories"), "{report}");
@@ -208,7 +208,7 @@ async fn copies_of_all_replicas_do_not_disturb_the_originals() {
     for copy in 11..=13 {
         three.0.cluster.log_has(copy, "has lost data, or is a copy").await;
     }
-    three.shows("doctor", 8, "two processes run as node 2").await;
+    three.shows("doctor", 8, "two processes run as controller 2").await;
     three.add_pool("p").await;
     (11..=13).for_each(|copy| three.0.cluster.kill(copy));
     three.shows("status", 0, "3 of 3 voters answer").await;

@@ -48,8 +48,8 @@ export const alarmsAbout = (status, about) => alarmList(status.alarms.filter((it
 
 /** Links `host p1/a` to its page. */
 function subject(about) {
-  const [, kind, name] = about.match(/^(host|pool|network|replica) ([\w./-]+)$/) ?? [];
-  return kind ? h("a", { href: href(`${kind}s`, kind === "replica" ? "" : name) }, about) : about;
+  const [, kind, name] = about.match(/^(host|pool|network|controller) ([\w./-]+)$/) ?? [];
+  return kind ? h("a", { href: kind === "controller" ? href("replicas", "") : href(`${kind}s`, name) }, about) : about;
 }
 
 /** The newest events of a network, or of the cluster. */

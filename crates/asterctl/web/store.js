@@ -53,6 +53,7 @@ const get = async (path, query) => (await request({ path, query })).data;
 /** The alarm about the quorum absorbs its causes, the silent replicas, and its effect, the checks without a result. */
 async function loadStatus() {
   const status = await get("status");
+  for (const alarm of status.alarms) alarm.about = alarm.about.replace(/^replica /, "controller ");
   const silent = status.alarms.filter((it) => it.check === "quorum-critical" && it.what.startsWith("does not answer"));
   const isLeaderless = status.alarms.some((it) => it.what.startsWith("unknown without a leader"));
   const unchecked = status.alarms.filter((it) => isLeaderless && it.severity === "unknown");

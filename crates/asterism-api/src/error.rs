@@ -28,8 +28,8 @@ pub enum ApiError {
     NotFound(String),
     /// Another replica leads, or none does; nothing was proposed. The client asks the leader, or tries again.
     #[error("{}", match .leader {
-        Some((node, address)) => format!("this replica does not lead: ask {node} at {address}"),
-        None => "no leader answers: an election is running, or a majority of the replicas is down".to_owned(),
+        Some((node, address)) => format!("this controller does not lead: ask {node} at {address}"),
+        None => "no leader answers: an election is running, or a majority of the controllers is down".to_owned(),
     })]
     NotLeader { leader: Option<(NodeId, String)> },
     /// The leader was replaced before it answered, so the change may have been made. The client asks the new
@@ -41,7 +41,7 @@ pub enum ApiError {
     LeaderReplaced { leader: Option<(NodeId, String)> },
     /// The leader refuses this replica, which may have been removed. Nothing was proposed; the client asks
     /// another replica.
-    #[error("the leader refuses this replica: {0}")]
+    #[error("the leader refuses this controller: {0}")]
     ForwardingDenied(String),
     /// The leader can't reach a majority; nothing happened.
     #[error("no quorum: {0}")]
@@ -82,10 +82,10 @@ pub enum ApiError {
         reason: Reason,
         problem: String,
     },
-    #[error("this replica is shutting down")]
+    #[error("this controller is shutting down")]
     ShuttingDown,
     /// The process is about to exit, for example after a disk failure. The client asks another replica.
-    #[error("this replica has stopped: {0}")]
+    #[error("this controller has stopped: {0}")]
     Stopped(String),
     /// A bug, reported verbatim.
     #[error("internal error: {0}")]

@@ -115,7 +115,7 @@ async fn no_quorum_is_unavailable_and_nothing_happened() {
     let failure = Client::new(config).unwrap().write(&add_pool("p1")).await.unwrap_err();
     assert_eq!(failure.class, Class::Unavailable);
     assert_eq!(failure.reason, "no_quorum");
-    assert!(failure.message.contains("1 of 3 replicas"), "{failure}");
+    assert!(failure.message.contains("1 of 3 controllers"), "{failure}");
 }
 
 #[tokio::test]
@@ -163,7 +163,7 @@ async fn an_expired_session_leaves_the_outcome_unknown() {
     let mut client = Client::new(Relay::config(&relays)).unwrap();
     let failure = client.write_as(id, &add_pool("p1")).await.unwrap_err();
     assert_eq!((failure.class, failure.reason.as_str()), (Class::OutcomeUnknown, "unknown_session"));
-    assert_eq!(relays[0].calls().len(), 1, "no other replica knows more");
+    assert_eq!(relays[0].calls().len(), 1, "no other controller knows more");
 }
 
 #[tokio::test]

@@ -128,7 +128,7 @@ pub fn document() -> Value {
             "schemas": schemas.finish(),
             "responses": {"Problem": {"description": "The request failed.", "content": problem}},
             "securitySchemes": {
-                "certificate": {"type": "mutualTLS", "description": "On a replica's port."},
+                "certificate": {"type": "mutualTLS", "description": "On a controller's port."},
                 "token": {"type": "http", "scheme": "bearer", "description": "Through `asterctl proxy`."},
             },
         },

@@ -21,15 +21,15 @@ pub enum StartError {
     #[error("{} is in use by another process", path.display())]
     InUse { path: PathBuf },
     #[error(
-        "{} holds the data of node {found_node} of cluster `{found_cluster}`, and this is node {node} of cluster \
-         `{cluster}`; point data_dir to this node's own directory",
+        "{} holds the data of controller {found_node} of cluster `{found_cluster}`, and this is controller {node} of cluster \
+         `{cluster}`; point data_dir to this controller's own directory",
         path.display()
     )]
     Foreign { path: PathBuf, found_node: NodeId, found_cluster: Name, node: NodeId, cluster: Name },
     /// What was promised to the other replicas may be gone: this node must not vote again under its id.
     #[error(
-        "{} is damaged: {what}. Nothing was changed. Keep the directory, remove this node from the cluster and add it \
-        again under a new node id with an empty directory; the other replicas have its data",
+        "{} is damaged: {what}. Nothing was changed. Keep the directory, remove this controller from the cluster and add it \
+        again under a new node id with an empty directory; the other controllers have its data",
         path.display()
     )]
     Damaged { path: PathBuf, what: String },
@@ -72,7 +72,7 @@ pub enum InitError {
     #[error("member {} at {} can't take part: {problem}", member.node, member.address)]
     Member { member: Peer, problem: String },
     #[error(
-        "node {node} is already a member of a running cluster, of {}; `asterctl member add` adds more nodes to it",
+        "controller {node} is already a member of a running cluster, of {}; `asterctl member add` adds more controllers to it",
         list(members)
     )]
     AlreadyInitialised { node: NodeId, members: Vec<Peer> },
@@ -86,10 +86,10 @@ pub enum InitError {
 #[derive(Debug, thiserror::Error)]
 pub enum ProposeError {
     /// Not proposed; ask the leader, or again when there is one.
-    #[error("this node doesn't lead; {}", leader_is(leader.as_ref()))]
+    #[error("this controller doesn't lead; {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer> },
     /// Not proposed: this node leads but didn't hear from a majority for a while.
-    #[error("no quorum: the leader can't reach a majority of the replicas")]
+    #[error("no quorum: the leader can't reach a majority of the controllers")]
     NoQuorum,
     /// Not proposed.
     #[error("the command is too large: {size} bytes; expected {max} at most")]
@@ -112,9 +112,9 @@ pub enum ProposeError {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// No leader could be asked; `leader` is who it seems to be.
-    #[error("this node doesn't lead and couldn't ask the leader ({reason}); {}", leader_is(leader.as_ref()))]
+    #[error("this controller doesn't lead and couldn't ask the leader ({reason}); {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer>, reason: String },
-    #[error("no quorum: the leader can't reach a majority of the replicas")]
+    #[error("no quorum: the leader can't reach a majority of the controllers")]
     NoQuorum,
     #[error("the read wasn't answered within {} ms: {waited_for}", deadline.as_millis())]
     Deadline { deadline: Duration, waited_for: String },
@@ -125,16 +125,16 @@ pub enum ReadError {
 /// Why a leadership transfer failed.
 #[derive(Debug, thiserror::Error)]
 pub enum TransferError {
-    #[error("this node doesn't lead; {}", leader_is(leader.as_ref()))]
+    #[error("this controller doesn't lead; {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer> },
-    #[error("node {node} can't lead: {problem}; expected {expected}")]
+    #[error("controller {node} can't lead: {problem}; expected {expected}")]
     Target { node: NodeId, problem: String, expected: String },
     #[error("no other voter is caught up and answering")]
     NoTarget,
     /// Another election follows by itself.
-    #[error("node {to} didn't take over within {} ms", deadline.as_millis())]
+    #[error("controller {to} didn't take over within {} ms", deadline.as_millis())]
     NotTaken { to: NodeId, deadline: Duration },
-    #[error("node {to} didn't take over; the leader is {leader} now")]
+    #[error("controller {to} didn't take over; the leader is {leader} now")]
     TakenByAnother { to: NodeId, leader: Peer },
     #[error(transparent)]
     Stopped(#[from] FatalError),
@@ -143,9 +143,9 @@ pub enum TransferError {
 /// Why a membership change failed.
 #[derive(Debug, thiserror::Error)]
 pub enum MembershipError {
-    #[error("this node doesn't lead; {}", leader_is(leader.as_ref()))]
+    #[error("this controller doesn't lead; {}", leader_is(leader.as_ref()))]
     NotLeader { leader: Option<Peer> },
-    #[error("node {node}: {problem}; expected {expected}")]
+    #[error("controller {node}: {problem}; expected {expected}")]
     Refused { node: NodeId, problem: String, expected: String },
     #[error("outcome unknown: {reason}")]
     Unknown { reason: String },
@@ -156,7 +156,7 @@ pub enum MembershipError {
 /// Why no connection to a peer could be set up at all.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
-    #[error("address `{address}` of node {node} can't be used; expected host:port")]
+    #[error("address `{address}` of controller {node} can't be used; expected host:port")]
     Address {
         node: NodeId,
         address: String,

@@ -46,7 +46,7 @@ impl Failure {
         self.first.send_if_modified(|first| {
             let is_first = first.is_none();
             if is_first {
-                tracing::error!(error = %new, "this replica has failed");
+                tracing::error!(error = %new, "this controller has failed");
                 *first = Some(new.clone());
             }
             is_first

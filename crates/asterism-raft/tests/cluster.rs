@@ -21,8 +21,8 @@ async fn a_linearizable_read_on_any_node_sees_committed_entries() {
     assert!(is_applied(&proposed.reply));
     for (node, replica) in cluster.running() {
         let view = replica.read_linearizable(DEADLINE).await.unwrap();
-        assert!(view.index >= proposed.index, "node {node}");
-        assert!(view.state.pool_named(&"p".parse().unwrap()).is_some(), "node {node}");
+        assert!(view.index >= proposed.index, "controller {node}");
+        assert!(view.state.pool_named(&"p".parse().unwrap()).is_some(), "controller {node}");
     }
     cluster.agree(proposed.index).await;
 }
@@ -272,7 +272,7 @@ async fn leadership_is_not_handed_to_a_node_that_cannot_take_it() {
     let replica = cluster.replica(leader);
     let error = replica.transfer_leadership(Some(NodeId(9)), DEADLINE).await.unwrap_err();
     assert!(
-        error.to_string().starts_with("node c9 can't lead: it is not a voter; expected one of"),
+        error.to_string().starts_with("controller c9 can't lead: it is not a voter; expected one of"),
         "{error}"
     );
 

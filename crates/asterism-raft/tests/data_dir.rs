@@ -106,9 +106,15 @@ fn a_directory_of_another_node_or_cluster_is_refused_with_both_names() {
     let dir = tempfile::tempdir().unwrap();
     open(dir.path()).unwrap().log.close();
     let error = open_as(dir.path(), "test", 2).err().unwrap().to_string();
-    assert!(error.contains("node c1 of cluster `test`, and this is node c2 of cluster `test`"), "{error}");
+    assert!(
+        error.contains("controller c1 of cluster `test`, and this is controller c2 of cluster `test`"),
+        "{error}"
+    );
     let error = open_as(dir.path(), "other", 1).err().unwrap().to_string();
-    assert!(error.contains("node c1 of cluster `test`, and this is node c1 of cluster `other`"), "{error}");
+    assert!(
+        error.contains("controller c1 of cluster `test`, and this is controller c1 of cluster `other`"),
+        "{error}"
+    );
     // Without the file that says so, the log itself says it.
     fs::remove_file(dir.path().join("identity.json")).unwrap();
     let error = open_as(dir.path(), "test", 2).err().unwrap();
@@ -291,7 +297,7 @@ async fn a_rehearsal_finds_what_a_start_does_and_changes_nothing() {
     let dir = filled().await;
     let before = contents(dir.path());
     assert_eq!(rehearsal(dir.path(), 1), Ok(()));
-    assert!(rehearsal(dir.path(), 2).unwrap_err().contains("holds the data of node c1"));
+    assert!(rehearsal(dir.path(), 2).unwrap_err().contains("holds the data of controller c1"));
     assert_eq!(contents(dir.path()), before);
     flip(&write_ahead_log(dir.path()), 2000);
     let (before, message) = (contents(dir.path()), rehearsal(dir.path(), 1).unwrap_err());

@@ -32,10 +32,10 @@ pub fn check_peers(own: NodeId, peers: &[String]) -> anyhow::Result<BTreeMap<Nod
             Some((NodeId(node), HostPort::reachable(address).ok()?.to_string()))
         });
         let (node, address) = parsed.with_context(|| {
-            format!("peers: `{text}` is not a replica; expected ID=HOST:PORT, for example 2=10.0.0.2:7400")
+            format!("peers: `{text}` is not a controller; expected ID=HOST:PORT, for example 2=10.0.0.2:7400")
         })?;
         if node != own && checked.insert(node, address).is_some() {
-            bail!("peers: node {} is listed twice; expected each replica once", node.0);
+            bail!("peers: controller {} is listed twice; expected each controller once", node.0);
         }
     }
     Ok(checked)
@@ -68,8 +68,8 @@ pub async fn run(replica: Replica, advertise: String, mut stopped: watch::Receiv
 /// The startup message of a node whose address has changed.
 fn moved_here(listed: &str, advertise: &str) -> String {
     format!(
-        "the cluster knows this node at {listed}, and `advertise` is {advertise}: the leader updates the address \
-        within seconds. If the other replicas moved too, put their new addresses into `peers` of one configuration"
+        "the cluster knows this controller at {listed}, and `advertise` is {advertise}: the leader updates the address \
+        within seconds. If the other controllers moved too, put their new addresses into `peers` of one configuration"
     )
 }
 
@@ -87,11 +87,11 @@ mod tests {
         assert_eq!(
             found.into_keys().collect::<Vec<_>>(),
             [NodeId(2), NodeId(3)],
-            "this node needs no telling"
+            "this controller needs no telling"
         );
         for bad in ["10.0.0.2:7400", "0=a:1", "2=a", "2=:1", "2=a:0", ""] {
             let refused = check(&[bad]).unwrap_err();
-            assert!(refused.starts_with(&format!("peers: `{bad}` is not a replica")), "{refused}");
+            assert!(refused.starts_with(&format!("peers: `{bad}` is not a controller")), "{refused}");
         }
         assert!(check(&["2=a:1", "2=b:1"]).unwrap_err().contains("twice"));
     }

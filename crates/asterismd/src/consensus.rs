@@ -13,7 +13,7 @@ use crate::clock::Clock;
 pub const DEADLINE: Duration = Duration::from_secs(5);
 
 /// The explanation of "no quorum".
-const MINORITY: &str = "the leader can't reach a majority of the replicas";
+const MINORITY: &str = "the leader can't reach a majority of the controllers";
 
 /// This replica's access to the log and the replicated state.
 #[derive(Clone)]

@@ -88,7 +88,7 @@ pub async fn run(config: Config) -> anyhow::Result<Exit> {
             return Ok(exit);
         }
         asterism_raft::set_aside(&config.data_dir).context("data_dir: setting the old data aside")?;
-        info!(dir = %config.data_dir.display(), "the old data was set aside: this replica starts with an empty \
+        info!(dir = %config.data_dir.display(), "the old data was set aside: this controller starts with an empty \
             directory");
     }
 }
@@ -106,7 +106,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
 
     let supervisor = Supervisor::from_environment().context("NOTIFY_SOCKET")?;
     let Startup { credentials, ports } = Startup::prepare(&config)?;
-    let peers = Arc::new(credentials.peers().context("tls: setting up the connections between replicas")?);
+    let peers = Arc::new(credentials.peers().context("tls: setting up the connections between controllers")?);
     let replica = Replica::start(config.replica(), peers.clone()).await?;
     let clock = Clock::start();
     let now = clock.seconds();
@@ -183,7 +183,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         server::serve(&config, ports.listen().context("listening")?, parts, stopped).await?;
     let serving = tokio::spawn(server);
     let mut agreement = tokio::spawn(agreement);
-    supervisor.ready(&format!("replica {} of {} serves {}", config.node.0, config.cluster, config.listen));
+    supervisor.ready(&format!("controller {} of {} serves {}", config.node.0, config.cluster, config.listen));
     let feeding = tokio::spawn(supervisor.clone().feed(replica.clone()));
 
     let end = tokio::select! {
@@ -196,7 +196,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         }
         diverged = &mut agreement => {
             let exit = if diverged.is_ok() { Exit::Failed } else { Exit::Restart };
-            error!(error = diverged.unwrap_or_else(|failed| failed.to_string()), "this replica's state is invalid; stopping");
+            error!(error = diverged.unwrap_or_else(|failed| failed.to_string()), "this controller's state is invalid; stopping");
             End::Exit(exit)
         }
     };
@@ -243,7 +243,7 @@ async fn hand_over(replica: &Replica) {
     if has_other_voters && replica.watch_leadership().borrow().is_leader {
         match replica.transfer_leadership(None, HAND_OVER).await {
             Ok(peer) => info!(to = %peer, "leadership transferred"),
-            Err(error) => warn!(%error, "leadership not transferred: the other replicas elect a leader"),
+            Err(error) => warn!(%error, "leadership not transferred: the other controllers elect a leader"),
         }
     }
 }

@@ -227,7 +227,10 @@ fn check(config: &Config, shown: &dyn std::fmt::Display) -> ExitCode {
     }
     eprintln!("asterismd: {shown} is valid");
     if let Some(process) = running {
-        eprintln!("asterismd: node {} runs with this data directory now, as process {process}", config.node);
+        eprintln!(
+            "asterismd: controller {} runs with this data directory now, as process {process}",
+            config.node
+        );
     }
     ExitCode::SUCCESS
 }

@@ -80,7 +80,7 @@ pub async fn run(task: MembershipTask, advertise: String, mut stopped: watch::Re
 pub fn waits_for(node: NodeId, advertise: &str) -> String {
     let id = node.0;
     format!(
-        "this node belongs to no cluster yet: add it to a running cluster with `asterctl member add \
+        "this controller belongs to no cluster yet: add it to a running cluster with `asterctl member add \
         {id}={advertise}`, or create one with `asterctl cluster init`"
     )
 }
@@ -159,15 +159,15 @@ impl MembershipTask {
         }
         match member.lag {
             Some(lag) if lag <= CAUGHT_UP => {}
-            Some(lag) => return Err(format!("node {node}: it is catching up and lacks {lag} entries")),
-            None => return Err(format!("node {node}: it has not answered yet")),
+            Some(lag) => return Err(format!("controller {node}: it is catching up and lacks {lag} entries")),
+            None => return Err(format!("controller {node}: it has not answered yet")),
         }
         let leaving: BTreeSet<NodeId> = invitation.replaces.into_iter().collect();
         VoterSet::ask(&self.replica, self.failover).await.after(Some(node), &leaving)?;
         if leaving.contains(&self.node) {
             let taken = self.replica.transfer_leadership(None, STEP).await;
             return taken.map(drop).map_err(|error| {
-                format!("node {node} replaces the leader, which must hand over first: {error}")
+                format!("controller {node} replaces the leader, which must hand over first: {error}")
             });
         }
         if let Some(old) = invitation.replaces {
@@ -182,7 +182,7 @@ impl MembershipTask {
         if node == self.node {
             let taken = self.replica.transfer_leadership(None, STEP).await;
             return taken.map(drop).map_err(|error| {
-                format!("node {node} must hand over the leadership before it leaves: {error}")
+                format!("controller {node} must hand over the leadership before it leaves: {error}")
             });
         }
         self.replica.remove_member(node, STEP).await.map_err(error_text)?;

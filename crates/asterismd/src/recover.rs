@@ -38,7 +38,7 @@ async fn recover(config: &Config, from: Option<PathBuf>, is_confirmed: bool) -> 
     let survivor = tokio::task::spawn_blocking(move || Survivor::open(replica, from.as_deref())).await??;
     eprint!("{}", report(config.node, &survivor));
     if let Err(diverged) = agreement::check(&config.data_dir) {
-        eprintln!("\nPrefer another node, since {diverged}");
+        eprintln!("\nPrefer another controller, since {diverged}");
     }
     if !is_confirmed {
         eprintln!("\nNothing was changed. To recover: asterismd recover --config FILE --yes");
@@ -72,14 +72,14 @@ fn report(node: NodeId, survivor: &Survivor) -> String {
     let copies = survivor.others.iter().map(|(dir, other)| compare(dir, other, state));
     let removed = members.iter().filter(|peer| peer.node != node).map(|peer| format!("  {peer}\n"));
     format!(
-        "{dir}: node {node} of cluster {cluster}, {version}
+        "{dir}: controller {node} of cluster {cluster}, {version}
 {refusal}
 Kept: all entries up to {committed}, which were committed. The state has pools: {pools}, hosts: {hosts}, networks: {networks}; term {term}, epoch {epoch}. Its last changes:
 {changes}Also kept: {doubtful} later entries, up to {last}. They may or may not have been acknowledged.
 May be lost: changes that other nodes have and this one lacks. Compare this output on all remaining nodes, and recover the one with the highest timeline, then the highest revision. If their last changes differ, you lose those of the others.
 {copies}
-Recovery makes node {node} the only voter, with a higher epoch than any earlier leader. All other nodes are removed permanently, and their ids can't be used again:
-{removed}Stop them if you can. This node refuses any that keep running, and so does every host that it has claimed.
+Recovery makes controller {node} the only voter, with a higher epoch than any earlier leader. All others are removed permanently, and their ids can't be used again:
+{removed}Stop them if you can. This controller refuses any that keep running, and so does every host that it has claimed.
 ",
         dir = dir.display(),
         version = version(state),
@@ -134,7 +134,7 @@ fn done(node: NodeId, state: &NetworkState) -> String {
     let retired: Vec<String> = state.membership().retired().iter().map(|node| node.0.to_string()).collect();
     format!(
         "
-Done: node {node} is the only member of the cluster, and its next epoch is {epoch}. Its former data is in set-aside/. Start asterismd; then add nodes with empty data directories and new ids (already used: {used}):
+Done: controller {node} is the only member of the cluster, and its next epoch is {epoch}. Its former data is in set-aside/. Start asterismd; then add nodes with empty data directories and new ids (already used: {used}):
   asterctl member add ID=HOST:PORT
 ",
         epoch = state.epoch() + 1,

@@ -51,7 +51,7 @@ impl MembershipTask {
         refused: &Refused,
     ) -> Result<(), String> {
         if refused.has_rival {
-            return Err(format!("two processes run as node {}: stop the copy", node.0));
+            return Err(format!("two processes run as controller {}: stop the copy", node.0));
         }
         if refused.lasting < DUPLICATE_WAIT {
             return Ok(());
@@ -59,7 +59,7 @@ impl MembershipTask {
         // A message from before its last start may have come late.
         let peer = Peer { node, address: invitation.address.clone() };
         let found = self.replica.inspect(&peer, self.failover).await;
-        let found = found.map_err(|why| format!("node {node} lost data and does not answer: {why}"))?;
+        let found = found.map_err(|why| format!("controller {node} lost data and does not answer: {why}"))?;
         if found.loss.is_none() && found.refused.is_none() {
             return Ok(());
         }
@@ -77,14 +77,15 @@ impl MembershipTask {
         let peer = Peer { node, address: invitation.address.clone() };
         let found = self.replica.inspect(&peer, self.failover).await;
         let found = found.map_err(|why| {
-            format!("node {node} must restart with an empty data directory, but does not answer: {why}")
+            format!("controller {node} must restart with an empty data directory, but does not answer: {why}")
         })?;
         require_no_other_changes(node, &found)?;
         // A node that has lost nothing keeps its directory.
         if found.refused.is_some() || !found.is_empty && found.loss.is_some() {
             let renewed = self.replica.renew_member(&peer, found.loss.as_deref(), STEP).await;
-            return renewed
-                .map_err(|why| format!("node {node} must restart with an empty data directory: {why}"));
+            return renewed.map_err(|why| {
+                format!("controller {node} must restart with an empty data directory: {why}")
+            });
         }
         info!(%node, directory = %found.directory, is_empty = found.is_empty, "member readmitted");
         self.propose(MemberChange::Readmit { node, directory: found.directory }).await
@@ -98,7 +99,7 @@ impl MembershipTask {
 fn require_no_other_changes(node: NodeId, found: &Inspection) -> Result<(), String> {
     if found.has_other_changes {
         return Err(format!(
-            "node {node} has changes that the cluster lacks, and keeps its data; see `asterctl doctor`"
+            "controller {node} has changes that the cluster lacks, and keeps its data; see `asterctl doctor`"
         ));
     }
     Ok(())

@@ -71,8 +71,8 @@ pub struct Keyring {
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
     #[error(
-        "it needs the cluster key {needed}, but this replica has {ours}: put the same keys into the file of \
-         `[secrets] key` on every replica, or enter the secret again (for a pool's password: `asterctl pool \
+        "it needs the cluster key {needed}, but this controller has {ours}: put the same keys into the file of \
+         `[secrets] key` on every controller, or enter the secret again (for a pool's password: `asterctl pool \
          update`)"
     )]
     OtherKey { needed: String, ours: String },

@@ -273,7 +273,7 @@ mod tests {
         let dir = files();
         let config = load(dir.path(), "1", "1");
         for (now, reported) in [
-            (NOW + 91 * DAY, "tls.cert: no other replica accepts it: it expired at 2026-08-"),
+            (NOW + 91 * DAY, "tls.cert: no other controller accepts it: it expired at 2026-08-"),
             (NOW - 2 * DAY, "check this machine's clock"),
         ] {
             let refusals = check(&config, now).refusals;

@@ -38,7 +38,7 @@ pub fn secrets_for(
     }
     let sealed = state.tunnel_secret().ok_or("the state has no secret for encrypted networks")?;
     let keys =
-        keys.ok_or("this replica has no cluster key, which encrypted networks need: set `[secrets] key`")?;
+        keys.ok_or("this controller has no cluster key, which encrypted networks need: set `[secrets] key`")?;
     let secret = keys.open(SecretOwner::Tunnels, sealed).map_err(|error| {
         format!("the secret of encrypted networks can't be decrypted; `asterctl network rotate-keys` creates another: \
             {error}")

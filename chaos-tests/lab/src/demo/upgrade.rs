@@ -58,7 +58,7 @@ fn has_lower_level(lab: &Lab) -> Result<bool> {
     let output: serde_json::Value =
         serde_json::from_str(&output).context("parsing the output of `upgrade status`")?;
     let level = output.pointer("/replicas/0/feature_level").and_then(serde_json::Value::as_u64);
-    let level = level.with_context(|| format!("no replica reports its feature level: {output}"))?;
+    let level = level.with_context(|| format!("no controller reports its feature level: {output}"))?;
     Ok(level < u64::from(FeatureLevel::HIGHEST.number()))
 }
 
@@ -97,7 +97,7 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
         }
         if node < 3 && is_finalizing_refused {
             let answer = testbed.lab.asterctl(&["upgrade", "finalize"])?;
-            ensure!(!answer.status.success(), "finalized while replicas of two versions run");
+            ensure!(!answer.status.success(), "finalized while controllers of two versions run");
             refused += 1;
         }
     }

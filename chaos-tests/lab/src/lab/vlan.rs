@@ -26,8 +26,8 @@ pub(crate) struct Vlan {
 }
 
 impl Lab {
-    /// Gives the hosts of a pool a NIC with VLAN 120, and starts the machine [`OFFICE`] there. Probes count it
-    /// among the VMs of `network`. Returns the argument for `--gateway`.
+    /// Gives the hosts of a pool a NIC with VLAN 120, and starts the machine [`OFFICE`] there. Probes count
+    /// it among the VMs of `network`. Returns the argument for `--gateway`.
     ///
     /// # Errors
     /// When the laboratory has a VLAN already, or a program fails.

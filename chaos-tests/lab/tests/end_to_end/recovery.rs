@@ -72,7 +72,7 @@ fn two_histories(lab: &mut Lab) -> Result<()> {
     start(lab, &[4, 5])?;
     lab.wait_for_leader(PATIENCE)?;
     start(lab, &[1])?;
-    let found = wait_for_output(lab, "doctor", 9, "two histories: replica 1 has");
+    let found = wait_for_output(lab, "doctor", 9, "two histories: controller 1 has");
     assert!(found.is_ok(), "{found:?}\n{}", lab.controller_mut(1)?.log_tail(20));
     lab.ctl("cluster accept-data-loss --yes")?;
     // It catches up through the snapshot in which it was the only voter, and must not lead meanwhile.
@@ -120,7 +120,7 @@ pub(super) fn copy_disks(lab: &mut Lab, nodes: &[u8], from: &str, to: &str) -> R
     stop(lab, nodes)?;
     nodes.iter().try_for_each(|node| copy(lab, *node, from, to))?;
     start(lab, nodes)?;
-    wait::until("all replicas answer", PATIENCE, || {
+    wait::until("all controllers answer", PATIENCE, || {
         let replicas = lab.cluster_status().map_err(|error| error.chain())?.replicas;
         replicas
             .iter()

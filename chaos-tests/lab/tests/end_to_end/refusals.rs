@@ -86,7 +86,7 @@ fn bad_input_is_refused_with_the_valid_values_and_changes_nothing() {
             let lost = [leader % 3 + 1, if spared == 1 { leader } else { (leader + 1) % 3 + 1 }];
             lost.iter().try_for_each(|node| lab.controller_mut(*node)?.kill())?;
             let output = lab.asterctl(&["pool", "add", "late", "--timeout", "5s"])?;
-            assert_refused("no quorum", &output, UNAVAILABLE, &["within 5s", "majority of the replicas"]);
+            assert_refused("no quorum", &output, UNAVAILABLE, &["within 5s", "majority of the controllers"]);
             lost.iter().try_for_each(|node| lab.controller_mut(*node)?.start())?;
             assert_eq!(lab.wait_for_all_replicas(PATIENCE)?, revision, "nothing was changed");
         }

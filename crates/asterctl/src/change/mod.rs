@@ -24,7 +24,7 @@ use crate::{
     view::{config_changes::ConfigChangesView, receipt::ReceiptView},
 };
 
-const NO_PREVIEW: &str = "a replica of an older version can't show the effect of this change";
+const NO_PREVIEW: &str = "a controller of an older version can't show the effect of this change";
 
 impl Context {
     /// Takes a change through all steps, and prints the receipt. `done` describes the change.

@@ -138,7 +138,7 @@ fn explain(error: anyhow::Error, files: &Files) -> anyhow::Error {
     }
     // The gRPC library refuses an oversized request before any handler can give a reason.
     if failure.reason.is_empty() && failure.message.contains("too large") {
-        return failure.with_hint("raise `[limits] request_bytes` on the replicas").into();
+        return failure.with_hint("raise `[limits] request_bytes` on the controllers").into();
     }
     let Some((Ok(resource), field)) = failure.field.split_once(':').map(|(it, field)| (it.parse(), field))
     else {

@@ -62,10 +62,8 @@ impl SupportBundle {
         output::about_file(&self.file, &format!("{shown}: {}\n", counted(files, "file")))?;
         match unanswered {
             None => Ok(()),
-            Some(error) => {
-                Err(error
-                    .context(format!("{shown} contains no data of the cluster, since no replica answers")))
-            }
+            Some(error) => Err(error
+                .context(format!("{shown} contains no data of the cluster, since no controller answers"))),
         }
     }
 
@@ -237,7 +235,7 @@ impl Bundle {
         match client.call(v1::GetMetricsRequest { node }).await {
             Ok(answer) => self.add(&format!("metrics/replica{node}.txt"), &answer.openmetrics),
             Err(failure) => {
-                self.record_error(&format!("metrics of replica {node}"), &failure);
+                self.record_error(&format!("metrics of controller {node}"), &failure);
                 Ok(())
             }
         }

@@ -47,7 +47,7 @@ fn bridge(network: &NetworkView) -> Result<String> {
     let own = bridge_name(NetworkId(network.id));
     let problem = match network.bridges().as_slice() {
         bridges if bridges.contains(&own.as_str()) => return Ok(own),
-        [] => "the replica runs a version that does not report the bridge",
+        [] => "the controller runs a version that does not report the bridge",
         _ => "it spans only XCP-ng pools; attach VMs with Xen Orchestra or `xe`",
     };
     Err(usage(format!("this format is not available for network `{}`: {problem}", network.name)))

@@ -80,7 +80,7 @@ fn a_cluster_with_an_alarm() {
         &screen,
         now,
         expect![[r#"
-            prod: replica 1 leads, 3 of 3 voters answer
+            prod: controller 1 leads, 3 of 3 voters answer
              1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
             REPLICA    ROLE      APPLIED    LAG    ADDRESS
             1          leader    120        0      10.0.0.1:7400
@@ -109,7 +109,7 @@ fn rows_are_sorted_filtered_and_moved() {
         &screen,
         now,
         expect![[r#"
-        prod: replica 1 leads, 3 of 3 voters answer
+        prod: controller 1 leads, 3 of 3 voters answer
          1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
         HOST ▼  TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
         p1/h11  -             connected  reached   0/0        -
@@ -129,7 +129,7 @@ fn rows_are_sorted_filtered_and_moved() {
         &screen,
         now,
         expect![[r#"
-            prod: replica 1 leads, 3 of 3 voters answer
+            prod: controller 1 leads, 3 of 3 voters answer
              1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs   filter `REFUSED`
             HOST ▼  TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
             p1/h12  -             lost       reached   0/0        connection refused
@@ -150,13 +150,13 @@ fn a_cluster_that_is_silent_is_shown_as_it_was_last_seen() {
     let now = Instant::now();
     let mut screen = Screen::of(Tab::Hosts, String::new());
     screen.update(Ok(hosts()), now);
-    screen.update(Err(anyhow::anyhow!("no replica answers")), now);
+    screen.update(Err(anyhow::anyhow!("no controller answers")), now);
     press(&mut screen, [KeyCode::End]);
     check(
         &screen,
         now + Duration::from_secs(7),
         expect![[r#"
-        prod: replica 1 leads, 3 of 3 voters answer; seen 7 seconds ago
+        prod: controller 1 leads, 3 of 3 voters answer; seen 7 seconds ago
          1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
         HOST    STANDING    OVSDB    TRANSPORTS    SESSION    TARGET    TUNNELS    REMARK
         p1/h5   unknown     -        -             connected  reached   0/0        -
@@ -167,7 +167,7 @@ fn a_cluster_that_is_silent_is_shown_as_it_was_last_seen() {
         p1/h10  unknown     -        -             connected  reached   0/0        -
         p1/h11  unknown     -        -             connected  reached   0/0        -
         p1/h12  unknown     -        -             lost       reached   0/0        connection refu
-        no replica answers
+        no controller answers
     "#]],
     );
     press(&mut screen, [KeyCode::Tab]);

@@ -21,7 +21,7 @@ export function overviewPage({ alarms, networks, hosts, pools, cluster }) {
         "Pools",
         pools.map((pool) => poolState(pool, hosts)),
       ),
-      tile("Replicas", cluster.replicas.map(replicaState)),
+      tile("Controllers", cluster.replicas.map(replicaState)),
     ),
     h("div.columns", card("Networks", networkTable(networks)), recentEvents()),
   ];

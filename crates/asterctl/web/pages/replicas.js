@@ -8,7 +8,7 @@ import { counted } from "../text.js";
 import { badge, card, heading, note, table, time } from "../widgets.js";
 
 const COLUMNS = {
-  Replica: (it) => `${it.node}${it.is_voter ? "" : " (learner)"}`,
+  Controller: (it) => `${it.node}${it.is_voter ? "" : " (learner)"}`,
   State: (it) => badge(replicaState(it)),
   Address: (it) => it.address,
   "Lag in entries": (it) => it.status?.lag,
@@ -16,19 +16,19 @@ const COLUMNS = {
   Version: (it) => it.status?.version,
   Started: (it) => time(it.status?.started_at),
   Certificate: ({ status }) => status && `${counted(status.certificate_days_left, "day")} left`,
-  "What if": (it) => h("a", { href: withParams({ lose: it.node }) }, `replica ${it.node} fails`),
+  "What if": (it) => h("a", { href: withParams({ lose: it.node }) }, `controller ${it.node} fails`),
 };
 
 export function replicasPage({ cluster, alarms }) {
   const { lose } = route().params;
   return [
-    heading("Replicas", cluster.has_quorum ? ["ok", "quorum"] : ["critical", "no quorum"]),
+    heading("Controllers", cluster.has_quorum ? ["ok", "quorum"] : ["critical", "no quorum"]),
     alarmList(alarms.filter(({ check }) => !["hosts", "pools", "networks"].includes(check))),
     card(
       null,
       table("replicas", cluster.replicas, COLUMNS, (it) => it.node),
-      cluster.invited.map((it) => note(`Replica ${it.node} at ${it.address} is joining: ${it.waiting_for}`)),
+      cluster.invited.map((it) => note(`Controller ${it.node} at ${it.address} is joining: ${it.waiting_for}`)),
     ),
-    lose && card(`What if replica ${lose} fails?`, whatIf(`controller:${lose}`)),
+    lose && card(`What if controller ${lose} fails?`, whatIf(`controller:${lose}`)),
   ];
 }

@@ -251,10 +251,10 @@ impl History {
                 format!("no answer within {timeout:?}, and the request may have taken effect")
             }
             Class::NotPermitted => {
-                "the certificates of this client and of the replicas do not match".to_owned()
+                "the certificates of this client and of the controllers do not match".to_owned()
             }
             Class::Unavailable | Class::Refused | Class::NotFound | Class::Internal => {
-                format!("no replica completed the request within {timeout:?}")
+                format!("no controller completed the request within {timeout:?}")
             }
         };
         Failure { reason, ..Failure::local(class, format_args!("{what} ({})", self.describe())) }
@@ -276,7 +276,7 @@ mod tests {
         history.add("a".into(), failed(Class::Unavailable, Reach::NotAnswered));
         assert!(history.is_permanent());
         history.add("a".into(), failed(Class::Unavailable, Reach::Answered));
-        assert!(!history.is_permanent(), "a replica that answers has taken the certificate");
+        assert!(!history.is_permanent(), "a controller that answers has taken the certificate");
     }
 
     #[test]
@@ -284,7 +284,7 @@ mod tests {
         let mut history = History::default();
         history.add("a".into(), failed(Class::Unavailable, Reach::NotSent));
         history.add("b".into(), failed(Class::NotPermitted, Reach::NotSent));
-        assert!(!history.is_permanent(), "the replica's own may be wrong, and the other's right");
+        assert!(!history.is_permanent(), "the controller's own may be wrong, and the other's right");
         history.add("b".into(), failed(Class::NotPermitted, Reach::TurnedAway));
         assert!(history.is_permanent());
         assert_eq!(history.conclude(Retry::Idempotent, Duration::ZERO).class, Class::NotPermitted);

@@ -16,37 +16,38 @@ pub(super) struct CertificateProblem {
 const KNOWN: [(&str, &str, bool); 13] = [
     (
         "alert: CertificateExpired",
-        "the replica refuses this client's certificate: it has expired, or is not valid yet",
+        "the controller refuses this client's certificate: it has expired, or is not valid yet",
         true,
     ),
-    ("alert: UnknownCA", "the replica refuses this client's certificate: another CA signed it", true),
-    ("alert: DecryptError", "the replica refuses this client's certificate: another CA signed it", true),
-    ("alert: BadCertificate", "the replica refuses this client's certificate: it is malformed", true),
-    ("alert: CertificateRevoked", "the replica refuses this client's certificate: it was revoked", true),
-    ("alert: CertificateUnknown", "the replica refuses this client's certificate", true),
+    ("alert: UnknownCA", "the controller refuses this client's certificate: another CA signed it", true),
+    ("alert: DecryptError", "the controller refuses this client's certificate: another CA signed it", true),
+    ("alert: BadCertificate", "the controller refuses this client's certificate: it is malformed", true),
+    ("alert: CertificateRevoked", "the controller refuses this client's certificate: it was revoked", true),
+    ("alert: CertificateUnknown", "the controller refuses this client's certificate", true),
     (
         "alert: UnsupportedCertificate",
-        "the replica refuses this client's certificate: it is not for clients",
+        "the controller refuses this client's certificate: it is not for clients",
         true,
     ),
     ("peer certificate: UnknownIssuer", OTHER_AUTHORITY, false),
     ("peer certificate: BadSignature", OTHER_AUTHORITY, false),
     (
         "peer certificate: certificate expired",
-        "the replica's certificate has expired, according to this machine's clock",
+        "the controller's certificate has expired, according to this machine's clock",
         false,
     ),
     (
         "peer certificate: Expired",
-        "the replica's certificate has expired, according to this machine's clock",
+        "the controller's certificate has expired, according to this machine's clock",
         false,
     ),
     ("peer certificate: certificate not valid yet", NOT_YET, false),
     ("peer certificate: NotValidYet", NOT_YET, false),
 ];
 
-const OTHER_AUTHORITY: &str = "the replica's certificate was signed by a CA that this client does not trust";
-const NOT_YET: &str = "the replica's certificate is not valid yet, according to this machine's clock";
+const OTHER_AUTHORITY: &str =
+    "the controller's certificate was signed by a CA that this client does not trust";
+const NOT_YET: &str = "the controller's certificate is not valid yet, according to this machine's clock";
 
 /// The certificate problem behind an error, if any. rustls reports these as `InvalidData`.
 pub(super) fn certificate_problem(error: &(dyn Error + 'static)) -> Option<CertificateProblem> {

@@ -117,7 +117,7 @@ impl Client {
 
     /// A client of the replica in this process, which forwards calls to the leader itself.
     pub fn local(service: Channel, timeout: Duration) -> Self {
-        let endpoints = vec!["this replica".to_owned()];
+        let endpoints = vec!["this controller".to_owned()];
         let config =
             ClientConfig { endpoints, security: Security::Plaintext, timeout, attempt_timeout: timeout };
         Self::unconnected(config, Some(service))
@@ -241,7 +241,7 @@ impl Client {
             }
             if let Some(notify) = on_delay.take_if(|_| start.elapsed() >= SILENCE) {
                 notify(&format!(
-                    "no replica has completed the request yet, retrying for {timeout:?} ({})",
+                    "no controller has completed the request yet, retrying for {timeout:?} ({})",
                     history.describe()
                 ));
             }

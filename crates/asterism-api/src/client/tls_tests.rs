@@ -98,7 +98,7 @@ async fn a_channel_reaches_a_replica_that_left_a_handshake_unanswered() {
     assert_eq!(
         list_pools().await.code(),
         Code::Unimplemented,
-        "there is a replica, and this one has no service"
+        "there is a controller, and this one has no service"
     );
 }
 

@@ -15,7 +15,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     let (cause, remedy) = if deposed >= DEPOSED {
         (
             format!("{deposed} times its heartbeats came too late"),
-            "give the replicas more CPU time, faster disks or a steadier network, or raise `[raft] \
+            "give the controllers more CPU time, faster disks or a steadier network, or raise `[raft] \
             election_timeout_min` and `election_timeout_max` on all of them",
         )
     } else if changes >= LEADERS {

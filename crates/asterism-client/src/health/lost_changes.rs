@@ -10,7 +10,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let found = all(cluster).map(|lost| {
         let source = match lost.replicas.first() {
             Some(node) => format!(
-                "stop all replicas and run `asterismd recover` on replica {node}, which loses the others' later changes"
+                "stop all controllers and run `asterismd recover` on controller {node}, which loses the others' later changes"
             ),
             None => "recover from a controller whose disk still has them, or restore a newer snapshot".to_owned(),
         };
@@ -38,7 +38,7 @@ pub fn unknown(cluster: &v1::ClusterStatus) -> Option<String> {
     let leader = leader.and_then(reachable).filter(|status| status.role() == v1::Role::Leader);
     let why = match leader.filter(|_| super::replicas::has_quorum(cluster)) {
         Some(leader) => Some(leader.loss_unknown.as_str()).filter(|why| !why.is_empty())?,
-        None => "no replica leads a majority",
+        None => "no controller leads a majority",
     };
     Some(format!("it is unknown whether changes were lost: {why}"))
 }
@@ -50,12 +50,12 @@ pub fn describe(lost: &v1::LostChanges) -> String {
         ([], replicas) => {
             let names = replicas.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
             let have = if replicas.len() == 1 {
-                format!("replica {names} has")
+                format!("controller {names} has")
             } else {
-                format!("replicas {names} have")
+                format!("controllers {names} have")
             };
             return format!(
-                "two histories: {have} acknowledged {newest} that the other replicas lack; their own changes end at {kept}"
+                "two histories: {have} acknowledged {newest} that the other controllers lack; their own changes end at {kept}"
             );
         }
         ([host], _) => format!("host {host} was"),

@@ -27,7 +27,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     for replica in &cluster.replicas {
         let Some(Status::Reachable(status)) = &replica.status else { continue };
         let Some(vitals) = &status.vitals else { continue };
-        let about = format!("replica {}", replica.node);
+        let about = format!("controller {}", replica.node);
         found.extend(disk(&about, vitals));
         found.extend(backups(&about, vitals));
         found.extend(clocks.examine(&about, replica));
@@ -52,7 +52,7 @@ fn disk(about: &str, vitals: &v1::Vitals) -> Option<Symptom> {
         bytes(disk.size_bytes),
         bytes(disk.free_min_bytes)
     );
-    let remedy = "free disk space there; a full disk stops the replica";
+    let remedy = "free disk space there; a full disk stops the controller";
     Some(Symptom::new(Check::Disk, severity, about, what).remedy(remedy))
 }
 
@@ -83,7 +83,7 @@ impl Clocks {
         let compared = ComparedClocks::of(&ahead, voters.count()).unwrap_or_default();
         let off: BTreeSet<u64> = compared.off.keys().map(|node| node.0).collect();
         if off.is_empty() {
-            return Self { off, reference: "the clock of the contacted replica", ahead: 0 };
+            return Self { off, reference: "the clock of the contacted controller", ahead: 0 };
         }
         Self { off, reference: "the majority's", ahead: compared.agreed }
     }
@@ -101,12 +101,12 @@ impl Clocks {
             return None;
         };
         let direction = if ahead > 0 { "ahead of" } else { "behind" };
-        let consequence = if is_off { ": it leads only if no other replica can" } else { "" };
+        let consequence = if is_off { ": it leads only if no other controller can" } else { "" };
         let what =
             format!("its clock is {} {direction} {}{consequence}", Gap(ahead.unsigned_abs()), self.reference);
         Some(
             Symptom::new(Check::Clock, severity, about, what)
-                .remedy("run chrony or another NTP client on every node"),
+                .remedy("run chrony or another NTP client on every controller"),
         )
     }
 }

@@ -114,10 +114,19 @@ pub struct Symptom {
     pub severity: Severity,
     pub check: Check,
     /// The affected object: `replica 3`, `host p1/a`.
+    #[serde(serialize_with = "released_spelling")]
     pub about: String,
     pub what: String,
     /// What to do; empty if no action is needed.
     pub remedy: String,
+}
+
+/// Scripts select a controller's problems by `replica N`.
+fn released_spelling<S: serde::Serializer>(about: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    match about.strip_prefix("controller ") {
+        Some(node) => serializer.collect_str(&format_args!("replica {node}")),
+        None => serializer.serialize_str(about),
+    }
 }
 
 impl Symptom {

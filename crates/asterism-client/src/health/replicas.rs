@@ -46,7 +46,7 @@ fn recovery(cluster: &v1::ClusterStatus) -> String {
     });
     let best = ranked.max().map_or(cluster.node, |(_, node)| node);
     format!(
-        "stop all replicas and run `asterismd recover` on replica {best}, which has the most changes among those that \
+        "stop all controllers and run `asterismd recover` on controller {best}, which has the most changes among those that \
         answer; OPERATIONS: A majority is lost for good"
     )
 }
@@ -68,35 +68,35 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             voters_text(left, all)
         );
         let remedy = if count_voters(cluster, |replica| replica.refused.is_empty()) >= majority {
-            format!("start the replicas that don't answer; if they are lost, {}", recovery(cluster))
+            format!("start the controllers that don't answer; if they are lost, {}", recovery(cluster))
         } else {
             recovery(cluster)
         };
         found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if cluster.leader.is_none() {
-        let what = format!("no replica leads, although {}", voters_text(left, all));
+        let what = format!("no controller leads, although {}", voters_text(left, all));
         let remedy = format!(
-            "check again in a second; then check the replicas' logs and the network between them, and start those that \
+            "check again in a second; then check the controllers' logs and the network between them, and start those that \
             don't answer; as a last resort, {}",
             recovery(cluster)
         );
         found.push(symptom(Critical, "cluster", what).remedy(remedy));
     } else if left < all && left == majority {
         let what = format!("{}: one more failure loses the quorum", voters_text(left, all));
-        found.push(symptom(Warning, "cluster", what).remedy("restart the replicas that don't answer"));
+        found.push(symptom(Warning, "cluster", what).remedy("restart the controllers that don't answer"));
     } else if all % 2 == 0 {
         let tolerated = (all - 1) / 2;
         let what = format!("{all} voters tolerate no more failures than {}: {tolerated}", all - 1);
-        found.push(symptom(Note, "cluster", what).remedy("run an odd number of replicas"));
+        found.push(symptom(Note, "cluster", what).remedy("run an odd number of controllers"));
     } else if all == 1 {
         let what = "one voter tolerates no failure".to_owned();
-        found.push(symptom(Note, "cluster", what).remedy("run three replicas"));
+        found.push(symptom(Note, "cluster", what).remedy("run three controllers"));
     }
     for replica in &cluster.replicas {
-        let about = format!("replica {}", replica.node);
+        let about = format!("controller {}", replica.node);
         if !replica.refused.is_empty() {
             let what = format!("is refused by the others: {}", replica.refused);
-            found.push(symptom(Critical, &about, what).remedy("OPERATIONS: A replica lost data"));
+            found.push(symptom(Critical, &about, what).remedy("OPERATIONS: A controller lost data"));
         }
         match &replica.status {
             Some(Status::Unreachable(why)) => found.push(
@@ -114,13 +114,14 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     }
     let statuses = cluster.replicas.iter().filter_map(reachable);
     for node in statuses.flat_map(|status| &status.duplicates).collect::<BTreeSet<_>>() {
-        let what = format!("two processes run as node {node}, each with its own copy of the data directory");
-        found.push(symptom(Warning, &format!("replica {node}"), what).remedy("stop the copy"));
+        let what =
+            format!("two processes run as controller {node}, each with its own copy of the data directory");
+        found.push(symptom(Warning, &format!("controller {node}"), what).remedy("stop the copy"));
     }
     for invited in cluster.invited.iter().filter(|invited| invited.is_silent) {
         let what = format!("is to join at {}, and waits for {}", invited.address, invited.waiting_for);
         let remedy = format!("start it, or run `asterctl member remove {}`", invited.node);
-        found.push(symptom(Warning, &format!("replica {}", invited.node), what).remedy(remedy));
+        found.push(symptom(Warning, &format!("controller {}", invited.node), what).remedy(remedy));
     }
     found.extend(versions(cluster));
     let is_read_only = |it: &v1::Settings| it.mode() == v1::Mode::ReadOnly;
@@ -141,12 +142,12 @@ fn versions(cluster: &v1::ClusterStatus) -> Option<Symptom> {
     let (what, remedy) = if known.len() > 1 {
         let versions = known.iter().map(|(level, version)| format!("{version} (level {level})"));
         let versions = versions.collect::<Vec<_>>().join(", ");
-        (format!("replicas run different versions: {versions}"), "finish the upgrade; OPERATIONS: Upgrade")
+        (format!("controllers run different versions: {versions}"), "finish the upgrade; OPERATIONS: Upgrade")
     } else {
         let (newest, _) = known.first()?;
         let is_finalized = level(cluster.feature_level) >= *newest;
         let what = format!("features of level {newest} are disabled until the upgrade is finalized");
-        let remedy = "run `asterctl upgrade finalize` once no replica needs the older version";
+        let remedy = "run `asterctl upgrade finalize` once no controller needs the older version";
         (!is_finalized).then_some((what, remedy))?
     };
     Some(Symptom::new(Check::QuorumCritical, Severity::Note, "cluster", what).remedy(remedy))
@@ -167,16 +168,17 @@ fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     }
     if let Some((index, groups)) = at.iter().rev().find(|(_, groups)| groups.len() > 1) {
         let groups: Vec<String> = groups.values().map(listed).collect();
-        let what = format!("the states of replicas differ after entry {index}: {}", groups.join(" against "));
-        let remedy = "stop the replica in the minority, keep its data directory for analysis, and replace it with a \
-            new node; OPERATIONS: A replica's state differs";
+        let what =
+            format!("the states of controllers differ after entry {index}: {}", groups.join(" against "));
+        let remedy = "stop the controller in the minority, keep its data directory for analysis, and replace it with a \
+            new node; OPERATIONS: A controller's state differs";
         return vec![Symptom::new(Check::Digest, Severity::Critical, "cluster", what).remedy(remedy)];
     }
     let is_compared = at.values().flat_map(BTreeMap::values).any(|nodes| nodes.len() > 1);
     if cluster.replicas.len() > 1 && !is_compared {
         let what = match answering.len() {
-            ..2 => "no second replica answers, so there is nothing to compare",
-            _ => "the replicas have no common entry yet at which their states can be compared",
+            ..2 => "no second controller answers, so there is nothing to compare",
+            _ => "the controllers have no common entry yet at which their states can be compared",
         };
         let checks = [Check::Digest].into_iter().chain((answering.len() < 2).then_some(Check::Clock));
         return checks.map(|check| Symptom::new(check, Severity::Unknown, check.as_str(), what)).collect();

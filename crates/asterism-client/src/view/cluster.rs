@@ -115,7 +115,7 @@ impl ClusterView {
     pub fn headline(&self) -> String {
         let Some(name) = &self.name else { return "the cluster is not initialised".to_owned() };
         let leader =
-            self.leader.map_or_else(|| "no leader".to_owned(), |node| format!("replica {node} leads"));
+            self.leader.map_or_else(|| "no leader".to_owned(), |node| format!("controller {node} leads"));
         format!("{name}: {leader}, {}", self.voters_text())
     }
 }
@@ -163,7 +163,7 @@ impl From<v1::ReplicaStatus> for ReplicaStatusView {
 }
 
 /// The columns of the short replica table.
-pub const REPLICA_SUMMARY: [&str; 5] = ["REPLICA", "ROLE", "APPLIED", "LAG", "ADDRESS"];
+pub const REPLICA_SUMMARY: [&str; 5] = ["CONTROLLER", "ROLE", "APPLIED", "LAG", "ADDRESS"];
 
 impl ReplicaView {
     /// Its row under [`REPLICA_SUMMARY`].
@@ -218,7 +218,7 @@ impl ClusterView {
                 let (Some(left), Some(right)) = (&a.status, &b.status) else { continue };
                 if left.applied_index == right.applied_index && left.digest != right.digest {
                     found.push(format!(
-                        "replicas {} and {} both applied entry {}, and their states differ: {} and {}",
+                        "controllers {} and {} both applied entry {}, and their states differ: {} and {}",
                         a.node, b.node, left.applied_index, left.digest, right.digest
                     ));
                 }
@@ -229,8 +229,19 @@ impl ClusterView {
 }
 
 const REPLICA_COLUMNS: [&str; 13] = [
-    "NODE", "ADDRESS", "ROLE", "TERM", "LOG", "APPLIED", "SNAPSHOT", "LAG", "REVISION", "EPOCH", "DIGEST",
-    "CERT", "VERSION",
+    "CONTROLLER",
+    "ADDRESS",
+    "ROLE",
+    "TERM",
+    "LOG",
+    "APPLIED",
+    "SNAPSHOT",
+    "LAG",
+    "REVISION",
+    "EPOCH",
+    "DIGEST",
+    "CERT",
+    "VERSION",
 ];
 
 impl View for ClusterView {
@@ -263,18 +274,18 @@ impl View for ClusterView {
         let mut text = format!("{head}\n{}", table(&REPLICA_COLUMNS, &rows));
         for replica in &self.replicas {
             if let Some(error) = &replica.error {
-                text.push_str(&format!("replica {}: {error}\n", replica.node));
+                text.push_str(&format!("controller {}: {error}\n", replica.node));
             }
             if let Some(refused) = &replica.refused {
-                text.push_str(&format!("replica {} is refused by the others: {refused}\n", replica.node));
+                text.push_str(&format!("controller {} is refused by the others: {refused}\n", replica.node));
             }
             for alarm in replica.status.iter().flat_map(|status| &status.certificate_alarms) {
-                text.push_str(&format!("replica {}: {alarm}\n", replica.node));
+                text.push_str(&format!("controller {}: {alarm}\n", replica.node));
             }
         }
         for invited in &self.invited {
             text.push_str(&format!(
-                "node {} at {} is joining; it waits for {}\n",
+                "controller {} at {} is joining; it waits for {}\n",
                 invited.node, invited.address, invited.waiting_for
             ));
         }

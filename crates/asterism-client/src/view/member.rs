@@ -88,7 +88,7 @@ impl MemberView {
 
 impl View for MemberView {
     const KIND: &'static str = "Member";
-    const COLUMNS: &'static [&'static str] = &["NODE", "ADDRESS", "KIND", "STATE", "LAG", "NOTE"];
+    const COLUMNS: &'static [&'static str] = &["CONTROLLER", "ADDRESS", "KIND", "STATE", "LAG", "NOTE"];
 
     fn cells(&self) -> Vec<String> {
         let drained = self.is_drained.then(|| "drained".to_owned());
@@ -160,7 +160,7 @@ impl LeaderView {
 
 impl View for LeaderView {
     const KIND: &'static str = "Leader";
-    const COLUMNS: &'static [&'static str] = &["NODE", "ADDRESS"];
+    const COLUMNS: &'static [&'static str] = &["CONTROLLER", "ADDRESS"];
 
     fn cells(&self) -> Vec<String> {
         vec![self.node.to_string(), self.address.clone()]
@@ -178,7 +178,7 @@ impl View for LeaderView {
 /// The configuration file of a new node, in the layout of cluster-config/node1.toml.
 pub fn node_config(node: u64, address: &HostPort, cluster: &str) -> String {
     format!(
-        "# Node {node} of cluster {cluster}, as `asterctl member add` printed it. Its data directory must be empty.\n\
+        "# Controller {node} of cluster {cluster}, as `asterctl member add` printed it. Its data directory must be empty.\n\
         {}\n# [ovsdb.tls], [raft] and [snapshots]: as on the other nodes.\n",
         node_settings(node, address, cluster, DATA_DIR)
     )

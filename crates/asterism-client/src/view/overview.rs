@@ -56,7 +56,7 @@ impl OverviewView {
     fn head(&self) -> String {
         let cluster = self.cluster.name.clone().unwrap_or_else(|| "not initialised".to_owned());
         let leader = match self.cluster.leader {
-            Some(node) => format!("replica {node}"),
+            Some(node) => format!("controller {node}"),
             None => "none is known".to_owned(),
         };
         let xapi = self.pools.iter().filter(|pool| pool.xapi.is_some()).count();

@@ -46,7 +46,7 @@ impl View for ProbeView {
     fn text(&self) -> String {
         let Self { leader, index, commit_ms, round_trip_ms } = self;
         format!(
-            "healthy: replica {leader} committed entry {index} in {commit_ms} ms; answered after {round_trip_ms} ms\n"
+            "healthy: controller {leader} committed entry {index} in {commit_ms} ms; answered after {round_trip_ms} ms\n"
         )
     }
 }

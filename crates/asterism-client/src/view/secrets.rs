@@ -74,7 +74,7 @@ impl View for SecretsView {
 
     fn text(&self) -> String {
         if self.keys.is_empty() {
-            return "No replica has a cluster key, and no secret is stored.\n".to_owned();
+            return "No controller has a cluster key, and no secret is stored.\n".to_owned();
         }
         let rows = self.keys.iter().map(|key| {
             let current = if key.is_current { "yes" } else { "no" };
@@ -86,7 +86,7 @@ impl View for SecretsView {
                 list(&key.missing_on),
             ]
         });
-        table(&["KEY", "CURRENT", "SECRETS", "ON REPLICAS", "MISSING ON"], &rows.collect::<Vec<_>>())
+        table(&["KEY", "CURRENT", "SECRETS", "ON CONTROLLERS", "MISSING ON"], &rows.collect::<Vec<_>>())
     }
 }
 

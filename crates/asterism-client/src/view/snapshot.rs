@@ -67,7 +67,7 @@ impl View for SnapshotView {
         pairs(&[
             ("file", format!("{}, {} bytes, intact", self.file, self.bytes)),
             ("cluster", format!("{} ({})", self.cluster, self.cluster_id)),
-            ("taken", format!("{} by node {}, version {}", self.taken_at, self.node, self.program)),
+            ("taken", format!("{} by controller {}, version {}", self.taken_at, self.node, self.program)),
             (
                 "state",
                 format!(

@@ -69,9 +69,9 @@ impl VersionView {
         match self.feature_level {
             Some(known) if known >= newest => None,
             Some(known) => {
-                Some(format!("replica {} to run a newer version: it supports level {known}", self.node))
+                Some(format!("controller {} to run a newer version: it supports level {known}", self.node))
             }
-            None => Some(format!("replica {} to answer", self.node)),
+            None => Some(format!("controller {} to answer", self.node)),
         }
     }
 }
@@ -92,7 +92,7 @@ impl View for UpgradeView {
         });
         let rows: Vec<Vec<String>> = rows.collect();
         let mut text = pairs(&[("feature level", self.feature_level.to_string())]);
-        text.push_str(&format!("\n{}\n", table(&["NODE", "ADDRESS", "VERSION", "MAX LEVEL"], &rows)));
+        text.push_str(&format!("\n{}\n", table(&["CONTROLLER", "ADDRESS", "VERSION", "MAX LEVEL"], &rows)));
         if self.opens.is_empty() {
             text.push_str("All features are enabled.\n");
             return text;

@@ -58,7 +58,7 @@ impl Wait {
         let rotates_keys = self.stage == Stage::Verified && goals.contains(&goals::of_key_rotation());
         let (stage, include_unreachable) = (self.stage.to_proto().into(), self.include_unreachable);
         let request = v1::AwaitRequest { revision, stage, include_unreachable, goals };
-        let (mut step, mut interruption) = ("no replica reported the progress".to_owned(), None);
+        let (mut step, mut interruption) = ("no controller reported the progress".to_owned(), None);
         let mut show = |now: String| {
             show(&now);
             step = now;

@@ -35,7 +35,7 @@ pub async fn list(mut client: Client) -> Result<List<MemberView>> {
 pub async fn get(mut client: Client, NodePath(node): NodePath) -> Result<Json<MemberView>> {
     let members = members(client.call(v1::GetClusterStatusRequest::default()).await?);
     let member = members.into_iter().find(|member| member.node == node);
-    member.map(Json).ok_or_else(|| Problem::not_found(format!("node {node} is not a member")))
+    member.map(Json).ok_or_else(|| Problem::not_found(format!("controller {node} is not a member")))
 }
 
 pub async fn put(
@@ -48,27 +48,27 @@ pub async fn put(
         Some(old) => Change::Replace(v1::ReplaceMember { node: old, by: Some(new) }),
         None => Change::Add(new),
     };
-    change(client, invitation, format!("node {node} is invited")).await
+    change(client, invitation, format!("controller {node} is invited")).await
 }
 
 pub async fn delete(client: Client, NodePath(node): NodePath) -> Result<One<MemberChangeView>> {
-    change(client, Change::Remove(node), format!("node {node} removed")).await
+    change(client, Change::Remove(node), format!("controller {node} removed")).await
 }
 
 pub async fn promote(client: Client, NodePath(node): NodePath) -> Result<One<MemberChangeView>> {
-    change(client, Change::Promote(node), format!("node {node} becomes a voter")).await
+    change(client, Change::Promote(node), format!("controller {node} becomes a voter")).await
 }
 
 pub async fn demote(client: Client, NodePath(node): NodePath) -> Result<One<MemberChangeView>> {
-    change(client, Change::Demote(node), format!("node {node} is a learner")).await
+    change(client, Change::Demote(node), format!("controller {node} is a learner")).await
 }
 
 pub async fn drain(client: Client, NodePath(node): NodePath) -> Result<One<MemberChangeView>> {
-    change(client, Change::Drain(node), format!("node {node} is drained")).await
+    change(client, Change::Drain(node), format!("controller {node} is drained")).await
 }
 
 pub async fn undrain(client: Client, NodePath(node): NodePath) -> Result<One<MemberChangeView>> {
-    change(client, Change::Undrain(node), format!("node {node} may lead")).await
+    change(client, Change::Undrain(node), format!("controller {node} may lead")).await
 }
 
 async fn change(mut client: Client, change: Change, done: String) -> Result<One<MemberChangeView>> {

@@ -13,5 +13,8 @@ use asterism_api::{Class, Failure};
 
 /// The item in the answer to a request that named it. Replicas answer NOT_FOUND for unknown names.
 fn only<T>(items: impl IntoIterator<Item = T>) -> Result<T, Failure> {
-    items.into_iter().next().ok_or_else(|| Failure::local(Class::Internal, "the replica's answer is empty"))
+    items
+        .into_iter()
+        .next()
+        .ok_or_else(|| Failure::local(Class::Internal, "the controller's answer is empty"))
 }

@@ -53,8 +53,8 @@ impl Gate {
         tracing::warn!(
             entry = last.index,
             found = end.index,
-            "the log lacks entries that this replica sent as leader; until it has them again, it votes only for \
-            replicas that have them"
+            "the log lacks entries that this controller sent as leader; until it has them again, it votes only for \
+            controllers that have them"
         );
         *self.awaited.lock().unwrap_or_else(PoisonError::into_inner) = last;
         self.log.save(Slot::Awaited, &last).await
@@ -106,7 +106,7 @@ impl Gate {
 
     /// A peer knows that this directory has lost data. This is final.
     pub fn refuse(&self, why: &str) {
-        self.close(why, "this replica's data directory has lost data, or is a copy");
+        self.close(why, "this controller's data directory has lost data, or is a copy");
     }
 
     /// A majority works with another history than this directory has. This is final.
@@ -123,7 +123,7 @@ impl Gate {
             is_first
         });
         if is_new {
-            tracing::error!(why, "{cause}; this replica takes no part; see `asterctl doctor`");
+            tracing::error!(why, "{cause}; this controller takes no part; see `asterctl doctor`");
             // A failure is latched, and ends the replica.
             let _ = self.log.note_last(Slot::Refusal, &why);
         }

@@ -86,7 +86,7 @@ impl LocalNode {
     /// Acts on the answer to [`Self::question`].
     pub fn take_description(&self, peer: NodeId, description: &Description) {
         if description.lacks_changes && self.leader().is_none() {
-            self.gate.stand_aside(&format!("node {peer} lacks changes that this replica has"));
+            self.gate.stand_aside(&format!("controller {peer} lacks changes that this controller has"));
         }
     }
 

@@ -73,15 +73,17 @@ pub enum LossReport {
 /// Why an envelope is rejected. The message is logged on both sides.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Misdirected {
-    #[error("the message has format {found}, and node {node} reads up to {VERSION}: run the same version")]
+    #[error(
+        "the message has format {found}, and controller {node} reads up to {VERSION}: run the same version"
+    )]
     Version { node: NodeId, found: u32 },
-    #[error("the message is from cluster `{found}`, and node {node} belongs to cluster `{cluster}`")]
+    #[error("the message is from cluster `{found}`, and controller {node} belongs to cluster `{cluster}`")]
     Cluster { node: NodeId, cluster: Name, found: String },
-    #[error("the message is for node {to}, but this address belongs to node {node}")]
+    #[error("the message is for controller {to}, but this address belongs to controller {node}")]
     To { node: NodeId, to: NodeId },
-    #[error("the message is from node {found}; expected node {expected}")]
+    #[error("the message is from controller {found}; expected controller {expected}")]
     From { found: NodeId, expected: NodeId },
-    #[error("the message claims to be from node {node} itself; each machine needs its own node id")]
+    #[error("the message claims to be from controller {node} itself; each machine needs its own node id")]
     Own { node: NodeId },
     #[error("the message names no data directory")]
     Incarnation,
@@ -89,21 +91,23 @@ pub enum Misdirected {
     #[error("{loss}")]
     Lost { loss: Loss },
     /// The same, but the sender belongs to a working majority and this node does not. The sender continues.
-    #[error("node {node} has no leader, and does not accept this node: {loss}")]
+    #[error("controller {node} has no leader, and does not accept this controller: {loss}")]
     Doubted { node: NodeId, loss: Loss },
     /// This node knows that its own directory is refused.
     #[error("{why}")]
     Suspended { why: String },
-    #[error("node {node} has just started and asks the other replicas first")]
+    #[error("controller {node} has just started and asks the other controllers first")]
     Starting { node: NodeId },
-    #[error("node {node} votes only for replicas that have entry {awaited}, which it sent as leader")]
+    #[error(
+        "controller {node} votes only for controllers that have entry {awaited}, which it sent as leader"
+    )]
     Behind { node: NodeId, awaited: u64 },
-    #[error("node {from} was removed from this cluster: stop it; its id is never used again")]
+    #[error("controller {from} was removed from this cluster: stop it; its id is never used again")]
     Removed { from: NodeId },
     #[error("the message's body can't be read: {0}")]
     Body(String),
     /// The cluster's feature level is too high for this version.
-    #[error("node {node} runs a version that is too old for its cluster: {problem}")]
+    #[error("controller {node} runs a version that is too old for its cluster: {problem}")]
     TooOld { node: NodeId, problem: String },
 }
 
@@ -317,7 +321,7 @@ impl LocalNode {
                 && sender.leader == Some(expected)
                 && self.known_peers.is_steadily_refused(expected)
             {
-                self.gate.stand_aside(&format!("a majority follows node {expected}, although {loss}"));
+                self.gate.stand_aside(&format!("a majority follows controller {expected}, although {loss}"));
             }
         })?;
         let body = Self::body(envelope)?;
@@ -373,7 +377,10 @@ mod tests {
     fn a_command_of_a_newer_version_says_that_this_one_is_too_old() {
         let raised = r#"[{"version":1,"value":{"at":1,"operation":{"raise_level":{"level":99}}}}]"#;
         let message = open(raised).to_string();
-        assert!(message.starts_with("node c3 runs a version that is too old for its cluster: "), "{message}");
+        assert!(
+            message.starts_with("controller c3 runs a version that is too old for its cluster: "),
+            "{message}"
+        );
         assert!(message.contains("feature level 99 is not one that this version understands"), "{message}");
         for unknown in [raised.replace("raise_level", "grow_wings"), r#"[{"version":1}]"#.to_owned()] {
             assert!(matches!(open(&unknown), Misdirected::TooOld { .. }), "{unknown}");

@@ -48,7 +48,7 @@ impl LocalNode {
             let own =
                 if theirs.index == applied.index { Some(applied) } else { self.entry_at(theirs.index)? };
             if own.is_some_and(|own| own != *theirs) {
-                let why = format!("this replica applied another entry {} than the leader", theirs.index);
+                let why = format!("this controller applied another entry {} than the leader", theirs.index);
                 self.gate.stand_aside(&why);
                 return Ok(());
             }
@@ -86,7 +86,7 @@ impl LocalNode {
         let (index, version) = self.machine.version();
         let lacks = |last: LogId| last.index < index || version.is_some_and(|own| state.lacks(&own));
         if last > self.machine.last_applied() && last.is_some_and(lacks) {
-            self.gate.stand_aside("the leader's snapshot lacks entries that this replica applied");
+            self.gate.stand_aside("the leader's snapshot lacks entries that this controller applied");
             return Ok(());
         }
         self.gate.catch_up_with(vote.leader_id().term)?;

@@ -177,7 +177,7 @@ impl Inner {
         let from = NodeId(envelope.from);
         let verified = self.links.connector.verify(from, certificates.map(Vec::as_slice));
         verified
-            .map_err(|problem| Status::permission_denied(format!("not node {from}: {problem}")))
+            .map_err(|problem| Status::permission_denied(format!("not controller {from}: {problem}")))
             .and_then(|()| Ok(self.local_node.check_member(envelope)?))
             .inspect_err(|refusal| self.log_refusal(from, Some(refusal)))
     }
@@ -294,7 +294,9 @@ impl raft_server::Raft for PeerService {
             self.inner.local_node.gate.refuse(&loss);
         }
         if self.inner.local_node.gate.refusal().is_none() {
-            return Err(Status::failed_precondition("no replica refuses this node's data directory"));
+            return Err(Status::failed_precondition(
+                "no controller refuses this controller's data directory",
+            ));
         }
         self.inner.renewal.send_replace(true);
         self.answer(sender.node, &())
@@ -384,5 +386,5 @@ async fn next(parts: &mut Streaming<SnapshotPart>) -> Result<Part, Status> {
 }
 
 fn stopped(error: impl Display) -> Status {
-    Status::unavailable(format!("this replica has stopped: {error}"))
+    Status::unavailable(format!("this controller has stopped: {error}"))
 }

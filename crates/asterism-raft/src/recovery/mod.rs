@@ -43,9 +43,9 @@ pub enum RecoverError {
     Read(PathBuf, #[source] io::Error),
     #[error("writing the directory; run the command again")]
     Write(#[source] io::Error),
-    #[error("{} has nothing to recover: node {node} was never a member of a cluster with it", .dir.display())]
+    #[error("{} has nothing to recover: controller {node} was never a member of a cluster with it", .dir.display())]
     Pristine { node: NodeId, dir: PathBuf },
-    #[error("node {node} is the only voter: nothing is lost; start it")]
+    #[error("controller {node} is the only voter: nothing is lost; start it")]
     Whole { node: NodeId },
     #[error(transparent)]
     Refused(#[from] Refusal),

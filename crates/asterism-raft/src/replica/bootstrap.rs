@@ -54,15 +54,16 @@ impl Replica {
         }
         match members.get(&own.node) {
             None => refuse(
-                format!("node {} is not among them", own.node),
-                "a list that includes this node".to_owned(),
+                format!("controller {} is not among them", own.node),
+                "a list that includes this controller".to_owned(),
             ),
             Some(address) if !HostPort::are_same(address, &own.advertise) => refuse(
                 format!(
-                    "{address} is given for node {}, and a node with that id answers at {}",
+                    "{address} is given for controller {}, and a node with that id answers at {}",
                     own.node, own.advertise
                 ),
-                "the address in that node's `advertise`, and a `node_id` of its own for each node".to_owned(),
+                "the address in that node's `advertise`, and a `node_id` of its own for each controller"
+                    .to_owned(),
             ),
             Some(_) => {
                 let mut addresses: Vec<&String> = members.values().collect();
@@ -71,7 +72,7 @@ impl Replica {
                 match twice {
                     Some(pair) => refuse(
                         format!("{} is given twice", pair[0]),
-                        "a different address for each node".to_owned(),
+                        "a different address for each controller".to_owned(),
                     ),
                     None => Ok(()),
                 }
@@ -105,7 +106,7 @@ impl Replica {
             Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
             Err(RaftError::APIError(InitializeError::NotInMembers(error))) => Err(InitError::Members {
                 problem: error.to_string(),
-                expected: "a list that includes this node".to_owned(),
+                expected: "a list that includes this controller".to_owned(),
             }),
             Err(RaftError::Fatal(fatal)) => Err(InitError::Stopped(self.stopped(&fatal))),
         }

@@ -116,7 +116,7 @@ impl Replica {
         peers.verify_own(config.node).map_err(|problem| StartError::Config {
             key: "tls.cert",
             problem,
-            expected: format!("the certificate of node {}", config.node),
+            expected: format!("the certificate of controller {}", config.node),
         })?;
         let failure = Failure::default();
         let data = open_data_dir(&config, failure.clone()).await?;
@@ -208,7 +208,7 @@ impl Replica {
     pub async fn shutdown(&self) {
         self.inner.closing.store(true, Ordering::SeqCst);
         if timeout(SHUTDOWN, self.inner.close()).await.is_err() {
-            tracing::error!(seconds = SHUTDOWN.as_secs(), "the replica did not close in time");
+            tracing::error!(seconds = SHUTDOWN.as_secs(), "the controller did not close in time");
         }
     }
 
@@ -225,7 +225,7 @@ impl Replica {
         match self.inner.failure.get() {
             Some(fatal) => Err(fatal),
             None if self.inner.closing.load(Ordering::SeqCst) => {
-                Err(FatalError::new("the replica was shut down", Remedy::Restart))
+                Err(FatalError::new("the controller was shut down", Remedy::Restart))
             }
             None => Ok(()),
         }

@@ -14,7 +14,7 @@ pub struct Peer {
 
 impl fmt::Display for Peer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "node {} at {}", self.node, self.address)
+        write!(f, "controller {} at {}", self.node, self.address)
     }
 }
 

@@ -293,7 +293,7 @@ impl Cluster {
                 if view.index >= index {
                     Ok(view)
                 } else {
-                    Err(format!("node {node}: {:#?}", replica.status()))
+                    Err(format!("controller {node}: {:#?}", replica.status()))
                 }
             })
             .await;

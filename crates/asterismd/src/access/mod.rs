@@ -83,7 +83,7 @@ impl Gate {
         match self.inner.authenticate(request)? {
             (Party::Caller(Caller { name, role, .. }), expires) => Ok(Identity { name, role, expires }),
             (Party::Node(node), _) => Err(ApiError::NotPermitted(format!(
-                "the certificate belongs to node {node}; expected a user certificate"
+                "the certificate belongs to controller {node}; expected a user certificate"
             ))),
         }
     }
@@ -171,7 +171,7 @@ impl Inner {
             return Ok(());
         }
         Err(ApiError::NotPermitted(format!(
-            "node {node} is not a member of the cluster, so it can't forward requests"
+            "controller {node} is not a member of the cluster, so it can't forward requests"
         )))
     }
 
@@ -179,7 +179,7 @@ impl Inner {
         match (party, need) {
             (Party::Node(_), Need::Node | Need::NodeOr(_)) => Ok(()),
             (Party::Node(node), Need::Role(role)) => Err(ApiError::NotPermitted(format!(
-                "the certificate belongs to node {node}; expected a user certificate for {}, with the role \
+                "the certificate belongs to controller {node}; expected a user certificate for {}, with the role \
                  {role}",
                 table::method(path)
             ))),
@@ -189,7 +189,7 @@ impl Inner {
                 Err(refusal(caller, role, path))
             }
             (Party::Caller(_), Need::Node) => {
-                Err(not_permitted("only replicas may call this; expected a node's certificate"))
+                Err(not_permitted("only controllers may call this; expected a node's certificate"))
             }
         }
     }

@@ -45,7 +45,7 @@ impl Bootstrap {
         };
         if name != self.cluster {
             let problem = format_args!(
-                "`{name}` is not the `cluster` in this replica's configuration, `{}`",
+                "`{name}` is not the `cluster` in this controller's configuration, `{}`",
                 self.cluster
             );
             return Err(FieldError::new("name", problem).into());

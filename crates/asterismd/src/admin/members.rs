@@ -127,7 +127,10 @@ impl Members {
         let mut others =
             members.chain(invited).filter(|(other, _)| *other != node && Some(*other) != replaces);
         if let Some((other, _)) = others.find(|(_, address)| HostPort::are_same(address, &add.address)) {
-            let problem = format!("{} is the address of node {other}; each node needs its own", add.address);
+            let problem = format!(
+                "{} is the address of controller {other}; each controller needs its own",
+                add.address
+            );
             return Err(refused(Reason::MemberKnown, problem));
         }
         if let Some(old) = replaces
@@ -172,7 +175,7 @@ impl Members {
         let node = known.peer.node;
         if !HostPort::are_same(&known.peer.address, &add.address) {
             let problem = format!(
-                "node {node} is a member at {}. If it moved, set `advertise` in its configuration to {} and start it \
+                "controller {node} is a member at {}. If it moved, set `advertise` in its configuration to {} and start it \
                 there: the cluster learns the new address from it. If its data directory is empty, start it there and \
                 repeat this command. A new node needs an id that was never used",
                 known.peer.address, add.address
@@ -181,11 +184,12 @@ impl Members {
         }
         match replaces.filter(|old| find(status, *old).is_some()) {
             Some(old) if !self.is_replacing(node, old) => {
-                let problem =
-                    format!("node {node} is already a member, as is node {old}; remove node {old} instead");
+                let problem = format!(
+                    "controller {node} is already a member, as is controller {old}; remove controller {old} instead"
+                );
                 Err(refused(Reason::MemberKnown, problem))
             }
-            Some(_) | None => Ok((Step::None, vec![format!("node {node} is already a member")])),
+            Some(_) | None => Ok((Step::None, vec![format!("controller {node} is already a member")])),
         }
     }
 
@@ -200,7 +204,7 @@ impl Members {
         let invited = view.state.membership().invited().get(&node);
         let address = match (find(&status, node), invited) {
             (Some(member), _) if member.voter => {
-                return Ok((Step::None, vec![format!("node {node} is already a voter")]));
+                return Ok((Step::None, vec![format!("controller {node} is already a voter")]));
             }
             (_, Some(invited)) => invited.address.clone(),
             (Some(member), None) => member.peer.address.clone(),
@@ -220,7 +224,7 @@ impl Members {
         let status = self.consensus.status();
         let member = find(&status, node).ok_or_else(|| unknown(&status, node))?;
         if !member.voter {
-            return Ok((Step::None, vec![format!("node {node} is already a learner")]));
+            return Ok((Step::None, vec![format!("controller {node} is already a learner")]));
         }
         Ok((Step::Demote(node), self.check_departure(node, force).await?))
     }
@@ -232,7 +236,7 @@ impl Members {
         let is_invited = membership.invited().contains_key(&node);
         let Some(member) = find(&status, node) else {
             if membership.retired().contains(&node) {
-                return Ok((Step::None, vec![format!("node {node} is already removed")]));
+                return Ok((Step::None, vec![format!("controller {node} is already removed")]));
             }
             if is_invited {
                 return Ok((Step::Propose(MemberChange::Retire { node }), Vec::new()));
@@ -273,7 +277,7 @@ impl Members {
         let most = (voters.len() - 1) / 2;
         if drained > most {
             let problem = format!(
-                "{drained} of {} voters would be drained, so a majority might consist of drained replicas \
+                "{drained} of {} voters would be drained, so a majority might consist of drained controllers \
                  only; expected {most} at most",
                 voters.len()
             );
@@ -324,7 +328,7 @@ impl Members {
         }
         let way = if its > agreed { "ahead of" } else { "behind" };
         let problem = format!(
-            "the clock of node {} is {} {way} the majority's, so it would not lead: correct the clock, and run chrony \
+            "the clock of controller {} is {} {way} the majority's, so it would not lead: correct the clock, and run chrony \
             or another NTP client there",
             peer.node,
             Gap(its.abs_diff(agreed))
@@ -372,14 +376,14 @@ fn require_voter(status: &Status, node: NodeId) -> Result<&MemberStatus, ApiErro
     if member.voter {
         return Ok(member);
     }
-    Err(refused(Reason::NotAVoter, format!("node {node} is a learner; expected a voter")))
+    Err(refused(Reason::NotAVoter, format!("controller {node} is a learner; expected a voter")))
 }
 
 fn unknown(status: &Status, node: NodeId) -> ApiError {
     let members: Vec<String> = status.members.iter().map(|member| member.peer.node.to_string()).collect();
     refused(
         Reason::UnknownMember,
-        format!("node {node} is not a member; expected one of {}", members.join(", ")),
+        format!("controller {node} is not a member; expected one of {}", members.join(", ")),
     )
 }
 

@@ -61,8 +61,8 @@ impl KeyRotation {
         let lacking = lacking(&self.statuses.ask_members().await, &key_id);
         if !lacking.is_empty() {
             let problem = format!(
-                "the leader's newest key, {key_id}, is not on every replica: {}; append it to the file of `[secrets] \
-                key` there; replicas read it within seconds",
+                "the leader's newest key, {key_id}, is not on every controller: {}; append it to the file of `[secrets] \
+                key` there; controllers read it within seconds",
                 lacking.join("; ")
             );
             return Err(ApiError::Members { reason: Reason::KeyMissing, problem });

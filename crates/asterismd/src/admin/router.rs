@@ -141,7 +141,7 @@ impl Router {
         match members.into_iter().find(|member| member.peer.node == node) {
             Some(member) if !is_forwarded(request) => Ok(Some(member.peer)),
             Some(_) | None => {
-                let problem = format_args!("{} is not a replica of this cluster", node.0);
+                let problem = format_args!("{} is not a controller of this cluster", node.0);
                 Err(FieldError::new("node", problem).into())
             }
         }
@@ -230,9 +230,9 @@ mod tests {
     /// replicas would have answered.
     #[test]
     fn a_replica_that_was_removed_sends_callers_to_others() {
-        let refusal = ApiError::NotPermitted("node c2 is no member of the cluster".into());
+        let refusal = ApiError::NotPermitted("controller c2 is no member of the cluster".into());
         let failure = Failure::from_status(&translate_error(refusal.into()));
         assert_eq!(failure.class, Class::Unavailable);
-        assert!(failure.message.contains("node c2 is no member"), "{failure}");
+        assert!(failure.message.contains("controller c2 is no member"), "{failure}");
     }
 }

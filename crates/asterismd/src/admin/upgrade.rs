@@ -81,7 +81,7 @@ impl Upgrades {
             return Ok(());
         }
         let problem = format!(
-            "not every replica runs the newest version: {}; upgrade and restart them, or remove those that are gone \
+            "not every controller runs the newest version: {}; upgrade and restart them, or remove those that are gone \
             (`asterctl member remove`)",
             behind.join("; ")
         );

@@ -73,13 +73,13 @@ pub async fn run(
             }
             Agreement::OddOneOut { index } => {
                 compared.send_replace(Compared { index, odd: vec![consensus.node] });
-                error!(index, "this replica's state differs from the majority's");
+                error!(index, "this controller's state differs from the majority's");
                 return leave(&data_dir, index);
             }
             Agreement::Differ { index, odd } => {
                 next = Instant::now() + COMPARE;
                 compared.send_replace(Compared { index, odd: odd.clone() });
-                warn!(index, ?odd, "states of replicas differ");
+                warn!(index, ?odd, "states of controllers differ");
                 for node in odd {
                     if reported.get(&node) != Some(&index) && report_divergence(&consensus, node, index).await
                     {

@@ -11,7 +11,7 @@ const NAME: &str = "DIVERGED";
 /// Writes the marker file, and returns the message for operators.
 pub fn leave(data_dir: &Path, index: u64) -> String {
     let sentence = format!(
-        "this replica's state after entry {index} differs from the majority's, so it has stopped serving. Keep {} for \
+        "this controller's state after entry {index} differs from the majority's, so it has stopped serving. Keep {} for \
         analysis, and replace it with a new node",
         data_dir.display()
     );
@@ -21,7 +21,7 @@ pub fn leave(data_dir: &Path, index: u64) -> String {
         Readers::All,
         Existing::Replace,
     ) {
-        error!(%failed, "divergence marker not written: nothing prevents a restart of this replica");
+        error!(%failed, "divergence marker not written: nothing prevents a restart of this controller");
     }
     sentence
 }

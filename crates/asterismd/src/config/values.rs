@@ -90,7 +90,9 @@ pub(super) fn at_least(key: &str, number: Option<u64>, least: u64, default: u64)
 /// A directory that is made if it is absent, relative to the configuration's.
 pub(crate) fn directory(key: &str, path: &Path, base: &Path) -> anyhow::Result<PathBuf> {
     if path.as_os_str().is_empty() {
-        bail!("{key}: is empty; expected a directory of this node's own, for example /var/lib/asterism");
+        bail!(
+            "{key}: is empty; expected a directory of this controller's own, for example /var/lib/asterism"
+        );
     }
     let begins = path.components().next().map(|first| first.as_os_str().to_string_lossy().into_owned());
     let is_pasted = Pasted::find(&path.to_string_lossy()).is_some_and(|pasted| pasted.is_invisible());

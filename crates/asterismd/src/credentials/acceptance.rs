@@ -59,7 +59,7 @@ pub(super) fn require_accepted(tls: &TlsTexts, own: &Certificate, now: i64) -> R
         }
         _ => refused.to_string(),
     };
-    Err(format!("tls.cert: no other replica accepts it: {why}"))
+    Err(format!("tls.cert: no other controller accepts it: {why}"))
 }
 
 fn verify(tls: &TlsTexts, now: i64) -> anyhow::Result<Result<(), Error>> {

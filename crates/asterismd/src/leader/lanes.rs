@@ -152,7 +152,7 @@ impl Lanes {
         };
         let Some(identity) = &self.identity else {
             return Err(
-                "this replica has no certificate for hosts: set `[ovsdb.tls]` in its configuration".into()
+                "this controller has no certificate for hosts: set `[ovsdb.tls]` in its configuration".into(),
             );
         };
         let tls = TlsConfig { trust, identity: Some(identity.identity.clone()), required_name: None };

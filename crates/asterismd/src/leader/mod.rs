@@ -210,7 +210,7 @@ impl Leading<'_> {
                         let state = self.context.replica.read_stale().state;
                         self.handle(Event::State(state));
                     }
-                    Err(_) => return "the replica stopped".into(),
+                    Err(_) => return "the controller stopped".into(),
                 },
                 lost = leadership.wait_for(|leadership| !leadership.is_leader) => {
                     self.handle(Event::Deposed);
@@ -219,7 +219,7 @@ impl Leading<'_> {
                             || "replaced as leader; no leader is known".to_owned(),
                             |leader| format!("deposed by {leader}"),
                         ),
-                        Err(_) => "the replica stopped".into(),
+                        Err(_) => "the controller stopped".into(),
                     };
                 }
                 _ = stopped.wait_for(|stopped| *stopped) => return "stopping".into(),

@@ -65,7 +65,7 @@ pub(super) fn fill(sheet: &mut Sheet, vitals: &Vitals, clock: &Clock) {
     let ends = vitals.certificates().into_iter();
     sheet.gauges(
         "asterism_certificate_end_timestamp_seconds",
-        "Unix time at which a certificate of this replica expires, by configuration key",
+        "Unix time at which a certificate of this controller expires, by configuration key",
         ["key"],
         ends.map(|certificate| ([certificate.key.to_owned()], seconds(certificate.ends.0))),
     );

@@ -69,10 +69,10 @@ impl Metrics {
     pub fn readiness(&self) -> Result<String, String> {
         let status = self.replica.status();
         if status.role == Role::Stopped {
-            return Err("this replica has stopped".into());
+            return Err("this controller has stopped".into());
         }
         if status.members.is_empty() {
-            return Err("this replica belongs to no cluster yet: `asterctl cluster init`".into());
+            return Err("this controller belongs to no cluster yet: `asterctl cluster init`".into());
         }
         let Some(leader) = status.leader else {
             return Err("no leader is known".into());

@@ -16,7 +16,7 @@ const ROLES: [(Role, &str); 5] = [
 
 pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Meters) {
     let role = ROLES.map(|(role, name)| ([name.to_owned()], f64::from(role == status.role)));
-    sheet.gauges("asterism_raft_role", "1 for this replica's role", ["role"], role);
+    sheet.gauges("asterism_raft_role", "1 for this controller's role", ["role"], role);
     sheet.gauge("asterism_raft_term", "Current Raft term", status.term as f64);
     let leader = status.leader.as_ref().map(|peer| peer.node.0);
     sheet.gauge(
@@ -24,7 +24,7 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
         "The node that leads, 0 if none is known",
         leader.unwrap_or(0) as f64,
     );
-    sheet.gauge("asterism_raft_voters", "Replicas that vote", voters(status) as f64);
+    sheet.gauge("asterism_raft_voters", "Controllers that vote", voters(status) as f64);
     let index = |index: Option<u64>| index.unwrap_or(0) as f64;
     sheet.gauge("asterism_raft_log_index", "Index of the last log entry", index(status.last_log));
     sheet.gauge(
@@ -92,12 +92,12 @@ pub(super) fn fill(sheet: &mut Sheet, status: &Status, view: &View, meters: &Met
 pub(super) fn agreement(sheet: &mut Sheet, compared: &Compared) {
     sheet.gauge(
         "asterism_replicas_diverged",
-        "Replicas whose state differs from the majority's, as this one sees it; anything but 0 is an alarm",
+        "Controllers whose state differs from the majority's, as this one sees it; anything but 0 is an alarm",
         compared.odd.len() as f64,
     );
     sheet.gauge(
         "asterism_compared_index",
-        "The last entry after which the states of replicas were compared",
+        "The last entry after which the states of controllers were compared",
         compared.index as f64,
     );
 }

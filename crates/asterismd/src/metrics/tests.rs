@@ -80,9 +80,9 @@ async fn the_documentation_lists_each_metric_there_is() {
     let stage = Stage::new().await;
     let mut text = String::from(
         "# Metrics\n\n\
-         With `[metrics] listen`, a replica serves these metrics at `http://ADDRESS/metrics`: as OpenMetrics, or if the\n\
+         With `[metrics] listen`, a controller serves these metrics at `http://ADDRESS/metrics`: as OpenMetrics, or if the\n\
          client's `Accept` header prefers `text/plain`, in Prometheus' text format. A metric that\n\
-         begins with \"On the leader\" has values on the leader only; scrape all replicas. Dashboard\n\
+         begins with \"On the leader\" has values on the leader only; scrape all controllers. Dashboard\n\
          and alert rules are in [cluster-config/monitoring](../cluster-config/monitoring). A test generates this page\n\
          (`UPDATE_EXPECT=1 cargo nextest run -p asterismd metrics`).\n\n\
          | metric | kind | labels | |\n|---|---|---|---|\n",
@@ -141,7 +141,7 @@ async fn the_listener_answers_scrapers_and_balancers_and_nobody_else() {
     assert!(ready.starts_with("HTTP/1.1 503") && ready.contains("belongs to no cluster yet"), "{ready}");
     stage.initialise().await;
     let ready = ask(address, "GET /readyz").await;
-    assert!(ready.starts_with("HTTP/1.1 200") && ready.contains("ready: node c1"), "{ready}");
+    assert!(ready.starts_with("HTTP/1.1 200") && ready.contains("ready: controller c1"), "{ready}");
     assert!(ask(address, "GET /healthz").await.starts_with("HTTP/1.1 200"));
     for (accept, is_open) in [
         ("", true),

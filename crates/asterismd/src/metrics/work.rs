@@ -20,7 +20,7 @@ const KINDS: [&str; 7] = [
 pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &Counters) {
     sheet.gauge(
         "asterism_leader_active",
-        "1 while this replica leads and has claimed an epoch",
+        "1 while this controller leads and has claimed an epoch",
         f64::from(leading.is_some()),
     );
     sheet.gauges(
@@ -31,7 +31,7 @@ pub(super) fn fill(sheet: &mut Sheet, leading: Option<&LeadingView>, counters: &
     );
     sheet.kept(
         "asterism_leaderships",
-        "Times that this replica began to lead",
+        "Times that this controller began to lead",
         &[],
         counters.leaderships.clone(),
     );

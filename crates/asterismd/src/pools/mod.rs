@@ -102,7 +102,7 @@ impl std::fmt::Debug for HostIdentity {
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
     #[error(
-        "this replica has no cluster key: set `[secrets] key` in its configuration, the same file on every replica"
+        "this controller has no cluster key: set `[secrets] key` in its configuration, the same file on every controller"
     )]
     NoClusterKey,
     #[error("its password can't be decrypted")]

@@ -13,7 +13,7 @@ pub fn no_cluster_key() -> ApiError {
         reason: Reason::NoClusterKey,
         field: "access.password",
         problem: "the leader has no cluster key to protect a password: set `[secrets] key` in the configuration of \
-            every replica, the same file on all (`asterctl pki init` creates it)"
+            every controller, the same file on all (`asterctl pki init` creates it)"
             .into(),
     }
 }

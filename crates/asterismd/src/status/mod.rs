@@ -63,7 +63,7 @@ impl Statuses {
                 Some(v1::replica::Status::Reachable(status)) => Some(status),
                 Some(v1::replica::Status::Unreachable(_)) | None => None,
             })
-            .ok_or_else(|| "another node answers there; check the addresses".to_owned())
+            .ok_or_else(|| "another controller answers there; check the addresses".to_owned())
     }
 
     /// Asks all members of the cluster, including this one. This also compares their clocks.

@@ -249,7 +249,7 @@ async fn another_authority_takes_over_without_a_restart() {
 
 async fn admin_status(cluster: &Cluster, ca: &str, admin: &Issued) -> v1::ClusterStatus {
     let mut admin = client(ca, admin, &all(cluster));
-    until("all replicas answer one another, and none has a complaint", async || {
+    until("all controllers answer one another, and none has a complaint", async || {
         let status = admin.call(v1::GetClusterStatusRequest { local: false }).await?;
         let is_well = status.replicas.iter().all(|replica| {
             matches!(&replica.status, Some(v1::replica::Status::Reachable(status)) if status.certificate_alarms.is_empty())

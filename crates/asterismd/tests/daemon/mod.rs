@@ -26,7 +26,7 @@ async fn a_supervisor_gets_ready_watchdog_and_stopping_notifications() {
     let mut cluster = Cluster::prepare(&[1], &settings);
     cluster.spawn_with(1, &[("NOTIFY_SOCKET", &name), ("WATCHDOG_USEC", "600000")]);
     let first = next_notification(&socket);
-    assert!(first.starts_with("READY=1\nSTATUS=replica 1 of test serves 127."), "{first}");
+    assert!(first.starts_with("READY=1\nSTATUS=controller 1 of test serves 127."), "{first}");
     assert_eq!(next_notification(&socket), "WATCHDOG=1", "though it belongs to no cluster yet");
 
     assert!(get(&metrics, "/readyz").starts_with("HTTP/1.1 503"));
@@ -70,7 +70,7 @@ async fn a_replica_ends_in_time_while_a_file_hangs() {
     fs::remove_file(&ca).unwrap();
     mkfifo(&ca, Mode::S_IRUSR | Mode::S_IWUSR).unwrap();
     // This succeeds when the replica checks its certificates. Its read then blocks for ever.
-    let _never_written = until("the replica to read it", async || {
+    let _never_written = until("the controller to read it", async || {
         let mut options = fs::File::options();
         options.write(true).custom_flags(OFlag::O_NONBLOCK.bits());
         options.open(&ca).map_err(|error| error.to_string())
@@ -89,7 +89,7 @@ async fn a_replica_whose_state_differs_ends_and_does_not_come_back() {
         cluster.call(add_pool(&format!("pool{number}"))).await.unwrap();
     }
     let has_snapshot = |status: &v1::ClusterStatus| matches!(&status.replicas[2].status, Some(Status::Reachable(third)) if third.snapshot_index > 0);
-    let status = cluster.status_where("a snapshot of replica 3", has_snapshot).await;
+    let status = cluster.status_where("a snapshot of controller 3", has_snapshot).await;
     assert!(matches!(&status.replicas[0].status, Some(Status::Reachable(first)) if first.digests.len() < 40));
     assert!(cluster.terminate(3).await.success());
     corrupt_snapshots(&cluster.data_dir(3).join("snapshots"));
@@ -119,7 +119,7 @@ async fn a_configuration_is_checked_beside_the_replica_that_runs_with_it() {
     cluster.initialise(&[1]).await;
     let (is_valid, reported) = check(&cluster);
     assert!(
-        is_valid && reported.contains("node c1 runs with this data directory now, as process"),
+        is_valid && reported.contains("controller c1 runs with this data directory now, as process"),
         "{reported}"
     );
     cluster.client.call(v1::ProbeRequest {}).await.unwrap();
@@ -164,7 +164,7 @@ fn corrupt_snapshots(dir: &Path) {
 
 fn next_notification(socket: &UnixDatagram) -> String {
     let mut buffer = [0; 512];
-    let length = socket.recv(&mut buffer).expect("the replica tells its supervisor in time");
+    let length = socket.recv(&mut buffer).expect("the controller tells its supervisor in time");
     String::from_utf8_lossy(&buffer[..length]).into_owned()
 }
 

@@ -10,7 +10,7 @@ async fn one_member_after_another_moves_and_the_list_of_members_follows() {
     let follower = leader % 3 + 1;
     for node in [follower, leader] {
         relocate(&mut nodes, &[node], &[]);
-        nodes.log_has(node, "the cluster knows this node at ").await;
+        nodes.log_has(node, "the cluster knows this controller at ").await;
         addresses_follow(&mut nodes).await;
     }
     nodes.add_pool("p").await;
@@ -49,7 +49,7 @@ async fn addresses_follow(nodes: &mut Cluster) {
     };
     for asked in 1..=3 {
         nodes.ask(&[asked]);
-        nodes.status_where(&format!("node {asked} knows {expected:?}"), fits).await;
+        nodes.status_where(&format!("controller {asked} knows {expected:?}"), fits).await;
     }
     nodes.ask(&[1, 2, 3]);
 }

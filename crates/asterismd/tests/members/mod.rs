@@ -56,7 +56,7 @@ async fn one_node_grows_to_three_and_a_majority_is_never_given_away() {
     // With one of three dead, removing another is refused, with the numbers.
     nodes.kill(3);
     nodes
-        .status_where("node 3 is silent", |status| {
+        .status_where("controller 3 is silent", |status| {
             let dead = status.replicas.iter().find(|replica| replica.node == 3);
             dead.is_some_and(|replica| matches!(replica.status, Some(v1::replica::Status::Unreachable(_))))
         })
@@ -115,7 +115,7 @@ async fn a_snapshot_is_kept_restored_and_begins_new_replicas() {
     let file = nodes.call(v1::SaveSnapshotRequest::default()).await.unwrap().content;
     let backup = Backup::decode(&file).unwrap();
     assert_eq!((backup.head.pools, backup.head.members.len()), (1, 1));
-    until_true("the replica keeps a snapshot by itself", || {
+    until_true("the controller keeps a snapshot by itself", || {
         let mut files = fs::read_dir(nodes.data_dir(1).join("backups")).into_iter().flatten();
         files.any(|file| file.unwrap().path().extension().is_some_and(|kind| kind == "snapshot"))
     })

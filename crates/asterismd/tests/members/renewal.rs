@@ -80,7 +80,7 @@ async fn of_two_processes_on_copies_of_one_disk_one_takes_part_until_the_other_i
     nodes.log_has(COPY, "replica started").await;
     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     nodes.spawn(3);
-    nodes.log_has(3, "this replica's data directory has lost data").await;
+    nodes.log_has(3, "this controller's data directory has lost data").await;
     nodes.add_pool("b").await;
     nodes.kill(COPY);
     all_take_part(&mut nodes).await;
@@ -107,7 +107,7 @@ async fn entries_acknowledged_by_a_reverted_member_survive_the_stop_of_the_other
     nodes.kill(1);
     nodes.spawn(2);
     nodes.spawn(3);
-    nodes.log_has(3, "this replica's data directory has lost data").await;
+    nodes.log_has(3, "this controller's data directory has lost data").await;
     nodes.ask(&[2]);
     let is_refused = |status: &v1::ClusterStatus| status.replicas.iter().any(|it| !it.refused.is_empty());
     let status = nodes.status_where("it is refused", is_refused).await;

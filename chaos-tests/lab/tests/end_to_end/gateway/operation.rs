@@ -42,12 +42,7 @@ fn a_gateway_needs_consent_is_shown_everywhere_and_leaves_nothing_behind() {
         wait_for_output(&lab, "topology blue", 0, &line)?;
         let trace = format!("trace {FAR} gateway");
         wait_for_output(&lab, &trace, 0, &format!("path: {FAR} - {root}"))?;
-        wait_for_output(
-            &lab,
-            &format!("whatif {root}"),
-            0,
-            "gateway: interrupted for at most 300 ms",
-        )?;
+        wait_for_output(&lab, &format!("whatif {root}"), 0, "gateway: interrupted for at most 300 ms")?;
         wait_for_output(&lab, "whatif pool:p1", 0, "gateway: permanently lost for 1")?;
 
         // Without its tag, the port would give guests every VLAN.

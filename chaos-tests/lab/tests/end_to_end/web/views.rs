@@ -84,7 +84,7 @@ fn lose_quorum(lab: &mut Lab, browser: &Browser) -> Result<()> {
     }
     browser.expect("main", "The data may be outdated")?;
     go(browser, "/")?;
-    browser.expect(".alarms li", "No answer from replica")?;
+    browser.expect(".alarms li", "No answer from controller")?;
     browser.expect(".alarms li", "hosts, pools, networks")?;
     browser.expect("header .badge", "1 alarm")?;
     go(browser, "/hosts/p1/h2")?;

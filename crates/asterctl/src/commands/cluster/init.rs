@@ -67,7 +67,7 @@ impl Init {
             Class::OutcomeUnknown => failure
                 .with_hint(format_args!("run it again with --cluster-id {cluster_id} to learn the outcome")),
             Class::Refused if failure.is(Reason::AlreadyInitialised) => {
-                failure.with_hint("`asterctl member add` adds replicas to it")
+                failure.with_hint("`asterctl member add` adds controllers to it")
             }
             Class::Refused | Class::NotFound | Class::Unavailable | Class::NotPermitted | Class::Internal => {
                 failure
@@ -90,7 +90,9 @@ impl Init {
         let mut members = BTreeMap::new();
         for MemberArg { node, address } in &self.members {
             if members.insert(*node, address.to_string()).is_some() {
-                return Err(usage(format!("--member: node {node} is given twice; expected each id once")));
+                return Err(usage(format!(
+                    "--member: controller {node} is given twice; expected each id once"
+                )));
             }
         }
         Ok(v1::InitClusterRequest {
@@ -109,7 +111,7 @@ fn require_new_ids(request: &v1::InitClusterRequest, backup: &Backup) -> Result<
     let Some(used) = nodes.iter().find(is_used) else { return Ok(()) };
     let highest = backup.head.members.keys().chain(retired).map(|node| node.0).max().unwrap_or(0);
     Err(usage(format!(
-        "--member: id {} was already used in this cluster, and that replica may still run; expected ids from {} on",
+        "--member: id {} was already used in this cluster, and that controller may still run; expected ids from {} on",
         used.0,
         highest + 1
     )))

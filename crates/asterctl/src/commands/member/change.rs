@@ -35,7 +35,7 @@ impl Promote {
     }
 
     pub fn done(&self) -> String {
-        format!("node {} becomes a voter", self.node)
+        format!("controller {} becomes a voter", self.node)
     }
 }
 
@@ -63,7 +63,7 @@ impl Demote {
     }
 
     pub fn done(&self) -> String {
-        format!("node {} is a learner", self.node)
+        format!("controller {} is a learner", self.node)
     }
 }
 
@@ -99,7 +99,7 @@ impl Drain {
     }
 
     pub fn done(&self) -> String {
-        format!("node {} is drained: it does not lead", self.node)
+        format!("controller {} is drained: it does not lead", self.node)
     }
 }
 
@@ -123,6 +123,6 @@ impl Undrain {
     }
 
     pub fn done(&self) -> String {
-        format!("node {} may lead", self.node)
+        format!("controller {} may lead", self.node)
     }
 }

@@ -155,17 +155,17 @@ impl Goal {
         let is_member = |node: u64| status.replicas.iter().any(|replica| replica.node == node);
         match self {
             Self::NotLeading { node } => {
-                (status.leader == Some(node)).then(|| format!("node {node} still leads"))
+                (status.leader == Some(node)).then(|| format!("controller {node} still leads"))
             }
             Self::Joined { node, replaced } => {
                 if let Some(invited) = status.invited.iter().find(|invited| invited.node == node) {
-                    return Some(format!("node {node} waits for {}", invited.waiting_for));
+                    return Some(format!("controller {node} waits for {}", invited.waiting_for));
                 }
                 let old = replaced.filter(|old| is_member(*old));
                 match old {
-                    Some(old) => Some(format!("node {old} is still a member")),
+                    Some(old) => Some(format!("controller {old} is still a member")),
                     None if is_member(node) => None,
-                    None => Some(format!("node {node} is not a member yet")),
+                    None => Some(format!("controller {node} is not a member yet")),
                 }
             }
         }

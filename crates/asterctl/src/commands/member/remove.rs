@@ -34,6 +34,6 @@ impl Remove {
     }
 
     pub fn done(&self) -> String {
-        format!("node {} removed; stop it, its id can't be used again", self.node)
+        format!("controller {} removed; stop it, its id can't be used again", self.node)
     }
 }

@@ -17,7 +17,7 @@ use crate::{
 #[command(after_help = "\
 Examples:
   openssl rand -hex 32 > new.key
-  ssh node1 'cat >> /etc/asterism/certificates/cluster.key' < new.key   # repeat for every node
+  ssh node1 'cat >> /etc/asterism/certificates/cluster.key' < new.key   # repeat for every controller
   asterctl secrets rotate
   asterctl secrets status")]
 pub struct Rotate {

@@ -29,8 +29,8 @@ impl Finalize {
         let answer = match context.client.call(v1::FinalizeUpgradeRequest {}).await {
             // This is how a replica without this call responds.
             Err(failure) if failure.is_unknown_call() => {
-                let problem = "the leader or the contacted replica runs a version without this command: install the \
-                    new version on every replica first; `asterctl upgrade status` shows which replicas lack it";
+                let problem = "the leader or the contacted controller runs a version without this command: install the \
+                    new version on every controller first; `asterctl upgrade status` shows which controllers lack it";
                 return Err(anyhow::Error::from(failure).context(Problem::Unavailable(problem.to_owned())));
             }
             answer => answer?,

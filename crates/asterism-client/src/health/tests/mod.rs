@@ -78,18 +78,18 @@ fn symptoms_have_remedies_and_the_worst_comes_first() {
     check(
         &faulty(),
         expect![[r#"
-            critical  replica 2: 100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
-                do: free disk space there; a full disk stops the replica
+            critical  controller 2: 100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
+                do: free disk space there; a full disk stops the controller
             critical  network blue: p1/b has no way up in blue
                 do: check the transport network and its firewall; `asterctl topology blue`
             warning  cluster: 2 of 3 voters answer: one more failure loses the quorum
-                do: restart the replicas that don't answer
-            warning  replica 3: does not answer at 10.0.0.3:7400: connection refused
+                do: restart the controllers that don't answer
+            warning  controller 3: does not answer at 10.0.0.3:7400: connection refused
                 do: OPERATIONS: A controller is down
-            warning  replica 2: the certificate `tls.cert` expires in 9 days
+            warning  controller 2: the certificate `tls.cert` expires in 9 days
                 do: run `asterctl pki extend`, or `asterctl pki renew` and copy the files; OPERATIONS: Certificates and roles
-            warning  replica 2: its clock is 2500 ms behind the clock of the contacted replica
-                do: run chrony or another NTP client on every node
+            warning  controller 2: its clock is 2500 ms behind the clock of the contacted controller
+                do: run chrony or another NTP client on every controller
             warning  network blue: p1 has no standby
                 do: add a host to the pool, or undrain one
             2 critical, 5 warnings
@@ -107,9 +107,9 @@ fn backups_that_fail_are_an_alarm_with_the_time_of_the_last_one() {
     check(
         &facts,
         expect![[r#"
-            warning  replica 1: it has no backup of the state: writing /mnt/x: Read-only file system
+            warning  controller 1: it has no backup of the state: writing /mnt/x: Read-only file system
                 do: fix `snapshots.dir` in its configuration; until then, run `asterctl snapshot save`
-            warning  replica 3: its last backup of the state is from 2026-02-23T06:13:20.000Z: writing /mnt/x: Read-only file system
+            warning  controller 3: its last backup of the state is from 2026-02-23T06:13:20.000Z: writing /mnt/x: Read-only file system
                 do: fix `snapshots.dir` in its configuration; until then, run `asterctl snapshot save`
             2 warnings
         "#]],
@@ -148,8 +148,8 @@ fn every_replica_names_the_same_wrong_clock() {
         check(
             &facts,
             expect![[r#"
-                critical  replica 2: its clock is 20 days ahead of the majority's: it leads only if no other replica can
-                    do: run chrony or another NTP client on every node
+                critical  controller 2: its clock is 20 days ahead of the majority's: it leads only if no other controller can
+                    do: run chrony or another NTP client on every controller
                 1 critical
             "#]],
         );
@@ -197,19 +197,19 @@ fn checks_that_need_a_leader_are_unknown_without_a_quorum() {
         &facts,
         expect![[r#"
             critical  cluster: no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
-                do: start the replicas that don't answer; if they are lost, stop all replicas and run `asterismd recover` on replica 1, which has the most changes among those that answer; OPERATIONS: A majority is lost for good
-            unknown  digest: no second replica answers, so there is nothing to compare
-            unknown  cluster: it is unknown whether changes were lost: no replica leads a majority
-            unknown  clock: no second replica answers, so there is nothing to compare
+                do: start the controllers that don't answer; if they are lost, stop all controllers and run `asterismd recover` on controller 1, which has the most changes among those that answer; OPERATIONS: A majority is lost for good
+            unknown  digest: no second controller answers, so there is nothing to compare
+            unknown  cluster: it is unknown whether changes were lost: no controller leads a majority
+            unknown  clock: no second controller answers, so there is nothing to compare
             unknown  hosts: unknown without a leader: no majority of the voters answers
                 do: restore the quorum first
             unknown  pools: unknown without a leader: no majority of the voters answers
                 do: restore the quorum first
             unknown  networks: unknown without a leader: no majority of the voters answers
                 do: restore the quorum first
-            warning  replica 2: does not answer at 10.0.0.2:7400: connection refused
+            warning  controller 2: does not answer at 10.0.0.2:7400: connection refused
                 do: OPERATIONS: A controller is down
-            warning  replica 3: does not answer at 10.0.0.3:7400: connection refused
+            warning  controller 3: does not answer at 10.0.0.3:7400: connection refused
                 do: OPERATIONS: A controller is down
             1 critical, 6 unknown, 2 warnings
         "#]],
@@ -223,8 +223,8 @@ fn different_digests_are_critical_even_if_replicas_lag() {
     check(
         &facts,
         expect![[r#"
-        critical  cluster: the states of replicas differ after entry 120: 1, 2 against 3
-            do: stop the replica in the minority, keep its data directory for analysis, and replace it with a new node; OPERATIONS: A replica's state differs
+        critical  cluster: the states of controllers differ after entry 120: 1, 2 against 3
+            do: stop the controller in the minority, keep its data directory for analysis, and replace it with a new node; OPERATIONS: A controller's state differs
         1 critical
     "#]],
     );
@@ -237,8 +237,8 @@ fn different_digests_are_critical_even_if_replicas_lag() {
     check(
         &facts,
         expect![[r#"
-        critical  cluster: the states of replicas differ after entry 64: 1, 3 against 2
-            do: stop the replica in the minority, keep its data directory for analysis, and replace it with a new node; OPERATIONS: A replica's state differs
+        critical  cluster: the states of controllers differ after entry 64: 1, 3 against 2
+            do: stop the controller in the minority, keep its data directory for analysis, and replace it with a new node; OPERATIONS: A controller's state differs
         1 critical
     "#]],
     );
@@ -290,8 +290,8 @@ fn checks_are_a_table_and_a_document() {
         pools  ok        -
 
         SEVERITY  ABOUT      WHAT
-        critical  replica 2  100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
-        warning   replica 2  its clock is 2500 ms behind the clock of the contacted replica
+        critical  controller 2  100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
+        warning   controller 2  its clock is 2500 ms behind the clock of the contacted controller
     "#]]
     .assert_eq(&view.text());
     expect![[r#"
@@ -322,14 +322,14 @@ fn checks_are_a_table_and_a_document() {
               "check": "disk",
               "about": "replica 2",
               "what": "100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB",
-              "remedy": "free disk space there; a full disk stops the replica"
+              "remedy": "free disk space there; a full disk stops the controller"
             },
             {
               "severity": "warning",
               "check": "clock",
               "about": "replica 2",
-              "what": "its clock is 2500 ms behind the clock of the contacted replica",
-              "remedy": "run chrony or another NTP client on every node"
+              "what": "its clock is 2500 ms behind the clock of the contacted controller",
+              "remedy": "run chrony or another NTP client on every controller"
             }
           ]
         }
@@ -346,8 +346,8 @@ fn a_cluster_fits_on_a_screen() {
     };
     expect![[r#"
         cluster:   prod
-        leader:    replica 1
-        replicas:  3 of 3 voters answer
+        leader:    controller 1
+        controllers:  3 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
@@ -365,8 +365,8 @@ fn a_cluster_fits_on_a_screen() {
     .assert_eq(&show(healthy()));
     expect![[r#"
         cluster:   prod
-        leader:    replica 1
-        replicas:  2 of 3 voters answer
+        leader:    controller 1
+        controllers:  2 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
@@ -381,12 +381,12 @@ fn a_cluster_fits_on_a_screen() {
 
         7 alarms:
         SEVERITY  ABOUT         WHAT
-        critical  replica 2     100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
+        critical  controller 2     100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
         critical  network blue  p1/b has no way up in blue
         warning   cluster       2 of 3 voters answer: one more failure loses the quorum
-        warning   replica 3     does not answer at 10.0.0.3:7400: connection refused
-        warning   replica 2     the certificate `tls.cert` expires in 9 days
-        warning   replica 2     its clock is 2500 ms behind the clock of the contacted replica
+        warning   controller 3     does not answer at 10.0.0.3:7400: connection refused
+        warning   controller 2     the certificate `tls.cert` expires in 9 days
+        warning   controller 2     its clock is 2500 ms behind the clock of the contacted controller
         warning   network blue  p1 has no standby
     "#]]
     .assert_eq(&show(faulty()));
@@ -396,8 +396,8 @@ fn a_cluster_fits_on_a_screen() {
     minority.seen = Err("no majority of the voters answers".into());
     expect![[r#"
         cluster:   prod
-        leader:    replica 1
-        replicas:  1 of 3 voters answer
+        leader:    controller 1
+        controllers:  1 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
@@ -415,13 +415,13 @@ fn a_cluster_fits_on_a_screen() {
         9 alarms:
         SEVERITY  ABOUT      WHAT
         critical  cluster    no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
-        unknown   digest     no second replica answers, so there is nothing to compare
-        unknown   cluster    it is unknown whether changes were lost: no replica leads a majority
-        unknown   clock      no second replica answers, so there is nothing to compare
+        unknown   digest     no second controller answers, so there is nothing to compare
+        unknown   cluster    it is unknown whether changes were lost: no controller leads a majority
+        unknown   clock      no second controller answers, so there is nothing to compare
         unknown   hosts      unknown without a leader: no majority of the voters answers
         unknown   pools      unknown without a leader: no majority of the voters answers
         unknown   networks   unknown without a leader: no majority of the voters answers
-        warning   replica 2  does not answer at 10.0.0.2:7400: connection refused
-        warning   replica 3  does not answer at 10.0.0.3:7400: connection refused
+        warning   controller 2  does not answer at 10.0.0.2:7400: connection refused
+        warning   controller 3  does not answer at 10.0.0.3:7400: connection refused
     "#]].assert_eq(&show(minority));
 }

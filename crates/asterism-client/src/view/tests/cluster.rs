@@ -87,11 +87,11 @@ fn the_cluster() {
             2            10.0.0.2:7400  follower     7     120  118      100       2    12        4      fedcba98  90 d  0.1.0
             3 (drained)  10.0.0.3:7400  unreachable  -     -    -        -         -    -         -      -         -     -
             4 (learner)  10.0.0.4:7400  learner      7     120  120      100       0    12        4      ffff      90 d  0.1.0
-            replica 3: connection refused
+            controller 3: connection refused
         "#]],
     );
     assert_eq!(
         cluster().diverged(),
-        ["replicas 1 and 4 both applied entry 120, and their states differ: 0123456789abcdef and ffff"]
+        ["controllers 1 and 4 both applied entry 120, and their states differ: 0123456789abcdef and ffff"]
     );
 }

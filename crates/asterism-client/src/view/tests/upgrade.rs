@@ -47,9 +47,9 @@ fn an_upgrade_names_what_it_waits_for() {
             3     10.0.0.3:7400  unreachable  -
 
             `asterctl upgrade finalize` enables: another cluster key for secrets, encryption of networks, correcting the cluster's clock, controllers that join again with an empty data directory, noticing a part of a certificate on hosts, changing a host in place, repair of a replaced CA in XCP-ng pools, extending networks automatically, applying a configuration, mesh networks, undoing a removal, renaming a network, describing a network, an outside address for hosts behind NAT, slower BFD on overloaded hosts, revoking a certificate, joining with a token, a history of outages and VMs, BFD between guests, protection of adopted networks from Xen Orchestra's SDN controller, GRE over IPv6 in the hosts' kernels, bridge names that end in a digit
-            it waits for replica 1 to run a newer version: it supports level 2
-            it waits for replica 2 to run a newer version: it supports level 1
-            it waits for replica 3 to answer
+            it waits for controller 1 to run a newer version: it supports level 2
+            it waits for controller 2 to run a newer version: it supports level 1
+            it waits for controller 3 to answer
         "#]],
     );
 }

@@ -2,8 +2,8 @@
 //!
 //! Switches of the site can't be flushed. They may have missed an announcement, or learned a VM from the late
 //! frames of a former root. So after each change of a path, all hosts of the network flush our ports and then
-//! announce their VMs. Without the flush they would also announce outdated addresses, and a `balance-slb` bond
-//! of a former gateway would drop their frames.
+//! announce their VMs. Without the flush they would also announce outdated addresses, and a `balance-slb`
+//! bond of a former gateway would drop their frames.
 
 use std::{collections::BTreeMap, time::Duration};
 

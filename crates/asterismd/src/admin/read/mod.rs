@@ -168,7 +168,7 @@ impl Reader {
 /// The view for a read that only the leader can answer.
 pub(super) fn require_leading(shown: &LeaderView) -> Result<&LeadingView, ApiError> {
     shown.leading.as_ref().ok_or_else(|| {
-        ApiError::Busy("this replica has just become leader and is still connecting to the hosts".into())
+        ApiError::Busy("this controller has just become leader and is still connecting to the hosts".into())
     })
 }
 

@@ -36,7 +36,7 @@ impl Writer {
         let keys = self.pools.keys().ok_or_else(|| {
             problem(
                 "the leader has no cluster key to protect the keys of encrypted networks: set `[secrets] key` in the \
-                configuration of every replica, the same file on all (`asterctl pki init` creates it)"
+                configuration of every controller, the same file on all (`asterctl pki init` creates it)"
                     .into(),
             )
         })?;

@@ -304,7 +304,7 @@ fn authority(input: &CheckInput<'_>) -> CheckItem {
             Severity::Blocking,
             about,
             "the leader has no client certificate for the hosts",
-            "set `[ovsdb.tls]` in the configuration of every replica",
+            "set `[ovsdb.tls]` in the configuration of every controller",
         );
     };
     let installed = input.survey.authorities.iter().find(|known| known.name == AUTHORITY_FILE);
@@ -414,7 +414,7 @@ fn ports(input: &CheckInput<'_>) -> Vec<CheckItem> {
                 about,
                 format!("the leader can't reach TCP 6640 of {}", why.join(", ")),
                 format!(
-                    "allow TCP 6640 from every replica to the hosts' management addresses, on XenServer 9 also in \
+                    "allow TCP 6640 from every controller to the hosts' management addresses, on XenServer 9 also in \
                      firewalld. If a host no longer listens: `{LISTEN_AGAIN} host-uuid=UUID`"
                 ),
             )]

@@ -91,6 +91,8 @@ impl Rows {
                     mode,
                     active: None,
                     interfaces,
+                    announcer: None,
+                    patch: None,
                 },
             );
         }

@@ -382,6 +382,7 @@ mod tests {
             key: Vni::MAX,
             protection: Protection::None,
             bfd: Some(Bfd { interval_ms: 100, is_drained: false, has_address: true }),
+            out_key: None,
         };
         for protection in [
             Protection::None,

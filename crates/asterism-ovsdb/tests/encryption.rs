@@ -30,8 +30,13 @@ async fn a_carriers_secret_is_written_and_shown_by_its_id_alone() {
         bfd: None,
         ..tunnel(1, 2)
     };
-    let port =
-        TargetPort { name: name.into(), role: PortRole::Carrier, tunnels: vec![carrier(1)], is_open: false };
+    let port = TargetPort {
+        name: name.into(),
+        role: PortRole::Carrier,
+        tunnels: vec![carrier(1)],
+        is_open: false,
+        has_patch: false,
+    };
     let mut target = bridge(network, &[]);
     target.ports.insert(name.into(), port);
 

@@ -94,18 +94,25 @@ pub fn tunnel(network: u32, peer: u32) -> Tunnel {
         key: Vni::new(network).unwrap(),
         protection: Protection::None,
         bfd: Some(Bfd { interval_ms: 100, is_drained: false, has_address: true }),
+        out_key: None,
     }
 }
 
 pub fn port(network: u32, peer: u32) -> TargetPort {
     let tunnel = tunnel(network, peer);
-    TargetPort { name: tunnel.name.clone(), role: PortRole::Downlink, tunnels: vec![tunnel], is_open: false }
+    TargetPort {
+        name: tunnel.name.clone(),
+        role: PortRole::Downlink,
+        tunnels: vec![tunnel],
+        is_open: false,
+        has_patch: false,
+    }
 }
 
 /// An uplink port of that name, with tunnels to these peers.
 pub fn uplink(network: u32, name: &str, peers: &[u32]) -> TargetPort {
     let tunnels = peers.iter().map(|peer| tunnel(network, *peer)).collect();
-    TargetPort { name: name.into(), role: PortRole::Uplink, tunnels, is_open: false }
+    TargetPort { name: name.into(), role: PortRole::Uplink, tunnels, is_open: false, has_patch: false }
 }
 
 pub fn bridge(network: u32, peers: &[u32]) -> TargetBridge {
@@ -118,6 +125,7 @@ pub fn bridge(network: u32, peers: &[u32]) -> TargetBridge {
         mtu: 1450,
         forwards_bpdus: true,
         ports: peers.iter().map(|peer| port(network, *peer)).map(|port| (port.name.clone(), port)).collect(),
+        vlan: None,
     }
 }
 

@@ -66,6 +66,8 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             mode: Some(BondMode::Backup),
             active: None,
             interfaces: interfaces.into(),
+            announcer: None,
+            patch: None,
         };
         BTreeMap::from([(uuid(server, "port", name), port)])
     };
@@ -127,6 +129,8 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             .map(str::to_owned)
             .into_iter()
             .collect::<BTreeSet<_>>(),
+        site_bridges: BTreeMap::new(),
+        vlan_ports: BTreeMap::new(),
     }
 }
 

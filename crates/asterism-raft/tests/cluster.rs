@@ -367,5 +367,6 @@ fn create_network(name: &str) -> Operation {
         is_encrypted: false,
         authentication: Default::default(),
         description: String::new(),
+        gateway: None,
     })
 }

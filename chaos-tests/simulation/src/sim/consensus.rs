@@ -57,6 +57,7 @@ struct Leaderless {
 
 /// The sender of a proposal.
 #[derive(Debug, Clone)]
+#[expect(clippy::large_enum_variant, reason = "few proposals are open at a time")]
 pub enum Proposer {
     /// The claim of an epoch.
     Claim {

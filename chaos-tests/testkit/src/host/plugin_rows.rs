@@ -48,6 +48,8 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
                 seen.interface,
                 ObservedInterface { options: seen.options, ..new_interface(&claim.tunnel) },
             )]),
+            announcer: None,
+            patch: None,
         };
         bridge.ports.insert(claim.port, port);
     }

@@ -147,7 +147,7 @@ fn networks(state: &NetworkState, out: &mut String) {
 }
 
 fn topologies(state: &NetworkState, out: &mut String) {
-    for (id, Topology { vni, stars, pool_center, next_pool, wiring, temporary_vni, revision }) in
+    for (id, Topology { vni, stars, pool_center, next_pool, wiring, temporary_vni, directed, revision }) in
         state.topologies()
     {
         let stars: String = stars
@@ -165,10 +165,11 @@ fn topologies(state: &NetworkState, out: &mut String) {
         let (center, next) = (center.unwrap_or_default(), next.unwrap_or_default());
         let wiring =
             if *wiring == Wiring::Stars { String::new() } else { format!(" {wiring:?}").to_lowercase() };
+        let keys = directed.map(|keys| format!(" up {} down {}", keys.up, keys.down)).unwrap_or_default();
         let temporary = temporary_vni.map(|vni| format!(" temporary {vni}")).unwrap_or_default();
         line(
             out,
-            format_args!("topology {id} vni {vni}{temporary}{wiring}{stars}{center}{next} r{revision}"),
+            format_args!("topology {id} vni {vni}{temporary}{keys}{wiring}{stars}{center}{next} r{revision}"),
         );
     }
 }

@@ -79,6 +79,7 @@ mod tests {
             is_encrypted: false,
             authentication: Default::default(),
             description: String::new(),
+            gateway: None,
         }));
         for operation in operations {
             apply(&mut state, operation);

@@ -102,6 +102,7 @@ fn network_spec() -> impl Strategy<Value = NetworkSpec> {
                 is_encrypted: encryption.0,
                 authentication: encryption.1,
                 description: String::new(),
+                gateway: None,
             }
         },
     )
@@ -132,6 +133,7 @@ fn network_change() -> impl Strategy<Value = NetworkChange> {
                 prefer_hosts,
                 prefer_pool,
                 description: None,
+                gateway: None,
             }
         },
     )
@@ -249,8 +251,7 @@ proptest! {
             detection: choice,
             shape: choice,
             is_encrypted: choice < 0,
-            authentication: choice, xapi_networks: [].into(), description: String::new(),
-        };
+            authentication: choice, xapi_networks: [].into(), description: String::new(), gateway: None};
         for operation in [
             v1::write_request::Operation::AddHost(host),
             v1::write_request::Operation::CreateNetwork(network),

@@ -204,7 +204,7 @@ mod tests {
     fn texts(from: &VmInterface, to: &VmInterface, found: &v1::Verification) -> Vec<String> {
         let topology = three_pools();
         let path = Path::between(&topology, &from.host, &to.host);
-        find(&topology, &path, [from, to], found).into_iter().map(|problem| problem.text).collect()
+        find(&topology, &path, [from, to], found, false).into_iter().map(|problem| problem.text).collect()
     }
 
     #[test]

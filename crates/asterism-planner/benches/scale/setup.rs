@@ -61,6 +61,7 @@ pub fn add_networks(state: &mut NetworkState, count: usize, shape: Shape, resili
             is_encrypted: false,
             authentication: Default::default(),
             description: String::new(),
+            gateway: None,
         };
         commit(state, Operation::CreateNetwork(network));
     }

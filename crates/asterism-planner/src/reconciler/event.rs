@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 /// does no harm.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "an event is moved once, and the queue is short")]
 pub enum Event {
     /// The replicated state after further entries.
     State(Arc<NetworkState>),

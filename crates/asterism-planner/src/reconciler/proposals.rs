@@ -227,6 +227,7 @@ mod tests {
                 is_announced: true,
                 is_drained: true,
             }),
+            directed: None,
         };
         let changes: BTreeMap<_, _> =
             (0..4096).map(|network| (NetworkId(u32::MAX - network), plan.clone())).collect();

@@ -37,6 +37,7 @@ fn create(network: &str, pool: &str) -> Operation {
         is_encrypted: false,
         authentication: Authentication::Keys,
         description: String::new(),
+        gateway: None,
     })
 }
 

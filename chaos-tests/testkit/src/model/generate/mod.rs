@@ -174,7 +174,10 @@ impl PlanDraft {
             Shape::Mesh => Wiring::Probing,
             Shape::Stars | Shape::OneStar => Wiring::Stars,
         };
-        Some((network.id, TopologyPlan { vni, stars, pool_center, next_pool, wiring, temporary_vni: None }))
+        Some((
+            network.id,
+            TopologyPlan { vni, stars, pool_center, next_pool, wiring, temporary_vni: None, directed: None },
+        ))
     }
 
     fn star(&self, members: &[HostId], center: usize) -> Option<StarPlan> {
@@ -468,6 +471,7 @@ fn plain_network(network: &str, pools: &[&str]) -> NetworkSpec {
         is_encrypted: false,
         authentication: Authentication::default(),
         description: String::new(),
+        gateway: None,
     }
 }
 

@@ -38,6 +38,7 @@ pub fn network_spec() -> impl Strategy<Value = NetworkSpec> {
                     is_encrypted: encryption.0,
                     authentication: encryption.1,
                     description: String::new(),
+                    gateway: None,
                 }
             },
         )
@@ -69,6 +70,7 @@ pub fn network_change() -> impl Strategy<Value = NetworkChange> {
                     prefer_hosts,
                     prefer_pool,
                     description: None,
+                    gateway: None,
                 }
             },
         )

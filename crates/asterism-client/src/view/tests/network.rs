@@ -55,6 +55,7 @@ fn network() -> NetworkView {
         }),
         description: String::new(),
         xapi_uuids: Default::default(),
+        gateway: None,
     })
 }
 

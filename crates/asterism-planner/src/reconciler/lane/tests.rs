@@ -110,12 +110,14 @@ fn an_unanswered_write_may_apply_until_the_host_is_claimed_again() {
         key: asterism_model::Vni::MIN,
         protection: asterism_model::Protection::None,
         bfd: Some(asterism_model::Bfd { interval_ms: 100, is_drained: false, has_address: true }),
+        out_key: None,
     };
     let port = asterism_model::TargetPort {
         name: tunnel.name.clone(),
         role: asterism_model::PortRole::Uplink,
         tunnels: vec![tunnel],
         is_open: false,
+        has_patch: false,
     };
     let bridge = asterism_model::TargetBridge {
         name: "ast1".into(),
@@ -126,6 +128,7 @@ fn an_unanswered_write_may_apply_until_the_host_is_claimed_again() {
         mtu: 1400,
         forwards_bpdus: true,
         ports: [(port.name.clone(), port)].into(),
+        vlan: None,
     };
     let target = HostTarget { host: HostId(1), revision: 10, bridges: [(NetworkId(1), bridge)].into() };
     let sent = lane.send(US, target.revision, layouts(&target), NOW);

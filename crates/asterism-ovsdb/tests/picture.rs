@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     BfdState, BondMode, BridgeOwner, Guard, NetworkId, ObservedBridge, ObservedGuest, ObservedHost,
-    ObservedInterface, ObservedPort, RowUuid, StoredFence,
+    ObservedInterface, ObservedPort, RowUuid, SiteBridge, SiteInterface, StoredFence,
 };
 use asterism_ovsdb::{SessionState, WaitingFor};
 use asterism_testkit::ovsdb_server::Server;
@@ -105,6 +105,17 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
         foreign_ports: 1,
         guests: BTreeMap::new(),
     };
+    let site = |name: &str| {
+        let own = SiteInterface { name: name.into(), tag: 0, vlans: BTreeSet::new(), is_up: None, mtu: None };
+        let bridge = SiteBridge {
+            name: name.into(),
+            datapath_type: String::new(),
+            accepts_bpdus: false,
+            nics: Vec::new(),
+            internals: vec![own],
+        };
+        (uuid(server, "bridge", name), bridge)
+    };
     ObservedHost {
         picture: number,
         root: uuid(server, "open_vswitch", "."),
@@ -129,7 +140,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             .map(str::to_owned)
             .into_iter()
             .collect::<BTreeSet<_>>(),
-        site_bridges: BTreeMap::new(),
+        site_bridges: ["xenbr0", "xapi1"].map(site).into(),
         vlan_ports: BTreeMap::new(),
     }
 }

@@ -118,7 +118,8 @@ pub fn locate(wanted: &TargetVlan, host: &ObservedHost) -> Result<Vlan, Obstacle
     let names = [patch_name, vlan_port_name, announcer_name].map(|name| name(wanted.network));
     if let Some(own) = internals().find(is_used) {
         Err(Obstacle::UsedByHost { interface: own.name.clone() })
-    } else if !same_datapath(&site.datapath_type, wanted.datapath) {
+    } else if wanted.addressed.is_none() && !same_datapath(&site.datapath_type, wanted.datapath) {
+// A XAPI pool makes both bridges, on its own datapath.
         Err(Obstacle::OtherDatapath { bridge })
     } else if site.accepts_bpdus {
         Err(Obstacle::AcceptsBpdus { bridge })

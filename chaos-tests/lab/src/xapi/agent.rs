@@ -140,19 +140,23 @@ impl HostAgent for LabAgent {
         let Bridge { name, network_uuid, hwaddr, mtu, kind } = bridge;
         let mark = format!("set Bridge {name} external_ids:xs-network-uuids={network_uuid}");
         let has_site = self.handle(host)?.netns.has_interface(SITE_NIC);
+        // A bond replaces the bridge of its NIC, and the reverse.
+        let add_site_bridge = |name: &str| {
+            if let Ok(old) = self.vsctl(host, &format!("port-to-br {SITE_NIC}"))
+                && old.trim() != name
+            {
+                self.bridge_down(host, old.trim())?;
+            }
+            self.vsctl(host, &site_bridge_commands(name))
+        };
         match kind {
             // The transport bridge was created with the host. The management interface has no bridge.
             BridgeKind::Uplink { device } if device == "eth0" => self.vsctl(host, &format!("--if-exists {mark}")),
             BridgeKind::Uplink { device } if has_site && (device == SITE_NIC || device.starts_with("bond")) => {
-                // A bond replaces the bridge of its NIC, and the reverse.
-                if let Ok(old) = self.vsctl(host, &format!("port-to-br {SITE_NIC}"))
-                    && old.trim() != name
-                {
-                    self.bridge_down(host, old.trim())?;
-                }
-                self.vsctl(host, &site_bridge_commands(name))
+                add_site_bridge(name)
             }
             BridgeKind::Vlan { parent, tag } if has_site => {
+                add_site_bridge(parent)?;
                 self.vsctl(host, &format!("--may-exist add-br {name} {parent} {tag}"))
             }
             // Other bonds and VLANs exist only in the pool's database.

@@ -82,10 +82,10 @@ fn a_cluster_with_an_alarm() {
         expect![[r#"
             prod: controller 1 leads, 3 of 3 voters answer
              1 Cluster  2 Networks  3 Hosts  4 Events  5 VMs
-            REPLICA    ROLE      APPLIED    LAG    ADDRESS
-            1          leader    120        0      10.0.0.1:7400
-            2          follower  120        0      10.0.0.2:7400
-            3          follower  120        0      10.0.0.3:7400
+            CONTROLLER    ROLE      APPLIED    LAG    ADDRESS
+            1             leader    120        0      10.0.0.1:7400
+            2             follower  120        0      10.0.0.2:7400
+            3             follower  120        0      10.0.0.3:7400
 
             SEVERITY    ABOUT      WHAT
             critical    host p1/b  it does not answer

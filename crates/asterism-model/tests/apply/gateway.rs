@@ -6,26 +6,29 @@ use asterism_model::{
 };
 use asterism_testkit::model::{World, script};
 
-const LAB: &str =
+pub(super) const LAB: &str =
     "init lab\nclaim c1\nlevel 4\nkeys 00 first\npool p1\npool p2\nhost p1/a 10.0.0.1\nhost p2/b 10.0.0.2
     network n p1 p2 mtu=1400 gateway=p1:site:120\nnetwork m p1 p2";
 
+/// Each with a part of its refusal.
+pub(super) const CASES: &[(&str, &str)] = &[
+    ("update n shape=mesh", "a mesh has no root"),
+    ("network x p1 shape=mesh gateway=p1:site:7", "a mesh has no root"),
+    ("update n gateway=p1:site:121", "a second could form a loop"),
+    ("update m gateway=p2:other:120", "network `n` uses this VLAN"),
+    ("update m gateway=p1:lan", "for management or as a transport"),
+    ("update m gateway=p1:site:4095", "expected 1 to 4094"),
+    ("update m gateway=p1:a/b:7", "is not a name"),
+    ("update m gateway=p3:site:7", "p3"),
+    ("update n encrypted=yes", "allow-unencrypted"),
+    ("update n remove=p1", "must be one of the network's pools"),
+    ("update n prefer=p2", "must be the pool-center"),
+    ("move-pool n p2", "must be the pool-center"),
+];
+
 #[test]
 fn each_refusal_gives_its_reason() {
-    for (line, reason) in [
-        ("update n shape=mesh", "a mesh has no root"),
-        ("network x p1 shape=mesh gateway=p1:site:7", "a mesh has no root"),
-        ("update n gateway=p1:site:121", "a second could form a loop"),
-        ("update m gateway=p2:other:120", "network `n` uses this VLAN"),
-        ("update m gateway=p1:lan", "for management or as a transport"),
-        ("update m gateway=p1:site:4095", "expected 1 to 4094"),
-        ("update m gateway=p1:a/b:7", "is not a name"),
-        ("update m gateway=p3:site:7", "p3"),
-        ("update n encrypted=yes", "allow-unencrypted"),
-        ("update n remove=p1", "must be one of the network's pools"),
-        ("update n prefer=p2", "must be the pool-center"),
-        ("move-pool n p2", "must be the pool-center"),
-    ] {
+    for (line, reason) in CASES {
         let state = World::of(LAB).state;
         let refusal = state.after(&script::parse(line, &state).operation).unwrap_err().to_string();
         assert!(refusal.contains(reason), "{line}: {refusal}");

@@ -282,6 +282,9 @@ fn cases() -> Vec<(String, Refusal)> {
     for case in XAPI_CASES {
         cases.push((format!("(xapi) {case}"), refuse(&mut World::of(XAPI).state, case)));
     }
+    for (case, _) in super::gateway::CASES {
+        cases.push((format!("(gateway) {case}"), refuse(&mut World::of(super::gateway::LAB).state, case)));
+    }
     for case in ADOPTED_CASES {
         cases.push((format!("(adopted) {case}"), refuse(&mut World::of(ADOPTED).state, case)));
     }

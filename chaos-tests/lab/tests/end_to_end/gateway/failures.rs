@@ -40,7 +40,10 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
         for (has_controller, (fault, inject, repair)) in
             [true, false].into_iter().flat_map(|it| FAULTS.map(|fault| (it, fault)))
         {
-            let [root, ..] = settle(&lab, &probe)?;
+            let [root, standby, _] = settle(&lab, &probe)?;
+            // Saves waiting ten seconds until the last failover's flows expire; see "Limits" in GATEWAY.md.
+            let purge = "ovs-appctl -t $OVS_RUNDIR/ovs-vswitchd.ctl revalidator/purge";
+            stage::shell(lab.host(standby)?, purge).run("clearing cached flows")?;
             if !has_controller {
                 lab.controller_mut(1)?.kill()?;
             }

@@ -8,15 +8,14 @@ use std::collections::BTreeMap;
 
 use super::xapi;
 use asterism_model::{
-    AccessRole, Authentication, Caller, Cause, CertificateFingerprint, ClusterId, Command, Datapath,
-    Detection, DirectoryId, Drain, DrainExtent, Encapsulation, FeatureLevel, Guard, Host, HostChange, HostId,
-    HostInventory, HostRef, HostSpec, Invitation, MemberChange, MemberRole, Mode, Name, NetworkId,
-    NetworkSpec, NetworkState, NextCenter, NextPool, NodeId, Operation, OvsdbEndpoint, PoolAttachmentSpec,
-    PoolId, PoolInventory, PoolReport, PrivateNetwork, RequestId, Resilience, SealedSecret, SessionId,
+    AccessRole, Caller, Cause, CertificateFingerprint, ClusterId, Command, Datapath, DirectoryId, Drain,
+    DrainExtent, FeatureLevel, Guard, Host, HostChange, HostId, HostInventory, HostRef, HostSpec, Invitation,
+    MemberChange, MemberRole, Mode, Name, NetworkId, NetworkState, NextCenter, NextPool, NodeId, Operation,
+    OvsdbEndpoint, PoolId, PoolInventory, PoolReport, PrivateNetwork, RequestId, SealedSecret, SessionId,
     SettingsChange, Shape, StarPlan, Timestamp, TopologyPlan, Transport, TransportChange, TransportName,
     Uplinks, Vni, Wiring, XapiUuid, encode_state,
 };
-use networks::{network_change, network_spec, vni};
+use networks::{network_change, network_spec, plain_network, vni};
 use proptest::{collection, option, prelude::*, sample};
 
 mod networks;
@@ -452,26 +451,6 @@ fn host_spec(host: &str, address: std::net::IpAddr, mtu: u16) -> HostSpec {
         ovsdb: OvsdbEndpoint::Tcp((address, 6640).into()),
         datapath: Datapath::System,
         transports: [(transport_named("lan"), Transport { address, mtu, outside: None })].into(),
-    }
-}
-
-fn plain_network(network: &str, pools: &[&str]) -> NetworkSpec {
-    let attachment =
-        || PoolAttachmentSpec { transport: transport_named(TRANSPORTS[0]), preferred_host: None };
-    NetworkSpec {
-        name: name(network),
-        shape: Shape::Stars,
-        encapsulation: Encapsulation::Vxlan,
-        mtu: None,
-        vni: None,
-        resilience: Resilience::Single,
-        detection: Detection::Normal,
-        pools: pools.iter().map(|pool| (name(pool), attachment())).collect(),
-        preferred_pool: None,
-        is_encrypted: false,
-        authentication: Authentication::default(),
-        description: String::new(),
-        gateway: None,
     }
 }
 

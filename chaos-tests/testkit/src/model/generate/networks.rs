@@ -6,7 +6,7 @@ use asterism_model::{
 };
 use proptest::{collection, option, prelude::*, sample};
 
-use super::{TRANSPORTS, host_name, network_name, pick, pool_name, transport_named};
+use super::{TRANSPORTS, host_name, name, network_name, pick, pool_name, transport_named};
 
 pub fn network_spec() -> impl Strategy<Value = NetworkSpec> {
     // An empty set is refused, and is generated rarely.
@@ -74,6 +74,26 @@ pub fn network_change() -> impl Strategy<Value = NetworkChange> {
                 }
             },
         )
+}
+
+pub fn plain_network(network: &str, pools: &[&str]) -> NetworkSpec {
+    let attachment =
+        || PoolAttachmentSpec { transport: transport_named(TRANSPORTS[0]), preferred_host: None };
+    NetworkSpec {
+        name: name(network),
+        shape: Shape::Stars,
+        encapsulation: Encapsulation::Vxlan,
+        mtu: None,
+        vni: None,
+        resilience: Resilience::Single,
+        detection: Detection::Normal,
+        pools: pools.iter().map(|pool| (name(pool), attachment())).collect(),
+        preferred_pool: None,
+        is_encrypted: false,
+        authentication: Authentication::default(),
+        description: String::new(),
+        gateway: None,
+    }
 }
 
 fn authentication() -> impl Strategy<Value = Authentication> {

@@ -289,7 +289,7 @@ fn checks_are_a_table_and_a_document() {
         clock  warning   1
         pools  ok        -
 
-        SEVERITY  ABOUT      WHAT
+        SEVERITY  ABOUT         WHAT
         critical  controller 2  100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
         warning   controller 2  its clock is 2500 ms behind the clock of the contacted controller
     "#]]
@@ -347,15 +347,15 @@ fn a_cluster_fits_on_a_screen() {
     expect![[r#"
         cluster:   prod
         leader:    controller 1
-        controllers:  3 of 3 voters answer
+        replicas:  3 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
 
-        REPLICA  ROLE      APPLIED  LAG  ADDRESS
-        1        leader    120      0    10.0.0.1:7400
-        2        follower  120      0    10.0.0.2:7400
-        3        follower  120      0    10.0.0.3:7400
+        CONTROLLER  ROLE      APPLIED  LAG  ADDRESS
+        1           leader    120      0    10.0.0.1:7400
+        2           follower  120      0    10.0.0.2:7400
+        3           follower  120      0    10.0.0.3:7400
 
         NETWORK  TYPE   HOSTS  LINKS UP  ROOT  CENTERS
         blue     vxlan  2/2    1/1       p1/a  p1/a
@@ -366,27 +366,27 @@ fn a_cluster_fits_on_a_screen() {
     expect![[r#"
         cluster:   prod
         leader:    controller 1
-        controllers:  2 of 3 voters answer
+        replicas:  2 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
 
-        REPLICA  ROLE         APPLIED  LAG  ADDRESS
-        1        leader       120      0    10.0.0.1:7400
-        2        follower     120      0    10.0.0.2:7400
-        3        unreachable  -        -    10.0.0.3:7400
+        CONTROLLER  ROLE         APPLIED  LAG  ADDRESS
+        1           leader       120      0    10.0.0.1:7400
+        2           follower     120      0    10.0.0.2:7400
+        3           unreachable  -        -    10.0.0.3:7400
 
         NETWORK  TYPE   HOSTS  LINKS UP  ROOT  CENTERS
         blue     vxlan  2/2    1/1       p1/a  p1/a
 
         7 alarms:
         SEVERITY  ABOUT         WHAT
-        critical  controller 2     100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
+        critical  controller 2  100 MiB free under its data_dir, of 20 GiB; the alarm is at 512 MiB
         critical  network blue  p1/b has no way up in blue
         warning   cluster       2 of 3 voters answer: one more failure loses the quorum
-        warning   controller 3     does not answer at 10.0.0.3:7400: connection refused
-        warning   controller 2     the certificate `tls.cert` expires in 9 days
-        warning   controller 2     its clock is 2500 ms behind the clock of the contacted controller
+        warning   controller 3  does not answer at 10.0.0.3:7400: connection refused
+        warning   controller 2  the certificate `tls.cert` expires in 9 days
+        warning   controller 2  its clock is 2500 ms behind the clock of the contacted controller
         warning   network blue  p1 has no standby
     "#]]
     .assert_eq(&show(faulty()));
@@ -397,15 +397,15 @@ fn a_cluster_fits_on_a_screen() {
     expect![[r#"
         cluster:   prod
         leader:    controller 1
-        controllers:  1 of 3 voters answer
+        replicas:  1 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
 
-        REPLICA  ROLE         APPLIED  LAG  ADDRESS
-        1        leader       120      0    10.0.0.1:7400
-        2        unreachable  -        -    10.0.0.2:7400
-        3        unreachable  -        -    10.0.0.3:7400
+        CONTROLLER  ROLE         APPLIED  LAG  ADDRESS
+        1           leader       120      0    10.0.0.1:7400
+        2           unreachable  -        -    10.0.0.2:7400
+        3           unreachable  -        -    10.0.0.3:7400
 
         NETWORK  TYPE   HOSTS  LINKS UP  ROOT  CENTERS
         blue     vxlan  2/2    1/1       p1/a  p1/a
@@ -413,14 +413,14 @@ fn a_cluster_fits_on_a_screen() {
         Stale data, without the observations of a leader: no majority of the voters answers.
 
         9 alarms:
-        SEVERITY  ABOUT      WHAT
-        critical  cluster    no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
-        unknown   digest     no second controller answers, so there is nothing to compare
-        unknown   cluster    it is unknown whether changes were lost: no controller leads a majority
-        unknown   clock      no second controller answers, so there is nothing to compare
-        unknown   hosts      unknown without a leader: no majority of the voters answers
-        unknown   pools      unknown without a leader: no majority of the voters answers
-        unknown   networks   unknown without a leader: no majority of the voters answers
+        SEVERITY  ABOUT         WHAT
+        critical  cluster       no quorum: 1 of 3 voters answers, and 2 are needed; nothing can be changed, networks keep working
+        unknown   digest        no second controller answers, so there is nothing to compare
+        unknown   cluster       it is unknown whether changes were lost: no controller leads a majority
+        unknown   clock         no second controller answers, so there is nothing to compare
+        unknown   hosts         unknown without a leader: no majority of the voters answers
+        unknown   pools         unknown without a leader: no majority of the voters answers
+        unknown   networks      unknown without a leader: no majority of the voters answers
         warning   controller 2  does not answer at 10.0.0.2:7400: connection refused
         warning   controller 3  does not answer at 10.0.0.3:7400: connection refused
     "#]].assert_eq(&show(minority));

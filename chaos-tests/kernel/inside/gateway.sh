@@ -18,6 +18,7 @@ main() {
     controllers 1
     create_networks
     start_vms
+    move_silent_addresses
 
     local leader
     for leader in with without; do
@@ -37,6 +38,29 @@ main() {
     settle
 }
 
+# Host d has 500 addresses that send one frame each. Only announcements can move them to the standby.
+move_silent_addresses() {
+    settle
+    cat >/tmp/silent.py <<'END'
+import socket, time
+link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+link.bind(("vm101", 0))
+for number in range(500):
+    link.send(bytes.fromhex(f"ffffffffffff02aa0000{number:04x}88b5") + bytes(50))
+    time.sleep(0.03)
+END
+    at d "python3 /tmp/silent.py"
+    within 30 has_learned_all "$root"
+    unplug "$root"
+    local began=$SECONDS
+    within 60 has_learned_all "$standby"
+    report "root cut off: the site relearned 500 silent addresses in $((SECONDS - began)) s"
+    plug "$root"
+    at d "ovs-appctl fdb/flush ast1" >/dev/null
+}
+
+has_learned_all() { [ "$(bridge fdb show dev "site-$1" | grep -c '^02:aa:00:00')" = 500 ]; }
+
 # try WHAT FAULT REPAIR ROLE: both commands get the host with that role.
 try() {
     settle
@@ -47,7 +71,7 @@ try() {
     sleep 1
     "$2" "$host"
     wait $pings || true
-    gap=$(awk -F '[][]' '/time=/ { if (last && $2 - last > gap) gap = $2 - last; last = $2 } END { printf "%d", gap * 1000 }' pings)
+    gap=$(longest_gap 11 <pings)
     within 10 answers 4
     check_quiet
     "$3" "$host"
@@ -60,9 +84,19 @@ try() {
 settle() {
     local number
     within 180 is_at_rest
-    for number in 1 2 3 4; do within 60 answers $number; done
+    for number in 1 2 3 4; do
+        ping -c 1 -w 10 "192.168.101.$number" >/dev/null || ask_for "$number"
+    done
     root=$(root_of red)
     standby=$([ "$root" = a ] && echo b || echo a)
+}
+
+# A switch that has forgotten its VM can't announce it; see "Limits" in docs/GATEWAY.md.
+ask_for() {
+    report "LIMIT: VM $1 is unreachable until an ARP request"
+    ip neigh del "192.168.101.$1" dev office
+    within 30 answers "$1"
+    start_vms
 }
 
 is_at_rest() {
@@ -83,6 +117,8 @@ check_quiet() {
 join_site() {
     ip link add name "site-$1" master site up type veth peer name eth1 netns "$1"
     at "$1" "ip link set eth1 up; ovs-vsctl --may-exist add-br br1 -- --may-exist add-port br1 eth1"
+    # No network is encrypted, and the monitors would read every change.
+    pkill -f ovs-monitor-ipsec || true
 }
 
 # The VMs send no ARP and no IPv6, from which switches would learn their places.

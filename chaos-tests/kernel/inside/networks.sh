@@ -152,7 +152,12 @@ gap_during() {
     sleep 1
     "$@" >/dev/null || return
     wait $pings || true
-    sed -n 's/^\[\([0-9.]*\)\].*time=.*/\1/p' gap | awk -v seconds="$seconds" '
+    longest_gap "$seconds" <gap
+}
+
+# longest_gap SECONDS: reads the output of a `ping -D` that ran for so long.
+longest_gap() {
+    sed -n 's/^\[\([0-9.]*\)\].*time=.*/\1/p' | awk -v seconds="$1" '
         NR == 1 { first = last = $1 }
         $1 - last > gap { gap = $1 - last }
         { last = $1 }

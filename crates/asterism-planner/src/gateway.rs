@@ -119,7 +119,7 @@ pub fn locate(wanted: &TargetVlan, host: &ObservedHost) -> Result<Vlan, Obstacle
     if let Some(own) = internals().find(is_used) {
         Err(Obstacle::UsedByHost { interface: own.name.clone() })
     } else if wanted.addressed.is_none() && !same_datapath(&site.datapath_type, wanted.datapath) {
-// A XAPI pool makes both bridges, on its own datapath.
+        // A XAPI pool makes both bridges, on its own datapath.
         Err(Obstacle::OtherDatapath { bridge })
     } else if site.accepts_bpdus {
         Err(Obstacle::AcceptsBpdus { bridge })

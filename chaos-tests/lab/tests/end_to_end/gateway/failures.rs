@@ -70,9 +70,10 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
 }
 
 #[test]
-fn silent_vms_stay_reachable_through_drains_lost_carriers_and_partitions() {
+fn exclusive_silent_vms_stay_reachable_through_drains_lost_carriers_and_partitions() {
     end_to_end!(|| {
         let mut lab = joined(0)?;
+        lab.pin_neighbours(BLUE)?;
         let probe = lab.probe(&plan(&lab))?;
         let measure =
             |lab: &mut Lab, event: &str, limit_ms, act: &dyn Fn(&mut Lab, [HostName; 3]) -> Result<()>| {

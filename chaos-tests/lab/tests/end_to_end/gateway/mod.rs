@@ -1,5 +1,5 @@
-//! A gateway joins a network to the laboratory's VLAN. The machine there asks, and the VMs only answer: one
-//! that a switch expects at the wrong port stays unreachable.
+//! A gateway joins a network to the laboratory's VLAN. The machine there asks, and the VMs only answer. With
+//! pinned neighbours, one that a switch expects at the wrong port stays unreachable.
 
 mod failures;
 mod operation;
@@ -24,7 +24,7 @@ fn isolated(xapi_pools: u8) -> Result<Lab> {
     lab.ctl(&format!("network create blue --pool {} --pool p2 --wait verified", lab.attachment(1)))?;
     let hosts = stage::hosts(&lab);
     stage::add_vms(&mut lab, BLUE, &hosts)?;
-    lab.pin_neighbours(BLUE).map(|()| lab)
+    Ok(lab)
 }
 
 fn joined(xapi_pools: u8) -> Result<Lab> {

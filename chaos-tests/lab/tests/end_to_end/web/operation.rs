@@ -1,6 +1,6 @@
 //! An operator works with a network in the browser, from its creation to its deletion.
 
-use asterism_lab::{Browser, HostName, Lab, Result, WebServer};
+use asterism_lab::{Browser, Cidr, HostName, Lab, Result, WebServer};
 use asterism_model::AccessRole;
 
 use super::{ESCAPE, SELECT_ALL, activate, browser_is_installed, go, inspect};
@@ -31,6 +31,33 @@ fn external_an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
         browser.press("main input", "", "alice delete")?;
         browser.expect("tbody tr:only-child", "delete network blue")?;
         inspect(&browser, "audit")
+    });
+}
+
+#[test]
+fn external_an_operator_adds_a_gateway() {
+    if !browser_is_installed() {
+        return;
+    }
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 3)?;
+        let gateway = lab.add_vlan(1, "blue", Cidr::new([192, 168, 7, 254].into(), 24))?;
+        lab.ctl("network create blue --pool p1")?;
+        let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
+        let browser = Browser::start(&lab)?;
+        browser.open(&server.url()?)?;
+        go(&browser, "/networks/blue")?;
+        activate(&browser, "a.button", "Edit")?;
+        browser.click("dialog option", "To a VLAN of p1")?;
+        browser.press("[name=bridge]", "", "xenbr2")?;
+        browser.press("[name=vlan]", "", "120")?;
+        browser.click("button", "Preview")?;
+        browser.expect("dialog pre", &gateway)?;
+        browser.expect("dialog", "no longer isolated")?;
+        inspect(&browser, "gateway-preview")?;
+        apply(&browser, "Apply")?;
+        browser.expect(".banner", "standby")?;
+        inspect(&browser, "gateway")
     });
 }
 

@@ -1,6 +1,6 @@
 //! The gateway survives the failures of its hosts, and never forms a loop.
 
-use std::{fs, time::Duration};
+use std::{cell::Cell, fs, time::Duration};
 
 use asterism_lab::{Cidr, Daemons, HostName, Lab, OFFICE, Result, Underlay, VmSpec, probe::Flow};
 
@@ -37,6 +37,7 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
         let plan =
             stage::hosts(&lab).into_iter().fold(plan(&lab), |plan, it| plan.pair("asking", &vm_on(it), TICK));
         let probe = lab.probe(&plan)?;
+        let sums = [Duration::ZERO; 2].map(Cell::new);
         for (has_controller, (fault, inject, repair)) in
             [true, false].into_iter().flat_map(|it| FAULTS.map(|fault| (it, fault)))
         {
@@ -57,13 +58,17 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
                 eprintln!(
                     "GAP root {fault}, controller {has_controller}: {vlan:.0?} from the VLAN, {vms:.0?} between VMs"
                 );
-                assert!(vlan <= vms.mul_f64(1.2), "root {fault}:\n{report}");
+                // The VLAN also waits for the standby's BFD, which may expire one interval later.
+                assert!(vlan <= vms.mul_f64(1.2) + Duration::from_millis(100), "root {fault}:\n{report}");
+                sums.iter().zip([vlan, vms]).for_each(|(sum, gap)| sum.update(|sum| sum + gap));
             })?;
             repair(&mut lab, root)?;
             if !has_controller {
                 lab.controller_mut(1)?.start()?;
             }
         }
+        let [vlan, vms] = sums.map(Cell::into_inner);
+        assert!(vlan <= vms.mul_f64(1.2), "{vlan:?} from the VLAN, {vms:?} between VMs");
         settle(&lab, &probe)?;
         assert_broadcasts_arrive_once(&lab)
     });

@@ -314,7 +314,7 @@ impl View for InitView {
 
     fn text(&self) -> String {
         let Self { name, cluster_id, members } = self;
-        let replicas = if *members == 1 { "replica" } else { "replicas" };
-        format!("cluster {name} created with {members} {replicas}, id {cluster_id}\n")
+        let noun = if *members == 1 { "controller" } else { "controllers" };
+        format!("cluster {name} created with {members} {noun}, id {cluster_id}\n")
     }
 }

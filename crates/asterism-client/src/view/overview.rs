@@ -67,7 +67,7 @@ impl OverviewView {
         pairs(&[
             ("cluster", cluster),
             ("leader", leader),
-            ("replicas", self.cluster.voters_text()),
+            ("quorum", self.cluster.voters_text()),
             ("pools", pools),
             ("hosts", self.hosts_line()),
             ("networks", self.networks.len().to_string()),

@@ -347,7 +347,7 @@ fn a_cluster_fits_on_a_screen() {
     expect![[r#"
         cluster:   prod
         leader:    controller 1
-        replicas:  3 of 3 voters answer
+        quorum:    3 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
@@ -366,7 +366,7 @@ fn a_cluster_fits_on_a_screen() {
     expect![[r#"
         cluster:   prod
         leader:    controller 1
-        replicas:  2 of 3 voters answer
+        quorum:    2 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1
@@ -397,7 +397,7 @@ fn a_cluster_fits_on_a_screen() {
     expect![[r#"
         cluster:   prod
         leader:    controller 1
-        replicas:  1 of 3 voters answer
+        quorum:    1 of 3 voters answer
         pools:     1
         hosts:     2: 2 answer, 2 match their target
         networks:  1

@@ -90,9 +90,9 @@ fn plans_that_failed_once_keep_every_promise() {
 fn external_whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };
-        // With seed 1, `kept-ports` takes a minute.
-        let caught = (2..=31).any(|seed| run(seed, &options).violation.is_some());
-        assert!(caught, "{broken} is seen by no oracle in 30 seeds");
+        // With seed 1, `kept-ports` takes a minute. `guests-hidden` shows in 3 of 100 seeds.
+        let caught = (2..=201).any(|seed| run(seed, &options).violation.is_some());
+        assert!(caught, "{broken} is seen by no oracle in 200 seeds");
     }
 }
 

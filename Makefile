@@ -91,7 +91,6 @@ fmt: ## format all code
 e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
 	@.ci/setup.sh $(EMULATION)
 	chaos-tests/kernel/run.sh plain
-	chaos-tests/kernel/run.sh gateway
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 

@@ -10,7 +10,8 @@ networks=("red 101 --gateway p1:br1,vlan=120 --yes")
 
 main() {
     modprobe 8021q
-    ip link add name site up type bridge
+    # Without its own address, a bridge takes another when a port leaves.
+    ip link add name site address 02:00:00:00:01:20 up type bridge
     ip link add link site name office mtu 1400 up type vlan id 120
     ip address add 192.168.101.254/24 dev office
     join_site a
@@ -18,7 +19,6 @@ main() {
     controllers 1
     create_networks
     start_vms
-    move_silent_addresses
 
     local leader
     for leader in with without; do
@@ -35,7 +35,7 @@ main() {
     try "planned exchange" promote true standby
     leader=without
     try "former root with its old database" restore true standby
-    settle
+    move_silent_addresses
 }
 
 # Host d has 500 addresses that send one frame each. Only announcements can move them to the standby.
@@ -57,8 +57,6 @@ END
     unplug "$root"
     sleep 20
     report "root cut off: the site had $known of 500 silent addresses there, and relearned $(learned_at "$standby")"
-    plug "$root"
-    at d "ovs-appctl fdb/flush ast1" >/dev/null
 }
 
 learned_at() { bridge fdb show dev "site-$1" | grep -c '^02:aa:00:00' || true; }

@@ -87,6 +87,11 @@ fn plans_that_failed_once_keep_every_promise() {
 }
 
 #[test]
+fn a_tunnel_that_is_ordered_while_its_bond_is_undone_leaves_no_orphan() {
+    assert_kept(&run(1798419126617808, &Options::default()));
+}
+
+#[test]
 fn external_whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };

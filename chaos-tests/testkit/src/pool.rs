@@ -149,7 +149,7 @@ impl FakePool {
             PoolCall::CreateTunnel { host, network, transport, protocol } => {
                 let transports = &self.shows.hosts.get(host).ok_or("HANDLE_INVALID")?.transports;
                 let name =
-                    transports.iter().find(|(_, it)| it.pif == *transport).map(|(name, _)| name.clone());
+                    transports.iter().find(|(_, it)| it.pif == *transport).ok_or("HANDLE_INVALID")?.0.clone();
                 let (tunnel, access_pif) = (self.new_ref("tunnel"), self.new_ref("pif"));
                 let network = self.shows.networks.get_mut(network).ok_or("HANDLE_INVALID")?;
                 if network.tunnels.contains_key(host) {
@@ -159,7 +159,7 @@ impl FakePool {
                     tunnel,
                     access_pif,
                     is_attached: true,
-                    transport: name,
+                    transport: Some(name),
                     protocol: Some(*protocol),
                     status: BTreeMap::from([("active".into(), "false".into())]),
                     duplicate: None,

@@ -353,8 +353,9 @@ async fn a_host_that_is_down_is_named_with_what_it_keeps_from_the_pool() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_master_that_loses_its_power_after_the_first_network_is_repaired() {
     let pool = pool(48, 2);
-    let mut replica = with_pool(&pool).await;
+    // A pool gets the CA as soon as it is added.
     let before = pool.database();
+    let mut replica = with_pool(&pool).await;
     create_network(&mut replica, "blue").await;
     until_true("the network is there", || tunnels(&pool, "blue").len() == 2 && installed(&pool)).await;
     let is_saved = || pool.calls().iter().any(|call| call.method == "pool.sync_database");

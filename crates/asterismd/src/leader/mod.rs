@@ -18,7 +18,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use asterism_model::{Effect, NodeId, Operation, Reply, Stamp};
 use asterism_ovsdb::SessionConfig;
 use asterism_planner::{Action, Event, Reconciler, Settings, drift::lines, reconciler::ProposalOutcome};
-use asterism_raft::{ProposeError, Replica};
+use asterism_raft::{Applied, ProposeError, Replica};
 use asterism_recording::{Header, describe};
 use tokio::{
     sync::{mpsc, watch},
@@ -102,6 +102,8 @@ pub async fn run(mut context: Context) {
 /// One leadership, from the claim of an epoch to its end.
 async fn lead(context: &mut Context) {
     let Some(epoch) = claim_epoch(context).await else { return };
+    // Subscribe first: an entry that is applied after this read must wake the loop.
+    let applied = context.replica.watch_applied();
     let view = context.replica.read_stale();
     let Some(cluster) = view.state.cluster().map(|cluster| cluster.id) else { return };
     info!(epoch, "leading");
@@ -144,7 +146,7 @@ async fn lead(context: &mut Context) {
         has_lost: false,
         vms: VmRecorder::default(),
     };
-    let reason = leading.run().await;
+    let reason = leading.run(applied).await;
     info!(epoch, reason, "leadership ended");
 }
 
@@ -189,8 +191,7 @@ struct Leading<'a> {
 
 impl Leading<'_> {
     /// Returns the reason for the end.
-    async fn run(&mut self) -> String {
-        let mut applied = self.context.replica.watch_applied();
+    async fn run(&mut self, mut applied: watch::Receiver<Applied>) -> String {
         let mut leadership = self.context.replica.watch_leadership();
         let mut stopped = self.context.stopped.clone();
         let mut credentials = self.context.credentials.clone();

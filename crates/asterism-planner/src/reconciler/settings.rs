@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::ProposalOutcome;
 use crate::HealthTimeouts;
 
 /// See the fields.
@@ -40,6 +41,15 @@ impl Settings {
     /// The pause after this number of consecutive failures.
     pub(super) fn pause(&self, failures: u32) -> Duration {
         self.shortest_pause.saturating_mul(1 << failures.min(16)).min(self.longest_pause)
+    }
+
+    /// The pause before a report to the log is repeated. A lost quorum may be back at once.
+    pub(crate) fn report_pause(&self, outcome: &ProposalOutcome) -> Option<Duration> {
+        match outcome {
+            ProposalOutcome::Applied => None,
+            ProposalOutcome::Refused(_) => Some(self.longest_pause),
+            ProposalOutcome::Unknown(_) => Some(self.pause(2)),
+        }
     }
 
     /// The same for calls of a pool, which are more expensive.

@@ -173,8 +173,7 @@ impl Pools {
         now: Tick,
     ) {
         if let Some(lane) = self.pools.get_mut(&pool) {
-            let pause = now + context.settings.longest_pause;
-            lane.reported_until = (*outcome != ProposalOutcome::Applied).then_some(pause);
+            lane.reported_until = context.settings.report_pause(outcome).map(|pause| now + pause);
             self.due.insert(pool);
         }
     }

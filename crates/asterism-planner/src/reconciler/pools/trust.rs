@@ -43,10 +43,8 @@ impl Pools {
         now: Tick,
     ) {
         let Some(lane) = self.pools.get_mut(&pool) else { return };
-        let is_applied = *outcome == ProposalOutcome::Applied;
-        let pause = now + context.settings.longest_pause;
-        lane.trust_reported_until = (!is_applied).then_some(pause);
-        if is_applied && report == PoolReport::RefusesAccount {
+        lane.trust_reported_until = context.settings.report_pause(outcome).map(|pause| now + pause);
+        if *outcome == ProposalOutcome::Applied && report == PoolReport::RefusesAccount {
             lane.is_refusal_due = false;
         }
     }

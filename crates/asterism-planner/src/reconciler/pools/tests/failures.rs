@@ -124,3 +124,15 @@ fn a_failed_removal_blocks_no_host() {
     fixture.settle();
     assert_eq!(fixture.lane().blocked(), [Blocked::Host(XapiUuid(1))].into());
 }
+
+#[test]
+fn an_inventory_that_found_no_quorum_is_proposed_again_within_a_second() {
+    let mut fixture = Fixture::of(CARRYING);
+    let inventory = fixture.listing("a#1@10.0.0.1 b#2@10.0.0.2 c#3@10.0.0.3");
+    let operation = Operation::RecordInventory { pool: POOL, epoch: 1, inventory: inventory.clone() };
+    fixture.handle(Event::Proposed { operation, outcome: ProposalOutcome::Unknown("no quorum".into()) });
+    fixture.show(Some(inventory));
+    assert_eq!(fixture.state.hosts().len(), 2);
+    fixture.wait(Duration::from_secs(1));
+    assert_eq!(fixture.state.hosts().len(), 3);
+}

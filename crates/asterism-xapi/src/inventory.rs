@@ -126,7 +126,10 @@ pub(crate) fn labels(records: &Records) -> BTreeMap<TransportName, NetworkLabel>
     let pifs = records.transports().into_values().flatten();
     let labels = pifs.filter_map(|candidate| {
         let NetworkRecord { uuid, label, bridge, .. } = candidate.network;
-        Some((bridge.parse().ok()?, NetworkLabel { uuid: *uuid, label: label.clone() }))
+        Some((
+            bridge.parse().ok()?,
+            NetworkLabel { uuid: *uuid, label: label.clone(), tag: candidate.pif.tag },
+        ))
     });
     labels.collect()
 }

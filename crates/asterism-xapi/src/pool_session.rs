@@ -79,6 +79,8 @@ pub struct NetworkLabel {
     pub uuid: Option<XapiUuid>,
     /// `network.name_label`; need not be unique.
     pub label: String,
+    /// The tag of its VLAN; 0 without one.
+    pub tag: u16,
 }
 
 /// A request from the handle to the task.

@@ -20,6 +20,8 @@ pub struct PifRecord {
     pub is_attached: bool,
     pub is_management: bool,
     pub role: PifRole,
+    /// `PIF.VLAN`; 0 without a tag.
+    pub tag: u16,
 }
 
 /// The kind of a PIF.
@@ -62,6 +64,7 @@ impl Record for PifRecord {
             is_attached: fields.flag("currently_attached", false),
             is_management: fields.flag("management", false),
             role: role(fields),
+            tag: fields.int("VLAN").and_then(|tag| tag.try_into().ok()).unwrap_or(0),
         }
     }
 }

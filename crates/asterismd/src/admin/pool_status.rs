@@ -50,7 +50,7 @@ pub(super) fn networks(health: &PoolHealth) -> Option<Vec<v1::PoolTransport>> {
     Some(networks.collect())
 }
 
-fn name_of(health: &PoolHealth, transport: &str) -> Option<NetworkLabel> {
+pub(super) fn name_of(health: &PoolHealth, transport: &str) -> Option<NetworkLabel> {
     let transport: TransportName = transport.parse().ok()?;
     connected(health)?.picture.networks.get(&transport).cloned()
 }

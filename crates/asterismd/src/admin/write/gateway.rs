@@ -1,14 +1,8 @@
 //! Resolves the label of a gateway's network, and checks the gateway against what the hosts show.
 
 use asterism_api::{ApiError, FieldError, labels, v1};
-use asterism_model::{
-    Gateway, HostRef, Listing, Name, NetworkChange, NetworkSpec, NetworkState, Operation, PrivateNetwork,
-    Refusal,
-};
-use asterism_planner::{
-    Evidence,
-    gateway::{self, Obstacle, Vlan},
-};
+use asterism_model::{Gateway, Listing, NetworkChange, NetworkSpec, Operation, PrivateNetwork};
+use asterism_planner::gateway::{Admission, check_move};
 
 use super::Writer;
 use crate::{
@@ -56,11 +50,11 @@ impl Writer {
         Ok(())
     }
 
-    /// Returns warnings about new gateways. Hosts that do not answer now are checked before they get a patch.
+    /// Returns warnings about new gateways.
     pub fn check_gateways(&self, operation: &Operation) -> Result<Vec<String>, ApiError> {
         let (state, shown) = (self.consensus.state(), self.view.borrow().clone());
         if let (Operation::MoveCenter { network, host }, Some(leading)) = (operation, &shown.leading) {
-            return check_move(&state, &leading.evidence, network, host).map(|()| Vec::new());
+            check_move(&state, &leading.evidence, network, host)?;
         }
         if !may_add_gateway(operation) {
             return Ok(Vec::new());
@@ -76,8 +70,15 @@ impl Writer {
         };
         let mut warnings = Vec::new();
         for network in next.networks().values().filter(is_new) {
-            let refusal = |why| Refusal::GatewayImpossible { network: network.name.clone(), why };
-            warnings.extend(check_new(&next, &require_leading(&shown)?.evidence, network).map_err(refusal)?);
+            let leading = require_leading(&shown)?;
+            let tag_in_pool = &|it: &Gateway| {
+                Some(
+                    pool_status::name_of(leading.pools.get(&state.pool_named(&it.pool)?.id)?, &it.bridge)?
+                        .tag,
+                )
+            };
+            warnings
+                .extend(Admission { state: &next, evidence: &leading.evidence, tag_in_pool }.check(network)?);
         }
         Ok(warnings)
     }
@@ -88,57 +89,4 @@ fn may_add_gateway(operation: &Operation) -> bool {
         || matches!(operation, Operation::CreateNetwork(spec) if spec.gateway.is_some())
         || matches!(operation, Operation::UpdateNetwork { change, .. } if change.gateway.is_some())
         || matches!(operation, Operation::RestoreNetwork { .. })
-}
-
-fn check_move(state: &NetworkState, evidence: &Evidence, name: &Name, to: &HostRef) -> Result<(), ApiError> {
-    let obstacle = state.network_named(name).zip(state.host_named(to)).and_then(|(network, host)| {
-        let wanted = network.gateway.as_ref().filter(|it| it.pool == to.pool)?;
-        gateway::examine(network.id, wanted, host, evidence)?.err()
-    });
-    let Some(obstacle) = obstacle else { return Ok(()) };
-    let why = format!("{to} can't be the root: {obstacle}");
-    Err(Refusal::GatewayImpossible { network: name.clone(), why }.into())
-}
-
-/// Returns a warning, or why the gateway is refused.
-fn check_new(
-    state: &NetworkState,
-    evidence: &Evidence,
-    network: &PrivateNetwork,
-) -> Result<Option<String>, String> {
-    let found = locate(state, evidence, network);
-    let is_xapi = state.gateway_of(network).is_some_and(|(pool, _)| state.pools()[&pool].xapi().is_some());
-    // An XCP-ng host gets the bridge when its PIF is plugged.
-    let is_awaited = |it: &Result<_, _>| is_xapi && matches!(it, Err(Obstacle::NoBridge { .. }));
-    let is_possible = found.iter().any(|(_, vlan)| vlan.is_ok() || is_awaited(vlan));
-    for (host, obstacle) in found.iter().filter_map(|(host, vlan)| Some((host, vlan.as_ref().err()?))) {
-        if !is_possible || matches!(obstacle, Obstacle::UsedByHost { .. } | Obstacle::OtherTag { .. }) {
-            return Err(format!("{host}: {obstacle}"));
-        }
-    }
-    let vlans: Vec<Vlan> = found.into_iter().filter_map(|(_, vlan)| vlan.ok()).collect();
-    let is_same = |other: Vlan| {
-        vlans.iter().any(|it| it.place == other.place || it.place.tag != 0 && it.place.tag == other.place.tag)
-    };
-    for other in state.networks().values().filter(|other| other.id != network.id) {
-        if locate(state, evidence, other).into_iter().filter_map(|(_, vlan)| vlan.ok()).any(is_same) {
-            return Err(format!("network `{}` uses this VLAN under another name", other.name));
-        }
-    }
-    Ok(vlans.iter().find_map(|vlan| gateway::mtu_shortfall(network, vlan)).map(|parts| parts.join("; ")))
-}
-
-/// The gateway's VLAN on each host of its pool that answers.
-fn locate(
-    state: &NetworkState,
-    evidence: &Evidence,
-    network: &PrivateNetwork,
-) -> Vec<(String, Result<Vlan, Obstacle>)> {
-    let Some((pool, wanted)) = state.gateway_of(network) else { return Vec::new() };
-    let found = state.hosts_of(pool).filter_map(|host| {
-        let vlan =
-            gateway::locate(&gateway::wanted(network.id, wanted, host), evidence.pictures.get(&host.id)?);
-        Some((state.host_label(host.id), vlan))
-    });
-    found.collect()
 }

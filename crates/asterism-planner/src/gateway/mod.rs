@@ -1,5 +1,7 @@
 //! Finds a gateway's VLAN in a host's switch, and tells whether the gateway works there.
 
+mod admission;
+
 use asterism_model::{
     Gateway, Host, HostId, Listing, NetworkId, ObservedHost, PrivateNetwork, SiteBridge, SiteInterface,
     TargetVlan, VlanPlace,
@@ -7,6 +9,7 @@ use asterism_model::{
 };
 
 use crate::{Evidence, diff::same_datapath, links::Fabric};
+pub use admission::{Admission, check_move};
 
 /// A VLAN that a gateway may join.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,7 +67,7 @@ pub fn ends(fabric: &Fabric<'_>, evidence: &Evidence) -> Vec<End> {
 }
 
 /// Whether a host has the VLAN, with carrier; `None` if it does not answer.
-pub fn examine(
+pub(crate) fn examine(
     network: NetworkId,
     gateway: &Gateway,
     host: &Host,
@@ -77,7 +80,7 @@ pub fn examine(
 }
 
 /// The problem and its remedy, if the VLAN has larger frames than the network.
-pub fn mtu_shortfall(network: &PrivateNetwork, vlan: &Vlan) -> Option<[String; 2]> {
+pub(crate) fn mtu_shortfall(network: &PrivateNetwork, vlan: &Vlan) -> Option<[String; 2]> {
     let (name, own, mtu) = (&network.name, network.mtu, vlan.mtu.filter(|mtu| *mtu > network.mtu)?);
     Some([
         format!(
@@ -91,7 +94,7 @@ pub fn mtu_shortfall(network: &PrivateNetwork, vlan: &Vlan) -> Option<[String; 2
     ])
 }
 
-pub fn wanted(network: NetworkId, gateway: &Gateway, host: &Host) -> TargetVlan {
+pub(crate) fn wanted(network: NetworkId, gateway: &Gateway, host: &Host) -> TargetVlan {
     TargetVlan {
         network,
         bridge: gateway.bridge.clone(),
@@ -105,7 +108,7 @@ pub fn wanted(network: NetworkId, gateway: &Gateway, host: &Host) -> TargetVlan 
 ///
 /// # Errors
 /// The host must have no VLAN port.
-pub fn locate(wanted: &TargetVlan, host: &ObservedHost) -> Result<Vlan, Obstacle> {
+pub(crate) fn locate(wanted: &TargetVlan, host: &ObservedHost) -> Result<Vlan, Obstacle> {
     let (site, place) = find_bridge(wanted, host)?;
     let (bridge, tag) = (site.name.clone(), place.tag);
     let internals = || site.internals.iter().filter(|it| it.tag == tag);

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    BondMode, HostTarget, NetworkId, ObservedPort, PortChange, PortRemoval, TargetPort, VlanPlace, VlanPort,
+    BondMode, HostTarget, NetworkId, ObservedBridge, ObservedPort, PortChange, PortRemoval, TargetBridge,
+    TargetPort, VlanPlace, VlanPort,
     gateway::{announcer_name, patch_name, vlan_port_name},
 };
 
@@ -48,6 +49,18 @@ impl Differ<'_> {
         }
         wanted.keys().for_each(|network| self.result.scope.add(*network));
         self.result.diff.add_vlan_ports.extend(wanted);
+    }
+
+    /// Whether the uplink gets a patch, or a tunnel beside its patch. Its bond then announces all learned
+    /// addresses to the VLAN, and those of a former root are outdated.
+    pub(super) fn joins_vlan(&self, bridge: &ObservedBridge, target: &TargetBridge) -> bool {
+        let Some(wanted) = target.ports.values().find(|port| port.has_patch) else { return false };
+        let names = || wanted.tunnels.iter().map(|tunnel| &tunnel.name);
+        let is_complete = |port: &ObservedPort| {
+            port.patch.is_some() && names().all(|name| port.interfaces.values().any(|it| it.name == *name))
+        };
+        !bridge.ports.values().any(is_complete)
+            && !names().any(|it| self.observed.foreign_names.contains(it.as_str()))
     }
 
     /// Adds the patch and the announcer to the change of a port.

@@ -179,15 +179,13 @@ impl Differ<'_> {
     fn compare_ports(&mut self, uuid: RowUuid, bridge: &ObservedBridge, target: &TargetBridge) {
         let matches = Matches::of(bridge, target, &self.observed.foreign_names);
         let pairs = || bridge.ports.iter().zip(&matches.targets);
-        // Its new bond would announce the addresses that a former root has learned from below.
-        let gains_patch =
-            pairs().any(|((_, port), wanted)| port.patch.is_none() && wanted.is_some_and(|it| it.has_patch));
+        let joins_vlan = self.joins_vlan(bridge, target);
         for ((port_uuid, port), wanted) in pairs() {
             match wanted {
                 Some(wanted) => {
                     let was_uplink =
                         wanted.role == PortRole::Direct && self.may_be_uplink(port, bridge, &matches.missing);
-                    self.compare_port(*port_uuid, port, target, wanted, was_uplink || gains_patch);
+                    self.compare_port(*port_uuid, port, target, wanted, was_uplink || joins_vlan);
                 }
                 None => {
                     self.result.scope.add(target.network);

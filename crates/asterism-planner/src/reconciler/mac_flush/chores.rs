@@ -14,9 +14,8 @@ use crate::{Picture, diff::Difference, scope::Scope};
 pub(super) enum Chore {
     /// The standby leaves its patch for its tunnel to the root.
     Return,
-    /// All our ports clear their addresses. The bridge then knows only its own VMs.
-    Flush,
-    /// The uplink announces the known addresses.
+    /// All our ports clear their addresses, and the uplink announces the others: the host's own VMs. Between
+    /// two transactions, the switch could learn an outdated address again.
     Announce,
 }
 
@@ -48,33 +47,32 @@ impl Chores {
 impl Chore {
     /// `None` while the uplink is open for a planned change.
     fn changes(self, network: NetworkId, picture: &Picture) -> Option<Vec<PortChange>> {
-        let ports =
-            || picture.ports_of(network).map(|(uuid, it)| (it, PortChange::none(uuid, &it.name, network)));
-        let uplink = ports().find(|(port, _)| port.is_protected == Some(true) && !port.is_blocked);
+        let uplink =
+            picture.ports_of(network).find(|(_, port)| port.is_protected == Some(true) && !port.is_blocked);
         let working = |port: &ObservedPort| {
             port.interfaces.values().find(|it| it.bfd_state == BfdState::Up).map(|it| it.name.clone())
         };
-        let change = match (self, uplink) {
-            (Self::Flush, _) => {
-                let vlan = picture.vlan_ports.get(&network);
-                let vlan = vlan.map(|it| PortChange::none(it.port, &vlan_port_name(network), network));
-                let all = ports().map(|(_, change)| change).chain(vlan);
-                return Some(all.map(|change| PortChange { forgets: true, ..change }).collect());
+        if uplink.is_some_and(|(_, port)| matches!(port.mode, Some(BondMode::Ready | BondMode::Open))) {
+            return None;
+        }
+        let unchanged = |row, name: &str| PortChange::none(row, name, network);
+        Some(match self {
+            Self::Return => {
+                Vec::from_iter(uplink.filter(|(_, port)| port.uses_patch()).and_then(|(row, port)| {
+                    Some(PortChange { primary: Some(working(port)?), ..unchanged(row, &port.name) })
+                }))
             }
-            (_, None) => None,
-            (_, Some((port, _))) if matches!(port.mode, Some(BondMode::Ready | BondMode::Open)) => {
-                return None;
-            }
-            (Self::Return, Some((port, change))) => working(port)
-                .filter(|_| port.uses_patch())
-                .map(|name| PortChange { primary: Some(name), ..change }),
-            (Self::Announce, Some((port, change))) => {
+            Self::Announce => {
                 let can =
                     picture.can_bond && !picture.foreign_names.contains(announcer_name(network).as_str());
-                let is_heard = port.patch.is_some() || working(port).is_some();
-                (can && is_heard).then_some(PortChange { announces: true, ..change })
+                let heard =
+                    uplink.filter(|(_, port)| can && (port.patch.is_some() || working(port).is_some()));
+                let vlan =
+                    picture.vlan_ports.get(&network).map(|it| unchanged(it.port, &vlan_port_name(network)));
+                let all = picture.ports_of(network).map(|(row, port)| unchanged(row, &port.name)).chain(vlan);
+                let announces = |port| heard.is_some_and(|(row, _)| row == port);
+                all.map(|it| PortChange { forgets: true, announces: announces(it.port), ..it }).collect()
             }
-        };
-        Some(change.into_iter().collect())
+        })
     }
 }

@@ -1,7 +1,7 @@
 //! Makes physical switches relearn where a gateway's VMs are, and steers the standby back to the root.
 //!
 //! Switches of the site can't be flushed. They may have missed an announcement, or learned a VM from the late
-//! frames of a former root. So after each change of a path, all hosts of the network flush our ports and then
+//! frames of a former root. So after each change of a path, all hosts of the network flush our ports and
 //! announce their VMs. Without the flush they would also announce outdated addresses, and a `balance-slb`
 //! bond of a former gateway would drop their frames.
 
@@ -12,14 +12,9 @@ use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 use super::{COUNTED, Context, Lanes, Observer, Outbox, Stale, chores::Chore};
 use crate::{FlapDamping, Picture, Tick, evidence::View, scope::Scope};
 
-/// The steps of a repair, each with the pause before it. The second round corrects what slow switches have
-/// learned or missed during the first.
-const REPAIR: [(Duration, Chore); 4] = [
-    (COUNTED, Chore::Flush),
-    (Duration::from_millis(50), Chore::Announce),
-    (Duration::from_millis(700), Chore::Flush),
-    (Duration::from_millis(300), Chore::Announce),
-];
+/// The pause before each round of a repair. The second corrects what slow switches have learned or missed
+/// during the first.
+const ROUNDS: [Duration; 2] = [COUNTED, Duration::from_secs(1)];
 /// How long the standby's tunnel must work before it leaves its patch. Each recent return doubles this.
 const HOLD: Duration = Duration::from_secs(1);
 
@@ -33,8 +28,8 @@ pub(in crate::reconciler) struct Gateways {
 }
 
 struct Repair {
-    /// The index of the next step.
-    step: usize,
+    /// The index of the next round.
+    round: usize,
     at: Tick,
 }
 
@@ -82,11 +77,9 @@ impl Observer for Gateways {
                 return false;
             };
             if repair.at <= now {
-                state
-                    .participants_of(network)
-                    .for_each(|it| assign(lanes, it.id, *id, REPAIR[repair.step].1));
-                let Some((pause, _)) = REPAIR.get(repair.step + 1) else { return false };
-                *repair = Repair { step: repair.step + 1, at: now + *pause };
+                state.participants_of(network).for_each(|it| assign(lanes, it.id, *id, Chore::Announce));
+                let Some(pause) = ROUNDS.get(repair.round + 1) else { return false };
+                *repair = Repair { round: repair.round + 1, at: now + *pause };
             }
             true
         });
@@ -99,10 +92,10 @@ impl Observer for Gateways {
 }
 
 impl Gateways {
-    /// A repair in its first round continues, so that frequent changes can't postpone all announcements.
+    /// A first round keeps its time, so that frequent changes can't postpone all announcements.
     fn repair(&mut self, network: NetworkId, now: Tick) {
-        if self.repairs.get(&network).is_none_or(|repair| repair.step > 1) {
-            self.repairs.insert(network, Repair { step: 0, at: now + REPAIR[0].0 });
+        if self.repairs.get(&network).is_none_or(|repair| repair.round > 0) {
+            self.repairs.insert(network, Repair { round: 0, at: now + ROUNDS[0] });
         }
     }
 }

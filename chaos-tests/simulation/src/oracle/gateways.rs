@@ -1,12 +1,16 @@
-//! Checks that no frame from a VLAN can return to one, and that gateways work after all repairs.
+//! Checks that no BPDU and no frame from a VLAN can enter one, and that gateways work after all repairs.
 
-use asterism_model::Host;
+use asterism_model::{Host, ObservedHost};
 
 use crate::sim::world::World;
 
 impl World {
     /// Unlike other loops, one through a VLAN is not tolerated on restored databases.
     pub fn judge_vlans(&mut self) {
+        if let Some(machine) = self.machines.iter().find(|machine| passes_bpdus(&machine.db.rows)) {
+            let why = format!("guests' BPDUs reach a VLAN through {}", machine.label);
+            self.judge("isolation", Err(why));
+        }
         let Some((network, machine)) = self.fabric.vlan_loop() else { return };
         let why =
             format!("a frame of {network} can return to a VLAN through {}", self.machines[machine].label);
@@ -26,8 +30,8 @@ impl World {
             };
             let candidates =
                 state.participants_of(network).filter(|host| host.pool == pool && host.is_eligible());
-            let is_possible =
-                !topology.is_mesh() && candidates.filter_map(rows).any(|it| !it.site_bridges.is_empty());
+            let mut bridges = candidates.filter_map(rows).flat_map(|it| it.site_bridges.values());
+            let is_possible = !topology.is_mesh() && bridges.any(|bridge| !bridge.accepts_bpdus);
             let root = topology.root().and_then(|root| rows(state.hosts().get(&root)?));
             if is_possible && !root.is_some_and(|root| root.vlan_ports.contains_key(&network.id)) {
                 return Err(format!("the root of {} is not joined to its VLAN", network.id));
@@ -35,4 +39,9 @@ impl World {
         }
         Ok(())
     }
+}
+
+fn passes_bpdus(rows: &ObservedHost) -> bool {
+    let mut joined = rows.vlan_ports.values().filter_map(|port| rows.site_bridges.get(&port.place.bridge));
+    joined.any(|bridge| bridge.accepts_bpdus)
 }

@@ -71,9 +71,11 @@ impl Machine {
         db.rows.foreign_names.extend(["xenbr0".to_owned(), "eth0".to_owned()]);
         // Simulated sessions take their own pictures, each with its own lag.
         db.lag = 0;
-        // Some hosts lack the VLANs, until they are installed again.
-        if number % 5 == 1 {
-            db.rows.site_bridges.clear();
+        // Some hosts lack the VLANs, or would pass guests' BPDUs to them, until they are installed again.
+        match number % 10 {
+            1 => db.rows.site_bridges.values_mut().for_each(|bridge| bridge.accepts_bpdus = true),
+            6 => db.rows.site_bridges.clear(),
+            _ => {}
         }
         Self {
             label,

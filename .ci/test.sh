@@ -109,7 +109,10 @@ check() {
     fi
     echo "== $title took $((SECONDS - start)) s"
     grep '^test result:' "$log" >>"$logs/results" || true
-    [ $status -eq 0 ] || echo "== FAILED: $title" >>"$logs/failed"
+    if [ $status -ne 0 ]; then
+        echo "== FAILED: $title"
+        grep -A 1 --no-group-separator ' panicked at ' "$log" | cut -c -300 || true
+    fi >>"$logs/failed"
 }
 
 # Background commands of a script ignore Ctrl-C.

@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Directory for the files of a run, on the sandbox's tmpfs.
-const DIR: &str = "/run/asterism-lab";
+pub(crate) const DIR: &str = "/run/asterism-lab";
 /// Number of hosts that start in parallel. Start-up is CPU-bound, so a higher number gains nothing.
 const STARTS_AT_ONCE: usize = 4;
 

@@ -36,6 +36,11 @@ pub enum Isolation {
 /// when this system cannot run it: a test that did not run must not look green.
 pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
     if require().is_ok() {
+        let hook = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| {
+            print_controllers_logs();
+            hook(panic);
+        }));
         return Isolation::RunBodyNow;
     }
     if let Err(error) = OpenVswitch::named() {
@@ -71,6 +76,14 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
     }
     cannot_run(test, NOT_MEASURED);
     Isolation::CannotRunHere
+}
+
+/// The logs vanish with the sandbox.
+fn print_controllers_logs() {
+    let dirs = std::fs::read_dir(crate::builder::DIR).into_iter().flatten().flatten();
+    for log in dirs.map(|dir| dir.path().join("asterismd.log")).filter(|log| log.exists()) {
+        eprintln!("== {}\n{}", log.display(), crate::daemon::tail(&log, 30));
+    }
 }
 
 /// Ends the inner half of a test whose body returned this error.

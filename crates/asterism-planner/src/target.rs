@@ -145,7 +145,7 @@ impl<'a> Targets<'a> {
         move |peer, role, is_drained| {
             let is_of_star = matches!(role, PortRole::Uplink | PortRole::Downlink);
             let class = if is_of_star { budget.class(network, [host.id, peer]) } else { BfdClass::Mesh };
-            let interval_ms = load.interval(class);
+            let interval_ms = gateway::bfd_interval(topology, [host.id, peer], load.interval(class));
             let (key, out_key) = match topology.directed.filter(|_| is_of_star) {
                 Some(keys) if role == PortRole::Uplink => (keys.down, Some(keys.up)),
                 Some(keys) => (keys.up, Some(keys.down)),

@@ -4,7 +4,7 @@ mod admission;
 
 use asterism_model::{
     Gateway, Host, HostId, Listing, NetworkId, ObservedHost, PrivateNetwork, SiteBridge, SiteInterface,
-    TargetVlan, VlanPlace,
+    TargetVlan, Topology, VlanPlace,
     gateway::{announcer_name, patch_name, vlan_port_name},
 };
 
@@ -64,6 +64,18 @@ pub fn ends(fabric: &Fabric<'_>, evidence: &Evidence) -> Vec<End> {
         End { host: host.id, vlan, is_ready, is_active: port.is_some_and(|port| port.uses_patch()) }
     };
     fabric.gateways().map(end).collect()
+}
+
+/// The BFD interval of a tunnel. The standby must notice a failed root before the other hosts do, or it would
+/// pass their announcements to that root. So three of its intervals are shorter than two of theirs.
+pub(crate) fn bfd_interval(topology: &Topology, ends: [HostId; 2], usual_ms: u32) -> u32 {
+    let star = topology.directed.and_then(|_| topology.stars.get(&topology.pool_center.as_ref()?.holder));
+    let heads = star.and_then(|star| Some([star.center.holder, star.standby?]));
+    if heads.is_some_and(|heads| heads.iter().all(|head| ends.contains(head))) {
+        usual_ms * 3 / 5
+    } else {
+        usual_ms
+    }
 }
 
 /// Whether a host has the VLAN, with carrier; `None` if it does not answer.

@@ -1,8 +1,12 @@
 //! The gateway survives the failures of its hosts, and never forms a loop.
 
-use std::{cell::Cell, fs, time::Duration};
+use std::{fs, time::Duration};
 
-use asterism_lab::{Cidr, Daemons, HostName, Lab, OFFICE, Result, Underlay, VmSpec, probe::Flow};
+use asterism_lab::{
+    Cidr, Daemons, HostName, Lab, OFFICE, Result, Underlay, VmSpec,
+    probe::{Flow, ProbePlan},
+    wait,
+};
 
 use super::{
     super::stage::{self, CALM, PATIENCE, TICK, end_to_end},
@@ -37,14 +41,10 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
         let plan =
             stage::hosts(&lab).into_iter().fold(plan(&lab), |plan, it| plan.pair("asking", &vm_on(it), TICK));
         let probe = lab.probe(&plan)?;
-        let sums = [Duration::ZERO; 2].map(Cell::new);
         for (has_controller, (fault, inject, repair)) in
             [true, false].into_iter().flat_map(|it| FAULTS.map(|fault| (it, fault)))
         {
-            let [root, standby, _] = settle(&lab, &probe)?;
-            // Saves waiting ten seconds until the last failover's flows expire; see "Limits" in GATEWAY.md.
-            let purge = "ovs-appctl -t $OVS_RUNDIR/ovs-vswitchd.ctl revalidator/purge";
-            stage::shell(lab.host(standby)?, purge).run("clearing cached flows")?;
+            let [root, ..] = settle(&lab, &probe)?;
             if !has_controller {
                 lab.controller_mut(1)?.kill()?;
             }
@@ -58,17 +58,13 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
                 eprintln!(
                     "GAP root {fault}, controller {has_controller}: {vlan:.0?} from the VLAN, {vms:.0?} between VMs"
                 );
-                // The VLAN also waits for the standby's BFD, which may expire one interval later.
-                assert!(vlan <= vms.mul_f64(1.2) + Duration::from_millis(100), "root {fault}:\n{report}");
-                sums.iter().zip([vlan, vms]).for_each(|(sum, gap)| sum.update(|sum| sum + gap));
+                assert!(vlan <= vms.mul_f64(1.2), "root {fault}:\n{report}");
             })?;
             repair(&mut lab, root)?;
             if !has_controller {
                 lab.controller_mut(1)?.start()?;
             }
         }
-        let [vlan, vms] = sums.map(Cell::into_inner);
-        assert!(vlan <= vms.mul_f64(1.2), "{vlan:?} from the VLAN, {vms:?} between VMs");
         settle(&lab, &probe)?;
         assert_broadcasts_arrive_once(&lab)
     });
@@ -112,6 +108,25 @@ fn exclusive_silent_vms_stay_reachable_through_drains_lost_carriers_and_partitio
         lab.restore_path(root, standby)?;
         settle(&lab, &probe)?;
         assert_broadcasts_arrive_once(&lab)
+    });
+}
+
+/// A root that resumes forwards its queued frames. An announcement among them would return through the VLAN,
+/// and make the VM's own switch forget the VM.
+#[test]
+fn exclusive_idle_vms_are_reached_after_a_frozen_root_resumes() {
+    end_to_end!(|| {
+        let mut lab = joined(0)?;
+        lab.pin_neighbours(BLUE)?;
+        let [root, standby, leaf] = settle(&lab, &lab.probe(&plan(&lab))?)?;
+        let control = lab.probe(&ProbePlan::new().with_control().pair(OFFICE, &vm_on(standby), TICK))?;
+        let mark = control.mark();
+        lab.freeze(root, Daemons::Both)?;
+        wait::pause(CALM);
+        lab.thaw(root)?;
+        settle(&lab, &control)?;
+        let is_reached = |host| lab.wait_for_ping(OFFICE, &vm_on(host), 10 * CALM);
+        control.judge(mark, || [root, leaf, FAR].into_iter().try_for_each(is_reached))
     });
 }
 

@@ -145,7 +145,11 @@ impl<'a> Targets<'a> {
         move |peer, role, is_drained| {
             let is_of_star = matches!(role, PortRole::Uplink | PortRole::Downlink);
             let class = if is_of_star { budget.class(network, [host.id, peer]) } else { BfdClass::Mesh };
-            let interval_ms = gateway::bfd_interval(topology, [host.id, peer], load.interval(class));
+            let mut interval_ms = load.interval(class);
+            // Otherwise sentinels decide when bonds switch.
+            if load.interval(BfdClass::Sentinel) == load.normal_ms {
+                interval_ms = gateway::bfd_interval(network.shape, topology, [host.id, peer], interval_ms);
+            }
             let (key, out_key) = match topology.directed.filter(|_| is_of_star) {
                 Some(keys) if role == PortRole::Uplink => (keys.down, Some(keys.up)),
                 Some(keys) => (keys.up, Some(keys.down)),

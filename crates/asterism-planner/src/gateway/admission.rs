@@ -31,7 +31,8 @@ pub struct Admission<'a> {
     /// The state with these gateways.
     pub state: &'a NetworkState,
     pub evidence: &'a Evidence,
-    /// The tag of a gateway's bridge, if an XCP-ng pool reports it. Hosts lack that bridge while it is unused.
+    /// The tag of a gateway's bridge, if an XCP-ng pool reports it. Hosts lack that bridge while it is
+    /// unused.
     pub tag_in_pool: &'a dyn Fn(&Gateway) -> Option<u16>,
 }
 

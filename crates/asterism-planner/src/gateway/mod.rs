@@ -3,8 +3,8 @@
 mod admission;
 
 use asterism_model::{
-    Gateway, Host, HostId, Listing, NetworkId, ObservedHost, PrivateNetwork, SiteBridge, SiteInterface,
-    TargetVlan, Topology, VlanPlace,
+    Gateway, Host, HostId, Listing, NetworkId, ObservedHost, PrivateNetwork, Shape, SiteBridge,
+    SiteInterface, TargetVlan, Topology, VlanPlace,
     gateway::{announcer_name, patch_name, vlan_port_name},
 };
 
@@ -66,15 +66,17 @@ pub fn ends(fabric: &Fabric<'_>, evidence: &Evidence) -> Vec<End> {
     fabric.gateways().map(end).collect()
 }
 
-/// The BFD interval of a tunnel. The standby must notice a failed root before the other hosts do, or it would
-/// pass their announcements to that root. So three of its intervals are shorter than two of theirs.
-pub(crate) fn bfd_interval(topology: &Topology, ends: [HostId; 2], usual_ms: u32) -> u32 {
-    let star = topology.directed.and_then(|_| topology.stars.get(&topology.pool_center.as_ref()?.holder));
-    let heads = star.and_then(|star| Some([star.center.holder, star.standby?]));
-    if heads.is_some_and(|heads| heads.iter().all(|head| ends.contains(head))) {
-        usual_ms * 3 / 5
-    } else {
-        usual_ms
+/// The BFD interval of a tunnel. A bond announces its VMs when a member fails, and no host may pass that on
+/// to a frozen root (ADR 45). So the root's standby notices its failure first, and other pools' standbys
+/// last: three intervals of one step are shorter than two of the next.
+pub(crate) fn bfd_interval(shape: Shape, topology: &Topology, ends: [HostId; 2], usual_ms: u32) -> u32 {
+    let Some(root) = topology.directed.and_then(|_| topology.root()).filter(|it| ends.contains(it)) else {
+        return usual_ms;
+    };
+    match topology.stars.values().find(|star| star.standby.is_some_and(|it| ends.contains(&it))) {
+        Some(star) if star.center.holder == root => usual_ms * 3 / 5,
+        Some(_) if shape != Shape::OneStar => usual_ms * 2,
+        _ => usual_ms,
     }
 }
 

@@ -117,6 +117,11 @@ fn exclusive_silent_vms_stay_reachable_through_drains_lost_carriers_and_partitio
 fn exclusive_idle_vms_are_reached_after_a_frozen_root_resumes() {
     end_to_end!(|| {
         let mut lab = joined(0)?;
+        // The standby of the other pool announces through its star-center.
+        let behind = lab.add_host(FAR.pool)?;
+        lab.register_host(behind)?;
+        stage::wait_until_verified(&lab)?;
+        stage::add_vms(&mut lab, BLUE, &[behind])?;
         lab.pin_neighbours(BLUE)?;
         let [root, standby, leaf] = settle(&lab, &lab.probe(&plan(&lab))?)?;
         let control = lab.probe(&ProbePlan::new().with_control().pair(OFFICE, &vm_on(standby), TICK))?;
@@ -126,7 +131,7 @@ fn exclusive_idle_vms_are_reached_after_a_frozen_root_resumes() {
         lab.thaw(root)?;
         settle(&lab, &control)?;
         let is_reached = |host| lab.wait_for_ping(OFFICE, &vm_on(host), 10 * CALM);
-        control.judge(mark, || [root, leaf, FAR].into_iter().try_for_each(is_reached))
+        control.judge(mark, || [root, leaf, FAR, behind].into_iter().try_for_each(is_reached))
     });
 }
 

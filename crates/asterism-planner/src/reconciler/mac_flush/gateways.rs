@@ -77,7 +77,11 @@ impl Observer for Gateways {
                 return false;
             };
             if repair.at <= now {
-                state.participants_of(network).for_each(|it| assign(lanes, it.id, *id, Chore::Announce));
+                for host in state.participants_of(network) {
+                    if !may_be_frozen(lanes, host.id, *id) {
+                        assign(lanes, host.id, *id, Chore::Announce);
+                    }
+                }
                 let Some(pause) = ROUNDS.get(repair.round + 1) else { return false };
                 *repair = Repair { round: repair.round + 1, at: now + *pause };
             }
@@ -98,6 +102,14 @@ impl Gateways {
             self.repairs.insert(network, Repair { round: 0, at: now + ROUNDS[0] });
         }
     }
+}
+
+/// Whether a peer has lost a tunnel that the host still shows as up. A frozen switch would announce when it
+/// resumes, just as it learns outdated addresses from its last packets.
+fn may_be_frozen(lanes: &Lanes, host: HostId, network: NetworkId) -> bool {
+    let tunnels = |host| lanes.picture(host).into_iter().flat_map(move |it| it.tunnels_of(network));
+    tunnels(host)
+        .any(|(peer, state)| state == BfdState::Up && tunnels(peer).any(|it| it == (host, BfdState::Down)))
 }
 
 fn assign(lanes: &mut Lanes, host: HostId, network: NetworkId, chore: Chore) {

@@ -129,6 +129,7 @@ impl<'a> Scheduler<'a> {
             world.save_pools()?;
         }
         world.supervise_controllers()?;
+        nemesis::await_readmissions(world);
         world.plug_vms()
     }
 }

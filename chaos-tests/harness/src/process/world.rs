@@ -51,6 +51,8 @@ pub(super) struct World {
     /// Number of requests to convert the second network.
     pub conversions: usize,
     pub fault_windows: Vec<FaultWindow>,
+    /// Controllers that lost data, and were not seen voting since. They count toward no quorum.
+    pub rejoining: BTreeSet<u8>,
     /// Hosts that started with an empty database.
     pub emptied: BTreeSet<HostName>,
     /// Hosts that came back without their VMs' ports.
@@ -87,6 +89,7 @@ impl World {
             outages: Vec::new(),
             conversions: 0,
             fault_windows: Vec::new(),
+            rejoining: BTreeSet::new(),
             emptied: BTreeSet::new(),
             unplugged: BTreeSet::new(),
             guests: Vec::new(),
@@ -170,8 +173,8 @@ impl World {
 
     pub fn release(&mut self, controllers: &BTreeSet<u8>, hosts: &BTreeSet<HostName>) {
         let now = self.record.now_ms();
-        // A controller that lost its data does not recover.
-        let is_over = |it: &FaultWindow| controllers.contains(&it.node) && !self.lost.contains(&it.node);
+        let lacks_data = |node| self.lost.contains(&node) || self.rejoining.contains(&node);
+        let is_over = |it: &FaultWindow| controllers.contains(&it.node) && !lacks_data(it.node);
         let open = self.fault_windows.iter_mut().filter(|it| it.until_ms.is_none() && is_over(it));
         open.for_each(|fault_window| fault_window.until_ms = Some(now));
         self.busy_controllers.retain(|node| !controllers.contains(node));

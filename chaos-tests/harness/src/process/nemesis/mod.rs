@@ -179,6 +179,7 @@ use target;
 pub(super) use carrier::CARRIER;
 pub(super) use clock::prepare as prepare_clock;
 pub(super) use members::replace;
+pub(super) use revert::await_readmissions;
 
 #[cfg(test)]
 mod tests {

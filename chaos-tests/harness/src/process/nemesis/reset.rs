@@ -59,6 +59,7 @@ pub(super) fn judge_return(world: &mut World, node: u8, cause: &str) {
     let followed = wait::until_every("it follows again", FOLLOWS, POLL_INTERVAL, || follows(world, node));
     let verdict = followed.map_err(|error| format!("c{node} {cause}: {}", error.chain()));
     world.record.judge("follows again", verdict);
+    world.rejoining.remove(&node);
 }
 
 /// Checks that a controller votes and has caught up.

@@ -1,7 +1,7 @@
 //! Reverts a controller's disk to a snapshot, or empties it. The controller has lost acknowledged data, so it
 //! must not count toward a quorum until it has rejoined with an empty data directory.
 
-use std::{fs, io, path::Path};
+use std::{collections::BTreeSet, fs, io, path::Path};
 
 use asterism_lab::{LabError, Result};
 
@@ -28,7 +28,19 @@ pub(super) const WIPE: Nemesis = Nemesis {
 
 /// If two of three controllers lose data at once, an operator must intervene.
 pub(super) fn others_are_faulted(world: &World) -> bool {
-    world.free_controllers().len() < world.members().len()
+    world.free_controllers().len() < world.members().len() || !world.rejoining.is_empty()
+}
+
+/// Waits for readmissions that other faults have delayed, once these are healed.
+pub(in super::super) fn await_readmissions(world: &mut World) {
+    let free = world.free_controllers();
+    if free.len() < world.members().len() {
+        return;
+    }
+    for node in std::mem::take(&mut world.rejoining).into_iter().filter(|node| free.contains(node)) {
+        judge_return(world, node, "lost data");
+        world.release(&[node].into(), &BTreeSet::new());
+    }
 }
 
 fn revert(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -78,6 +90,7 @@ fn wipe(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 /// The controller will log the loss and start in an earlier term.
 fn loses_data(world: &mut World, node: u8) {
     world.damaged.insert(node);
+    world.rejoining.insert(node);
     world.record.seen().lost_data.insert(node);
 }
 

@@ -7,10 +7,10 @@ trap '[ $? = 0 ] || print_diagnostics' EXIT
 . /share/networks.sh
 
 networks=("red 101 --gateway p1:br1,vlan=120 --yes")
+unreachable=0
 
 main() {
     modprobe 8021q
-    # Without its own address, a bridge takes another when a port leaves.
     ip link add name site address 02:00:00:00:01:20 up type bridge
     ip link add link site name office mtu 1400 up type vlan id 120
     ip address add 192.168.101.254/24 dev office
@@ -36,6 +36,7 @@ main() {
     leader=without
     try "former root with its old database" restore true standby
     move_silent_addresses
+    [ $unreachable = 0 ]
 }
 
 # Host d has 500 addresses that send one frame each. Only announcements can move them to the standby.
@@ -49,10 +50,12 @@ for number in range(500):
     link.send(bytes.fromhex(f"ffffffffffff02aa0000{number:04x}88b5") + bytes(50))
     time.sleep(0.1)
 END
+    # An emulated switch can't revalidate a hundred flows for each new address.
+    local name known
+    for name in "${hosts[@]}"; do at "$name" ovs-vsctl set Open_vSwitch . other_config:max-idle=1000; done
     at d "python3 /tmp/silent.py"
     # Learning may overload the emulated switches, and move the roles.
     settle
-    local known
     known=$(learned_at "$root")
     unplug "$root"
     sleep 20
@@ -72,7 +75,7 @@ try() {
     "$2" "$host"
     wait $pings || true
     gap=$(longest_gap 11 <pings)
-    within 10 answers 4
+    check_reached 4
     check_quiet
     "$3" "$host"
     check_quiet
@@ -85,18 +88,24 @@ settle() {
     local number
     within 180 is_at_rest
     for number in 1 2 3 4; do
-        ping -c 1 -w 10 "192.168.101.$number" >/dev/null || ask_for "$number"
+        check_reached $number
     done
     root=$(root_of red)
     standby=$([ "$root" = a ] && echo b || echo a)
 }
 
-# A switch that has forgotten its VM can't announce it; see "Limits" in docs/GATEWAY.md.
-ask_for() {
-    report "LIMIT: VM $1 is unreachable until an ARP request"
+# After a failure, an ARP request lets the other cases run.
+check_reached() {
+    ! ping -c 1 -w 20 "192.168.101.$1" >/dev/null || return 0
+    local mac name
+    unreachable=1 mac=$(ip neigh show "192.168.101.$1" dev office | awk '{ print $3 }')
+    report "FAILED: VM $1 is unreachable; the site has $(bridge fdb show br site | grep "$mac")"
+    for name in "${hosts[@]}"; do
+        echo "$name: $(at "$name" ovs-appctl -T 3 fdb/show ast1 | grep "$mac")"
+    done
     ip neigh del "192.168.101.$1" dev office
     within 30 answers "$1"
-    start_vms
+    ip neigh replace "192.168.101.$1" lladdr "$mac" dev office
 }
 
 is_at_rest() {
@@ -148,6 +157,7 @@ restore() {
     boot "$1"
 }
 
+# The kernel keeps forwarding the cached flows.
 freeze() { ip netns pids "$1" | xargs kill -STOP; }
 thaw() { ip netns pids "$1" | xargs kill -CONT; }
 unplug() { ip link set "to-$1" down; }

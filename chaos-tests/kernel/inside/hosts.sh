@@ -9,7 +9,8 @@
 ike=$(cat /setting/ike)
 
 underlay() {
-    ip link add underlay type bridge
+    # Without its own address, a bridge takes another when a port leaves.
+    ip link add underlay address 02:00:00:00:01:00 type bridge
     ip addr add 10.0.0.100/24 dev underlay
     ip link set underlay up
 }

@@ -12,6 +12,8 @@ cd "$(dirname "$0")/.."
 # A laboratory needs about half a core. More of them would starve each other's switches.
 laboratories=$(($(nproc) + 1))
 computing='^(asterism_)?(model|planner|simulation)$'
+# Shrinking a case that never comes to rest would take hours, in which nothing is reported.
+export PROPTEST_MAX_SHRINK_TIME=60000
 # The directory and the file of each test program, by its name.
 declare -A directory program
 

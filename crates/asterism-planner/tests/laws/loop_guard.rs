@@ -329,7 +329,11 @@ proptest! {
         world.settle();
         for ((is_repaired, steps), shape) in rounds.iter().zip(["mesh", "stars", "mesh"]) {
             world.operate(&format!("update n0 shape={shape}"));
-            world.settle_until(|state| state.topologies().values().any(|it| it.is_mesh() == (shape == "mesh")));
+            // A network with a gateway stays stars. Without any path, its search for a root never ends.
+            let last = world.state().revision() + 100;
+            world.settle_until(|state| {
+                state.revision() > last || state.topologies().values().any(|it| it.is_mesh() == (shape == "mesh"))
+            });
             for step in steps {
                 step.happen(&mut world);
             }
@@ -424,6 +428,17 @@ fn a_switch_that_stalled_under_an_earlier_leader_keeps_no_other_hosts_apart() {
     for network in world.state().networks().keys() {
         assert!(world.carries(*network, HostId(3), HostId(4)), "{}", world.describe());
     }
+}
+
+#[test]
+fn hosts_without_any_path_take_turns_as_root_until_a_path_returns() {
+    let mut world = world(&[1, 1, 1], Resilience::Dual);
+    world.settle();
+    (1..=3).for_each(|host| world.set_cut(HostId(host), true));
+    let last = world.state().revision() + 20;
+    world.settle_until(|state| state.revision() > last);
+    assert!(world.state().revision() > last, "{}", world.describe());
+    heal(&mut world);
 }
 
 /// Repairs all faults and checks convergence.

@@ -92,6 +92,11 @@ fn a_tunnel_that_is_ordered_while_its_bond_is_undone_leaves_no_orphan() {
 }
 
 #[test]
+fn bfd_intervals_follow_a_standby_whose_tunnels_stay() {
+    assert_kept(&run(1798432776379800, &Options::default()));
+}
+
+#[test]
 fn external_whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };

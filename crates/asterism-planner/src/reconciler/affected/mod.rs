@@ -61,10 +61,11 @@ impl Affected {
                 }
             }
         } else if topology_of(before) != topology_of(after) {
-            for members in [before, after] {
-                let fabric =
-                    members.state().networks().get(&id).and_then(|network| Fabric::of(members, network));
-                fabric.iter().flat_map(Fabric::gateways).for_each(|host| self.add(host.id, id));
+            // With a gateway, these roles decide about patches and BFD intervals.
+            let topologies = [before, after].map(|members| members.state().topologies().get(&id));
+            for topology in topologies.into_iter().flatten().filter(|it| it.directed.is_some()) {
+                let standbys = topology.stars.values().filter_map(|star| star.standby);
+                standbys.chain(topology.root()).for_each(|host| self.add(host, id));
             }
             let pools = changed_stars(before.state(), after.state(), id);
             let [before, after] = [before, after].map(|members| ends(members, id, pools.as_deref()));

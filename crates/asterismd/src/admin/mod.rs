@@ -117,6 +117,7 @@ impl AdminService {
             pools: pools.clone(),
             receipts,
             traces,
+            gateway_turn: Default::default(),
         };
         let upgrades = Upgrades::new(consensus.clone(), proposer.clone(), statuses.clone());
         let service = Self {

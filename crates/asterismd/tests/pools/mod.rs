@@ -1,6 +1,7 @@
 //! XAPI pools, from an operator's request to what is stored: a replica as a process against
 //! simulated pools.
 
+mod gateways;
 mod transports;
 mod trust;
 mod vms;

@@ -23,7 +23,7 @@ fn attachment(pool: &str) -> (Name, PoolAttachmentSpec) {
     (name(pool), PoolAttachmentSpec { transport, preferred_host: None })
 }
 
-fn create(network: &str, pool: &str) -> Operation {
+pub(super) fn create(network: &str, pool: &str) -> Operation {
     Operation::CreateNetwork(NetworkSpec {
         shape: Default::default(),
         name: name(network),

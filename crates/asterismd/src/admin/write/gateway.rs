@@ -3,6 +3,7 @@
 use asterism_api::{ApiError, FieldError, labels, v1};
 use asterism_model::{Gateway, Listing, NetworkChange, NetworkSpec, Operation, PrivateNetwork};
 use asterism_planner::gateway::{Admission, check_move};
+use tokio::sync::MutexGuard;
 
 use super::Writer;
 use crate::{
@@ -48,6 +49,20 @@ impl Writer {
         }
         gateway.bridge = labels::choose(name.as_str(), &networks, wanted)?.to_owned();
         Ok(())
+    }
+
+    /// Checks new gateways again, and delays others until the guard is dropped. The log can't tell that two
+    /// names mean one VLAN.
+    pub(super) async fn admit_gateways(
+        &self,
+        operation: &Operation,
+    ) -> Result<Option<MutexGuard<'_, ()>>, ApiError> {
+        if !may_add_gateway(operation) {
+            return Ok(None);
+        }
+        let turn = self.gateway_turn.lock().await;
+        self.check_gateways(operation)?;
+        Ok(Some(turn))
     }
 
     /// Returns warnings about new gateways.

@@ -4,9 +4,14 @@ mod gateway;
 mod tunnel_secret;
 mod twins;
 
+use std::sync::Arc;
+
 use asterism_api::{ApiError, FieldError, Reason, convert, labels, v1};
 use asterism_model::{Caller, NetworkSpec, Operation, RequestId};
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::{Mutex, watch},
+    time::Instant,
+};
 use tracing::info;
 
 use super::{propose::Proposer, read::Reader, receipts::Receipts};
@@ -26,6 +31,7 @@ pub struct Writer {
     pub(super) pools: PoolAccess,
     pub(super) receipts: Receipts,
     pub(super) traces: Traces,
+    pub(super) gateway_turn: Arc<Mutex<()>>,
 }
 
 impl Writer {
@@ -104,6 +110,7 @@ impl Writer {
         request_id: Option<RequestId>,
     ) -> Result<v1::Receipt, ApiError> {
         self.require_no_lost_changes()?;
+        let _turn = self.admit_gateways(&operation).await?;
         let (described, by) = (format!("{operation:?}"), caller.to_string());
         let mut trace = self.traces.change(&described, &caller);
         let since = Instant::now();

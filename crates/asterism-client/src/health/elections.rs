@@ -16,13 +16,13 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
         (
             format!("{deposed} times its heartbeats came too late"),
             "give the controllers more CPU time, faster disks or a steadier network, or raise `[raft] \
-            election_timeout_min` and `election_timeout_max` on all of them",
+            heartbeat_interval`, `election_timeout_min` and `election_timeout_max` on all of them",
         )
     } else if changes >= LEADERS {
         (
             "leaders restarted or handed over".to_owned(),
             "`asterctl events` lists the leaders, and their logs say why they ended; if they were too slow, raise \
-            `[raft] election_timeout_min` and `election_timeout_max`",
+            `[raft] heartbeat_interval`, `election_timeout_min` and `election_timeout_max`",
         )
     } else {
         return None;

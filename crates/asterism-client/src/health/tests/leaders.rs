@@ -37,7 +37,7 @@ fn frequent_changes_name_their_cause_and_the_setting() {
         &facts,
         expect![[r#"
         warning  cluster: the leader changed 10 times in ten minutes: leaders restarted or handed over
-            do: `asterctl events` lists the leaders, and their logs say why they ended; if they were too slow, raise `[raft] election_timeout_min` and `election_timeout_max`
+            do: `asterctl events` lists the leaders, and their logs say why they ended; if they were too slow, raise `[raft] heartbeat_interval`, `election_timeout_min` and `election_timeout_max`
         1 warning
     "#]],
     );
@@ -46,7 +46,7 @@ fn frequent_changes_name_their_cause_and_the_setting() {
         &facts,
         expect![[r#"
         warning  cluster: the leader changed 10 times in ten minutes: 4 times its heartbeats came too late
-            do: give the controllers more CPU time, faster disks or a steadier network, or raise `[raft] election_timeout_min` and `election_timeout_max` on all of them
+            do: give the controllers more CPU time, faster disks or a steadier network, or raise `[raft] heartbeat_interval`, `election_timeout_min` and `election_timeout_max` on all of them
         1 warning
     "#]],
     );

@@ -8,12 +8,6 @@ use super::stage::{self, PATIENCE, end_to_end};
 
 const CONFIGURATION: [&str; 3] = ["export", "--only", "settings,pools,hosts,networks"];
 
-fn cluster(controllers: u8) -> Result<Lab> {
-    let lab = Lab::builder().pools(2).xapi_pools(1).hosts(2).controllers(controllers).build()?;
-    lab.bootstrap_cluster()?;
-    Ok(lab)
-}
-
 fn directory(lab: &Lab) -> String {
     lab.dir().join("files").display().to_string()
 }
@@ -46,7 +40,7 @@ fn apply(lab: &Lab, options: &[&str], code: i32, expected: &[&str]) -> Result<St
 #[test]
 fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
     end_to_end!(|| {
-        let mut lab = cluster(3)?;
+        let mut lab = stage::xapi_cluster(2, 1, 3)?;
         let hosts = [HostName::new(1, 1), HostName::new(2, 2)];
         let p1 = format!("{},prefer=h2", lab.attachment(1));
         // The files list blue first, so newly allocated ids would swap the bridges.
@@ -103,7 +97,7 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
 #[test]
 fn edited_files_are_previewed_and_applied_as_a_whole() {
     end_to_end!(|| {
-        let mut lab = cluster(1)?;
+        let mut lab = stage::xapi_cluster(2, 1, 1)?;
         lab.asterctl_ok(&["export", "--dir", &directory(&lab)])?;
         assert_eq!(lab.asterctl(&["export", "--dir", &directory(&lab)])?.code(), 2);
         apply(&lab, &["--dry-run", "--prune"], 0, &["no changes"])?;

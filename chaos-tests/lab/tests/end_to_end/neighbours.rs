@@ -31,7 +31,7 @@ fn a_network_takes_no_key_that_another_controllers_tunnel_has() {
         stage::add_vms(&mut lab, "blue", &hosts)?;
         lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE)?;
         drop(stage::probe(&lab)?);
-        lab.asterctl_ok(&["verify"])?;
+        stage::wait_until_verified(&lab)?;
         assert_conflict_is_reported(&lab, hosts[0], hosts[1])
     });
 }

@@ -16,8 +16,7 @@ pub(crate) const BLUE: &str = "blue";
 
 /// The controllers, the pools, the network over all of them and a VM on each host.
 pub(crate) fn cluster(controllers: u8) -> Result<Lab> {
-    let mut lab = Lab::builder().pools(3).xapi_pools(2).hosts(2).controllers(controllers).build()?;
-    lab.bootstrap_cluster()?;
+    let mut lab = stage::xapi_cluster(3, 2, controllers)?;
     let attached: Vec<String> = POOLS.iter().map(|pool| lab.attachment(*pool)).collect();
     let attached = attached.iter().flat_map(|pool| ["--pool", pool]);
     let words: Vec<&str> =
@@ -154,7 +153,7 @@ fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
         );
         // The pending deletion blocks no other network.
         lab.asterctl_ok(&["network", "create", "green", "--pool", &lab.attachment(1), "--wait", "verified"])?;
-        lab.asterctl_ok(&["verify", "green"])?;
+        stage::wait_for_output(&lab, "verify green", 0, "")?;
         lab.asterctl_ok(&["network", "delete", "green"])?;
         wait::until("the pool with VMs says why its network stays", PATIENCE, || {
             let shown = lab.asterctl_ok(&["pool", "show", "p1"]).map_err(|error| error.chain())?;

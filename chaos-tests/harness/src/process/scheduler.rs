@@ -70,7 +70,7 @@ impl<'a> Scheduler<'a> {
         for active in std::mem::take(&mut self.active) {
             self.heal(world, active)?;
         }
-        Ok(())
+        world.enable_hosts()
     }
 
     fn inject(&mut self, world: &mut World, planned: &Planned) -> Result<()> {

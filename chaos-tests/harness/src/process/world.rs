@@ -298,13 +298,16 @@ impl World {
     /// # Errors
     /// Only if the pools do not match the options.
     pub fn save_pools(&self) -> Result<()> {
-        (1..=self.options.xapi_pools).try_for_each(|pool| {
-            let xapi = self.lab.xapi(pool)?.simulator();
-            let database = xapi.database();
-            // Nobody would enable a host that a restored database shows as disabled.
-            if database.refs("host").iter().all(|host| database.is_true("host", host, "enabled")) {
-                xapi.back_up();
-            }
+        (1..=self.options.xapi_pools)
+            .try_for_each(|pool| self.lab.xapi(pool).map(|it| it.simulator().back_up()))
+    }
+
+    /// A pool's restored database may show a host as disabled, until an operator enables it.
+    pub fn enable_hosts(&self) -> Result<()> {
+        let mut hosts =
+            self.lab.hosts().map(|host| host.name()).filter(|it| self.lab.is_behind_xapi(it.pool));
+        hosts.try_for_each(|host| {
+            self.lab.xapi(host.pool)?.simulator().set_enabled(&host.host_name(), true);
             Ok(())
         })
     }

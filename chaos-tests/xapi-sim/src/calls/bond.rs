@@ -106,8 +106,16 @@ fn create(call: &Call<'_>) -> Answer {
         .flat_map(|member| [move_vlans(pool, member, &master), move_tunnels(pool, member, &master)].concat())
         .collect();
     plug(pool, &master)?;
-    moved.iter().try_for_each(|access| plug(pool, access))?;
+    plug_all(pool, &moved)?;
     Ok(Value::text(bond))
+}
+
+/// Another client may destroy a tunnel meanwhile.
+fn plug_all(pool: &Pool, pifs: &[String]) -> Result<(), Failure> {
+    pifs.iter().try_for_each(|pif| match plug(pool, pif) {
+        Err(failure) if pool.read(|database| database.has("PIF", pif)) => Err(failure),
+        Ok(()) | Err(_) => Ok(()),
+    })
 }
 
 /// Recreates a PIF's tunnels on another PIF, with new references. Their bridges and ports stay. Returns the
@@ -172,8 +180,6 @@ fn destroy(pool: &Pool, bond: &str) -> Answer {
         database.destroy("Bond", bond);
         database.destroy("PIF", &master);
     });
-    for pif in members.iter().chain(&moved) {
-        plug(pool, pif)?;
-    }
+    plug_all(pool, &[members, moved].concat())?;
     void()
 }

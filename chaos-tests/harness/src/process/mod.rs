@@ -104,6 +104,7 @@ fn execute(
         probed_from_ms: monitors.since_ms,
         calls: monitors.broadcasters.tally(),
         stall: monitors.broadcasters.take_stall(),
+        faults: &faults,
         faults_ms: (faults_from_ms, healed_ms),
     };
     let (promises, silences) = oracle::judge(world, &evidence)?;

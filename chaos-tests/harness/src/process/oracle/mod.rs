@@ -17,7 +17,7 @@ use asterism_lab::{AllRows, Result, probe::Gap, scenario::Tally};
 
 use super::{
     record::{Seen, Violation},
-    run_report::{Promise, Silence},
+    run_report::{FaultRecord, Promise, Silence},
     world::World,
 };
 
@@ -36,6 +36,7 @@ pub(super) struct Evidence<'a> {
     pub calls: Tally,
     /// The longest scheduling stall of a monitor.
     pub stall: Duration,
+    pub faults: &'a [FaultRecord],
     /// Between the first fault and the last healing.
     pub faults_ms: (u64, u64),
 }

@@ -1,5 +1,5 @@
-//! Checks that host faults explain every gap between VMs. Controller faults excuse no gap. A busy machine
-//! excuses only the measured stalls of the monitors, or of the switches at that time.
+//! Checks that host faults explain every gap between VMs. Controller faults alone excuse no gap. A busy
+//! machine excuses only the measured stalls of the monitors, or of the switches at that time.
 
 use std::time::Duration;
 
@@ -7,9 +7,9 @@ use asterism_lab::{HostName, OFFICE, probe::Gap};
 
 use super::{
     super::{
-        run_report::Silence,
+        run_report::{FaultRecord, Silence},
         setup::OTHER,
-        world::{HostOutage, World},
+        world::{FaultWindow, HostOutage, World},
     },
     Evidence,
     delays::Delay,
@@ -40,7 +40,9 @@ pub(super) fn judge(world: &World, evidence: &Evidence<'_>, delays: &[Delay]) ->
         let until_ms = from_ms + u64::try_from(gap.length.as_millis()).unwrap_or(u64::MAX);
         let hosts = [host(&gap.from), host(&gap.to)];
         let stall_ms = stall_ms.max(longest(delays, &world.outages, from_ms, until_ms));
-        let allowed = allowed(&world.outages, hosts, from_ms, until_ms).max(starved(stall_ms));
+        let allowed = allowed(&world.outages, hosts, from_ms, until_ms)
+            .max(starved(stall_ms))
+            .max(half_exchanged(evidence.faults, &world.fault_windows, from_ms));
         let pair = format!("{} - {}", gap.from, gap.to);
         Silence { pair, from_ms, until_ms, is_too_long: until_ms - from_ms > allowed }
     };
@@ -48,6 +50,18 @@ pub(super) fn judge(world: &World, evidence: &Evidence<'_>, delays: &[Delay]) ->
     let is_converted = |gap: &Gap| world.conversions > 0 && gap.from.starts_with(OTHER);
     // Only a leader replaces a root that has lost the VLAN, so faults of controllers prolong that gap.
     evidence.gaps.iter().filter(|gap| !is_converted(gap) && gap.from != OFFICE).map(silence).collect()
+}
+
+/// A root without carrier exchanges roles with its standby. Their tunnel is down until both are written.
+fn half_exchanged(faults: &[FaultRecord], controllers: &[FaultWindow], from_ms: u64) -> u64 {
+    let end_of = |names: &[&str]| {
+        let active = faults.iter().filter(|it| (it.from_ms..it.until_ms).contains(&from_ms));
+        active.filter(|it| names.contains(&it.fault.as_str())).map(|it| it.until_ms).max()
+    };
+    let begun = controllers.iter().filter(|it| it.from_ms <= from_ms);
+    let of_controllers = begun.filter_map(|it| it.until_ms).max().filter(|end| *end > from_ms);
+    let written = end_of(&["carrier"]).and(end_of(&["ovsdb-hang", "management"]).max(of_controllers));
+    written.map_or(0, |end| end - from_ms + TURN_MS)
 }
 
 /// The gap that a monitor stall of this length excuses.
@@ -92,6 +106,7 @@ fn allowed(outages: &[HostOutage], own: [Option<HostName>; 2], from_ms: u64, unt
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::process::run_report::Outcome;
 
     fn outage(host: u8, from_ms: u64, until_ms: u64) -> HostOutage {
         HostOutage { host: HostName::new(1, host), from_ms, until_ms: Some(until_ms) }
@@ -112,6 +127,26 @@ mod tests {
         assert_eq!(allowed_between(&own, 40_000, 41_000), CALM_MS, "that was long ago");
         let before = [outage(1, 5_000, 9_000), outage(3, 28_000, 31_000), outage(4, 28_000, 31_000)];
         assert_eq!(allowed_between(&before, 28_500, 32_000), ELECT_MS, "it is not what cuts it off now");
+    }
+
+    #[test]
+    fn a_delayed_write_excuses_a_gap_only_together_with_a_lost_carrier() {
+        let faults =
+            [("ovsdb-hang", 1_000, 4_000), ("carrier", 2_000, 9_000)].map(|(fault, from_ms, until_ms)| {
+                FaultRecord {
+                    place: 0,
+                    fault: fault.into(),
+                    outcome: Outcome::Installed,
+                    what: String::new(),
+                    from_ms,
+                    until_ms,
+                }
+            });
+        let controllers = [FaultWindow { node: 1, from_ms: 6_000, until_ms: Some(10_000) }];
+        assert_eq!(
+            [1_500, 3_000, 5_000, 7_000, 9_500].map(|at| half_exchanged(&faults, &controllers, at)),
+            [0, 1_000 + TURN_MS, 0, 3_000 + TURN_MS, 0]
+        );
     }
 
     #[test]

@@ -14,8 +14,7 @@ const IN_XAPI: u8 = 120;
 #[test]
 fn queries_are_correct_after_each_migration_among_200_vms() {
     end_to_end!(|| {
-        let mut lab = Lab::builder().pools(2).xapi_pools(1).hosts(2).controllers(1).build()?;
-        lab.bootstrap_cluster()?;
+        let mut lab = stage::xapi_cluster(2, 1, 1)?;
         let [p1, p2] = [1, 2].map(|pool| lab.attachment(pool));
         lab.asterctl_ok(&["network", "create", "blue", "--pool", &p1, "--pool", &p2, "--wait", "verified"])?;
         for number in 1..=VMS {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::{HostName, Lab, wait};
+use asterism_lab::{HostName, wait};
 use asterism_xapi_sim::{Effect, Failure, Fault, ImportOptions};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
@@ -95,8 +95,7 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
 #[test]
 fn a_pool_that_is_removed_right_after_its_networks_keeps_nothing_of_them() {
     end_to_end!(|| {
-        let lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(1).build()?;
-        lab.bootstrap_cluster()?;
+        let lab = stage::xapi_cluster(1, 1, 1)?;
         let attached = lab.attachment(1);
         for network in [BLUE, "green"] {
             lab.asterctl_ok(&["network", "create", network, "--pool", &attached, "--wait", "verified"])?;

@@ -79,7 +79,7 @@ pub(crate) fn shell(host: &Host, script: &str) -> Tool {
     host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value))
 }
 
-/// One controller, with all hosts registered. Three idle replicas cost a fifth of a core in a debug build.
+/// One controller, with all hosts registered. Heartbeats would compete with the switches.
 pub(crate) fn cluster(pools: u8, hosts: u8) -> Result<Lab> {
     bootstrap(Lab::builder().pools(pools).hosts(hosts).controllers(1))
 }

@@ -17,8 +17,7 @@ const LAST: HostName = HostName::new(2, 2);
 #[test]
 fn a_mesh_over_an_xcp_ng_pool_and_a_static_pool_connects_only_its_own_vms() {
     end_to_end!(|| {
-        let mut lab = Lab::builder().pools(2).xapi_pools(1).hosts(2).controllers(1).build()?;
-        lab.bootstrap_cluster()?;
+        let mut lab = stage::xapi_cluster(2, 1, 1)?;
         create(&mut lab, "--shape mesh")?;
         stage::create(&lab, "green", &[2], &["--shape", "mesh", "--wait", "verified"])?;
         stage::add_vms(&mut lab, "green", &[THIRD, LAST])?;

@@ -97,6 +97,11 @@ fn bfd_intervals_follow_a_standby_whose_tunnels_stay() {
 }
 
 #[test]
+fn a_suspicion_ends_by_time_if_the_network_of_its_sentinel_is_deleted() {
+    assert_kept(&run(2812015933, &Options::default()));
+}
+
+#[test]
 fn external_whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };

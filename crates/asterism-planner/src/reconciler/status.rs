@@ -110,9 +110,10 @@ impl Reconciler {
     }
 
     /// Whether a bond may still be steered, or switches may have to clear addresses after a bond changed its
-    /// uplink, a VM moved or a network was converted.
+    /// uplink, a suspicion ended, a VM moved or a network was converted.
     pub fn has_pending_steps(&self) -> bool {
         self.steering.deadline().is_some()
+            || self.lanes.values().any(|lane| lane.suspects.deadline().is_some())
             || self.observers.iter().any(|it| it.has_pending_steps(&self.lanes))
     }
 

@@ -7,7 +7,7 @@ use asterism_lab::{HostName, OFFICE, probe::Gap};
 
 use super::{
     super::{
-        run_report::{FaultRecord, Silence},
+        run_report::{FaultRecord, Outcome, Silence},
         setup::OTHER,
         world::{FaultWindow, HostOutage, World},
     },
@@ -40,7 +40,8 @@ pub(super) fn judge(world: &World, evidence: &Evidence<'_>, delays: &[Delay]) ->
         let until_ms = from_ms + u64::try_from(gap.length.as_millis()).unwrap_or(u64::MAX);
         let hosts = [host(&gap.from), host(&gap.to)];
         let stall_ms = stall_ms.max(longest(delays, &world.outages, from_ms, until_ms));
-        let allowed = allowed(&world.outages, hosts, from_ms, until_ms)
+        let has_standby = disabled(evidence.faults, from_ms) + 1 < usize::from(world.options.hosts).max(2);
+        let allowed = allowed(&world.outages, hosts, has_standby, from_ms, until_ms)
             .max(starved(stall_ms))
             .max(half_exchanged(evidence.faults, &world.fault_windows, from_ms));
         let pair = format!("{} - {}", gap.from, gap.to);
@@ -62,6 +63,20 @@ fn half_exchanged(faults: &[FaultRecord], controllers: &[FaultWindow], from_ms: 
     let of_controllers = begun.filter_map(|it| it.until_ms).max().filter(|end| *end > from_ms);
     let written = end_of(&["carrier"]).and(end_of(&["ovsdb-hang", "management"]).max(of_controllers));
     written.map_or(0, |end| end - from_ms + TURN_MS)
+}
+
+/// How many hosts may lack their roles because they were disabled. Faults of XAPI hide their return, since
+/// a master that starts shows all hosts as disabled.
+fn disabled(faults: &[FaultRecord], at_ms: u64) -> usize {
+    let begun = || faults.iter().filter(|it| it.outcome == Outcome::Installed && it.from_ms <= at_ms);
+    let back_at = |disabling: &FaultRecord| {
+        let hiding = begun().filter(|it| it.fault.starts_with("xapi-"));
+        hiding.fold(disabling.until_ms + ALONE_MS, |end, it| match it.from_ms <= end {
+            true => end.max(it.until_ms + ALONE_MS),
+            false => end,
+        })
+    };
+    begun().filter(|it| it.fault == "host-disable" && at_ms <= back_at(it)).count()
 }
 
 /// The gap that a monitor stall of this length excuses.
@@ -86,7 +101,13 @@ fn longest(delays: &[Delay], outages: &[HostOutage], from_ms: u64, until_ms: u64
 }
 
 /// The gap between two VMs that the host outages around that time allow.
-fn allowed(outages: &[HostOutage], own: [Option<HostName>; 2], from_ms: u64, until_ms: u64) -> u64 {
+fn allowed(
+    outages: &[HostOutage],
+    own: [Option<HostName>; 2],
+    has_standby: bool,
+    from_ms: u64,
+    until_ms: u64,
+) -> u64 {
     let around = |outage: &&HostOutage, after: u64| {
         outage.from_ms <= until_ms && outage.until_ms.is_none_or(|end| end + after >= from_ms)
     };
@@ -97,7 +118,7 @@ fn allowed(outages: &[HostOutage], own: [Option<HostName>; 2], from_ms: u64, unt
     });
     let until_others_carry = match outages.iter().filter(|outage| around(outage, ALONE_MS)).count() {
         0 => CALM_MS,
-        1 => TURN_MS,
+        1 if has_standby => TURN_MS,
         _ => ELECT_MS,
     };
     until_back.max(until_others_carry)
@@ -106,14 +127,18 @@ fn allowed(outages: &[HostOutage], own: [Option<HostName>; 2], from_ms: u64, unt
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::process::run_report::Outcome;
 
     fn outage(host: u8, from_ms: u64, until_ms: u64) -> HostOutage {
         HostOutage { host: HostName::new(1, host), from_ms, until_ms: Some(until_ms) }
     }
 
+    fn installed((fault, from_ms, until_ms): (&str, u64, u64)) -> FaultRecord {
+        let (fault, what) = (fault.into(), String::new());
+        FaultRecord { place: 0, fault, outcome: Outcome::Installed, what, from_ms, until_ms }
+    }
+
     fn allowed_between(outages: &[HostOutage], from_ms: u64, until_ms: u64) -> u64 {
-        allowed(outages, [Some(HostName::new(1, 1)), Some(HostName::new(1, 2))], from_ms, until_ms)
+        allowed(outages, [Some(HostName::new(1, 1)), Some(HostName::new(1, 2))], true, from_ms, until_ms)
     }
 
     #[test]
@@ -131,22 +156,28 @@ mod tests {
 
     #[test]
     fn a_delayed_write_excuses_a_gap_only_together_with_a_lost_carrier() {
-        let faults =
-            [("ovsdb-hang", 1_000, 4_000), ("carrier", 2_000, 9_000)].map(|(fault, from_ms, until_ms)| {
-                FaultRecord {
-                    place: 0,
-                    fault: fault.into(),
-                    outcome: Outcome::Installed,
-                    what: String::new(),
-                    from_ms,
-                    until_ms,
-                }
-            });
+        let faults = [("ovsdb-hang", 1_000, 4_000), ("carrier", 2_000, 9_000)].map(installed);
         let controllers = [FaultWindow { node: 1, from_ms: 6_000, until_ms: Some(10_000) }];
         assert_eq!(
             [1_500, 3_000, 5_000, 7_000, 9_500].map(|at| half_exchanged(&faults, &controllers, at)),
             [0, 1_000 + TURN_MS, 0, 3_000 + TURN_MS, 0]
         );
+    }
+
+    #[test]
+    fn a_disabled_host_is_no_standby_until_its_pool_can_show_its_return() {
+        let faults = [
+            ("xapi-restart", 1_000, 1_000),
+            ("host-disable", 7_478, 9_947),
+            ("xapi-away", 14_079, 21_060),
+            ("xapi-forgets", 24_816, 25_078),
+            ("xapi-away", 50_594, 55_958),
+        ]
+        .map(installed);
+        assert_eq!([2_000, 8_000, 31_964, 36_000, 51_000].map(|at| disabled(&faults, at)), [0, 1, 1, 0, 0]);
+        let without_standby = |outages: &[HostOutage]| allowed(outages, [None; 2], false, 31_964, 35_163);
+        assert_eq!(without_standby(&[]), CALM_MS, "a disabled host alone excuses nothing");
+        assert_eq!(without_standby(&[outage(1, 31_501, 33_721)]), ELECT_MS);
     }
 
     #[test]

@@ -102,6 +102,11 @@ fn a_suspicion_ends_by_time_if_the_network_of_its_sentinel_is_deleted() {
 }
 
 #[test]
+fn a_host_that_is_restored_while_its_removal_commits_may_keep_a_bridge() {
+    assert_kept(&run(2813062862, &Options::default()));
+}
+
+#[test]
 fn external_whatever_is_broken_is_caught() {
     for broken in Breakage::ALL {
         let options = Options { broken: Some(*broken), ..Options::default() };

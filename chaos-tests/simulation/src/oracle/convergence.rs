@@ -150,11 +150,9 @@ impl World {
             }
         }
         // An unmanaged machine whose database was restored keeps its rows.
-        let others = self
-            .machines
-            .iter()
-            .enumerate()
-            .filter(|(number, it)| !listed.contains(number) && !it.is_restored);
+        let others = self.machines.iter().enumerate().filter(|(number, it)| {
+            !listed.contains(number) && !it.is_restored && !it.is_restored_after_cleanup
+        });
         for (_, machine) in others {
             let left = machine.db.rows.bridges.values().filter(|bridge| bridge.network.is_some()).count();
             if left > 0 || !machine.db.rows.vlan_ports.is_empty() {

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use asterism_model::{Command, NetworkState, Operation, Reply};
+use asterism_model::{Command, Host, NetworkState, Operation, Reply};
 
 use super::{
     Breakage, Time,
@@ -109,6 +109,14 @@ impl Consensus {
 
     pub fn is_idle(&self) -> bool {
         self.pending.is_empty()
+    }
+
+    /// The hosts that a leader has proposed to forget. It can't withdraw that.
+    pub fn hosts_to_forget(&self) -> impl Iterator<Item = &Host> {
+        self.pending.values().filter_map(|it| match &it.command.operation {
+            Operation::ForgetHost { host, .. } => self.state().hosts().get(host),
+            _ => None,
+        })
     }
 }
 

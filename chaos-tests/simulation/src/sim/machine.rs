@@ -55,6 +55,8 @@ pub struct Machine {
     pub plugged: BTreeMap<String, usize>,
     /// Whether the database was restored, and still differs from its target or causes a loop.
     pub is_restored: bool,
+    /// Whether the database was restored after a leader had cleaned it and proposed to forget the host.
+    pub is_restored_after_cleanup: bool,
     last_by_hand: u128,
 }
 
@@ -97,6 +99,7 @@ impl Machine {
             shown: BTreeMap::new(),
             plugged: BTreeMap::new(),
             is_restored: false,
+            is_restored_after_cleanup: false,
             last_by_hand: BY_HAND,
         }
     }
@@ -304,6 +307,7 @@ impl World {
         });
         it.plugged.clear();
         it.is_restored = false;
+        it.is_restored_after_cleanup = false;
         it.backups.clear();
         self.oracles.fences.renewed(machine);
         self.break_sessions(machine);
@@ -333,6 +337,9 @@ impl World {
         let bridges = it.db.rows.bridges.values().filter(|bridge| bridge.foreign_ports > 0);
         it.plugged = bridges.map(|bridge| (bridge.name.clone(), bridge.foreign_ports)).collect();
         let fence = it.db.rows.fence.clone();
+        let is_cleaned =
+            self.consensus.hosts_to_forget().any(|host| self.machine_at(&host.ovsdb) == Some(machine));
+        self.machines[machine].is_restored_after_cleanup = is_cleaned;
         self.oracles.fences.put_back(machine, &fence);
         self.break_sessions(machine);
         self.rewire();

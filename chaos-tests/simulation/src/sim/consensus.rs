@@ -113,9 +113,9 @@ impl Consensus {
 
     /// The hosts that a leader has proposed to forget. It can't withdraw that.
     pub fn hosts_to_forget(&self) -> impl Iterator<Item = &Host> {
-        self.pending.values().filter_map(|it| match &it.command.operation {
-            Operation::ForgetHost { host, .. } => self.state().hosts().get(host),
-            _ => None,
+        self.pending.values().filter_map(|it| {
+            let Operation::ForgetHost { host, .. } = &it.command.operation else { return None };
+            self.state().hosts().get(host)
         })
     }
 }

@@ -138,12 +138,15 @@ impl Pools {
         let Some(inventory) = lane.inventory.as_deref() else { return };
         let Some(known) = known.filter(|xapi| !xapi.is_leaving) else { return };
         let mut inventory = inventory.clone();
-        if let (PoolSession::Up { since }, Some(before)) = (&lane.session, &known.inventory)
-            && now < *since + STARTING
-            && stay_enabled(&mut inventory, before)
-        {
-            let at = *since + STARTING;
-            lane.look_by(at);
+        if let Some(before) = &known.inventory {
+            if let PoolSession::Up { since } = lane.session {
+                if now < since + STARTING && stay_enabled(&mut inventory, before) {
+                    lane.look_by(since + STARTING);
+                }
+            } else {
+                // The session may have ended while XAPI started.
+                stay_enabled(&mut inventory, before);
+            }
         }
         if known.inventory.as_ref() == Some(&inventory) || lane.reported_until.is_some() {
             return;

@@ -296,6 +296,10 @@ fn hosts_are_not_taken_for_disabled_while_their_xapi_starts() {
     fixture.handle(Event::PoolLost { pool: POOL, why: "restarting".into() });
     fixture.show(Some(disabled.clone()));
     fixture.wait(STARTING / 2);
+    fixture.handle(Event::PoolLost { pool: POOL, why: "restarting again".into() });
+    fixture.wait(STARTING);
+    fixture.show(Some(disabled.clone()));
+    fixture.wait(STARTING / 2);
     fixture.show(Some(enabled.clone()));
     fixture.wait(STARTING);
     assert_eq!(fixture.state.revision(), revision);

@@ -138,6 +138,7 @@ start_vms() {
         mac=$(at "${hosts[$number]}" "sysctl -qw net.ipv6.conf.vm101.disable_ipv6=1
             ip neigh replace 192.168.101.254 lladdr $(cat /sys/class/net/office/address) dev vm101
             ip -br link show vm101" | awk '{ print $3 }')
+        at "${hosts[$number]}" "ovs-vsctl set Interface vm101 external_ids:attached-mac='\"$mac\"'"
         ip neigh replace "192.168.101.$((number + 1))" lladdr "$mac" dev office
     done
 }
@@ -147,8 +148,6 @@ boot() {
     host "$1" "$(cat "/tmp/hosts/$1/number")"
     join_site "$1"
     start_vms
-    # A VM that boots sends a broadcast.
-    at "$1" "ping -b -c 1 -W 1 192.168.101.255" >/dev/null 2>&1 || true
 }
 
 restore() {

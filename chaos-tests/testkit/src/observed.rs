@@ -92,6 +92,7 @@ impl Rows {
                     active: None,
                     interfaces,
                     announcer: None,
+                    has_beacon: false,
                     patch: None,
                 },
             );

@@ -162,9 +162,17 @@ pub struct PortChange {
     pub adds_patch: bool,
     /// Whether it gains an [announcer](crate::ObservedPort::announcer).
     pub announces: bool,
+    pub beacon: Option<Beacon>,
     /// Members that the port loses, by row and name. One may be taken off here and given to another port
     /// under the same name, as a new row.
     pub remove_interfaces: Vec<(RowUuid, String)>,
+}
+
+/// A change of the [beacon](crate::ObservedPort::has_beacon) on a patch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Beacon {
+    Start { patch: RowUuid, mac: String },
+    Stop { patch: RowUuid },
 }
 
 impl PortChange {
@@ -188,6 +196,7 @@ impl PortChange {
             add_tunnels: Vec::new(),
             adds_patch: false,
             announces: false,
+            beacon: None,
             remove_interfaces: Vec::new(),
         }
     }

@@ -72,7 +72,7 @@ pub use command::{
 };
 pub use compact_str::CompactString;
 pub use diff::{
-    BridgeChange, BridgeClaim, BridgeRelease, BridgeRemoval, HostDiff, InterfaceChange, PortAddition,
+    Beacon, BridgeChange, BridgeClaim, BridgeRelease, BridgeRemoval, HostDiff, InterfaceChange, PortAddition,
     PortChange, PortClaim, PortRelease, PortRemoval,
 };
 pub use encryption::{Authentication, EncryptionObstacle, Guard, IpsecDaemon, Protection, SecretId};

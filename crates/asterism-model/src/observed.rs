@@ -235,6 +235,10 @@ pub struct ObservedPort {
     /// learned on other ports, with a RARP frame each.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub announcer: Option<RowUuid>,
+    /// Whether the patch has a temporary BFD session, which broadcasts one frame with a VM's address. The
+    /// session never comes up, so a bond would not use this patch.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_beacon: bool,
 }
 
 impl ObservedPort {

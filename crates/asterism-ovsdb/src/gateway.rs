@@ -81,7 +81,8 @@ pub(crate) fn vlan_port_of(replica: &Replica, port: &Row) -> Option<NetworkId> {
     let is_correct = port.text("name") == name
         && port.text("vlan_mode") == "access"
         && !port.boolean("protected")
-        && interfaces.all(|(_, interface)| is_patch(interface, &name, &patch_name(network)));
+        && interfaces
+            .all(|(_, interface)| is_patch(interface, &name, &patch_name(network)) && !runs_bfd(interface));
     is_correct.then_some(network)
 }
 
@@ -89,7 +90,10 @@ pub(crate) fn is_patch(interface: &Row, name: &str, peer: &str) -> bool {
     interface.text("type") == "patch"
         && interface.text("name") == name
         && interface.get("options", "peer") == Some(peer)
-        && interface.pairs("bfd").next().is_none()
+}
+
+pub(crate) fn runs_bfd(interface: &Row) -> bool {
+    interface.pairs("bfd").next().is_some()
 }
 
 fn foreign_bridges(replica: &Replica) -> impl Iterator<Item = (RowUuid, &Row)> {

@@ -18,7 +18,7 @@ use asterism_model::{
 
 use crate::{
     forwarding::{largest_mtu, needs_reset, settings},
-    gateway::{is_patch, site_bridges, vlan_port_of, vlan_ports},
+    gateway::{is_patch, runs_bfd, site_bridges, vlan_port_of, vlan_ports},
     guests::guest,
     plugin::{known_name, plugin_ports, pool_bridges, pool_networks},
     replica::Replica,
@@ -279,6 +279,7 @@ impl View<'_> {
                 .collect(),
             patch,
             announcer,
+            has_beacon: patch.and_then(|it| self.replica.row(Table::Interface, it)).is_some_and(runs_bfd),
         }
     }
 

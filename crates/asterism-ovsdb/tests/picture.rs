@@ -67,6 +67,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             active: None,
             interfaces: interfaces.into(),
             announcer: None,
+            has_beacon: false,
             patch: None,
         };
         BTreeMap::from([(uuid(server, "port", name), port)])

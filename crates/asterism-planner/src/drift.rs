@@ -63,8 +63,9 @@ pub fn lines(diff: &HostDiff) -> Vec<String> {
         });
         let forgets = change.forgets.then_some("clears its learned addresses");
         let resets = change.resets.then_some("resets its VLAN, CFM and multicast settings");
+        let beacon = change.beacon.as_ref().map(|_| "stops BFD on its patch");
         let columns =
-            turned.into_iter().chain(resets).chain(blocked).chain(forgets).chain(mode).map(str::to_owned);
+            [turned, resets, blocked, forgets, mode, beacon].into_iter().flatten().map(str::to_owned);
         let all: Vec<String> = columns.chain(gained).chain(lost).collect();
         lines.push(format!("~ port {}: {}", change.name, all.join(" ")));
     }

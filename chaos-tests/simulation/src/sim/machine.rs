@@ -7,8 +7,8 @@ use std::{
 };
 
 use asterism_model::{
-    BfdState, BridgeOwner, Fence, HostDiff, HostId, HostRef, NetworkId, ObservedBridge, ObservedHost,
-    ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
+    BfdState, BridgeOwner, Fence, HostDiff, HostId, HostRef, NetworkId, ObservedBridge, ObservedGuest,
+    ObservedHost, ObservedPort, Outcome, OvsdbEndpoint, RowUuid, Shared, Stamp, StoredFence,
 };
 use asterism_planner::{Event, reconciler::ClaimOutcome};
 use asterism_testkit::host::{FakeHost, apply_diff, empty, set_carrier};
@@ -395,9 +395,14 @@ impl World {
         let count = it.plugged.entry(name.clone()).or_default();
         *count = if is_there { *count + 1 } else { count.saturating_sub(1) };
         let count = *count;
+        let guest = |number| {
+            let mac = format!("02:00:00:00:{machine:02x}:{number:02x}");
+            (format!("vm{number}"), ObservedGuest { mac, ..ObservedGuest::default() })
+        };
         it.db.edit(|rows| {
             for bridge in rows.bridges.values_mut().filter(|bridge| bridge.name == name) {
                 bridge.foreign_ports = count;
+                bridge.guests = (0..count).map(guest).collect();
             }
         });
         self.changed(machine);
@@ -433,6 +438,7 @@ impl World {
                 it.db.edit(|rows| {
                     for bridge in rows.bridges.values_mut().filter(|bridge| gone.contains(&bridge.name)) {
                         bridge.foreign_ports = 0;
+                        bridge.guests.clear();
                     }
                 });
                 self.changed(machine);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    HostDiff, ObservedHost, ObservedPort, PortChange, RowUuid, SiteBridge, SiteInterface, VlanPort,
+    Beacon, HostDiff, ObservedHost, ObservedPort, PortChange, RowUuid, SiteBridge, SiteInterface, VlanPort,
 };
 
 use super::next_row;
@@ -58,5 +58,11 @@ pub(super) fn apply_patches(
             return Err(format!("constraint violation: port {} has this patch interface", change.name));
         }
     }
+    match change.beacon {
+        Some(Beacon::Start { .. }) => port.has_beacon = true,
+        Some(Beacon::Stop { .. }) => port.has_beacon = false,
+        None => {}
+    }
+    assert!(!port.has_beacon || change.added() == 0, "a beacon disables the patch of bond {}", change.name);
     Ok(())
 }

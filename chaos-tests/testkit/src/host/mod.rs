@@ -425,6 +425,7 @@ fn new_port(network: NetworkId, port: &TargetPort, last_row: &mut u128) -> (RowU
             interfaces,
             patch: port.has_patch.then(|| next_row(last_row)),
             announcer: None,
+            has_beacon: false,
         },
     )
 }

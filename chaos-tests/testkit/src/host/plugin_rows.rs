@@ -49,6 +49,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
                 ObservedInterface { options: seen.options, ..new_interface(&claim.tunnel) },
             )]),
             announcer: None,
+            has_beacon: false,
             patch: None,
         };
         bridge.ports.insert(claim.port, port);

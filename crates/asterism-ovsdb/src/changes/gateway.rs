@@ -1,13 +1,18 @@
-//! Inserts the patch interfaces of a gateway.
+//! Writes the patch interfaces of a gateway.
 
 use asterism_model::{
-    NetworkId, VlanPlace,
+    Beacon, NetworkId, VlanPlace,
     gateway::{announcer_name, patch_name, vlan_port_name},
 };
 use serde_json::{Value, json};
 
 use super::{Builder, ChangeRefusal, mark};
-use crate::{fencing::this, schema::Table, transaction::mutate, value::map_json};
+use crate::{
+    fencing::this,
+    schema::Table,
+    transaction::{mutate, update},
+    value::map_json,
+};
 
 impl Builder<'_> {
     /// An access port drops tagged frames, so guests reach no other VLAN.
@@ -44,6 +49,29 @@ impl Builder<'_> {
         row["bfd"] = map_json([("enable", "true")]);
         self.insert(Table::Interface, &name, row)
     }
+
+    pub(super) fn change_beacon(&mut self, network: NetworkId, beacon: &Beacon) {
+        let (patch, bfd) = match beacon {
+            Beacon::Start { patch, mac } => (patch, beacon_session(mac)),
+            Beacon::Stop { patch } => (patch, json!(["map", []])),
+        };
+        let name = patch_name(network);
+        self.check_interface(*patch, &name);
+        let change = update(Table::Interface, this(*patch), json!({ "bfd": bfd }));
+        self.write(format!("changing the beacon of interface {name}"), change);
+    }
+}
+
+fn beacon_session(mac: &str) -> Value {
+    map_json([
+        ("enable", "true"),
+        ("bfd_local_src_mac", mac),
+        ("bfd_local_dst_mac", "ff:ff:ff:ff:ff:ff"),
+        // No bridge forwards frames to this address, so the session takes none of the VLAN's BFD packets.
+        ("bfd_remote_dst_mac", "01:80:c2:00:00:01"),
+        // If the leader fails, the second frame follows after weeks.
+        ("min_tx", "2000000000"),
+    ])
 }
 
 fn patch(network: NetworkId, name: &str, peer: &str) -> Value {

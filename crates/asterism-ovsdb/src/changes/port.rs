@@ -169,6 +169,9 @@ impl Builder<'_> {
             let what = format!("{verb} the primary member of {what}");
             self.configure(Table::Port, change.port, PRIMARY_KEY, primary, what);
         }
+        if let Some(beacon) = &change.beacon {
+            self.change_beacon(change.network, beacon);
+        }
         if change.forgets && self.knows(Table::Port, "other_config") {
             // Either value will do; it is the change that counts.
             let is_set = row.is_some_and(|row| row.get("other_config", FORGETTING_KEY).is_some());

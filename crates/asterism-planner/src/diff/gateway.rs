@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    BondMode, HostTarget, NetworkId, ObservedBridge, ObservedPort, PortChange, PortRemoval, TargetBridge,
-    TargetPort, VlanPlace, VlanPort,
+    Beacon, BondMode, HostTarget, NetworkId, ObservedBridge, ObservedPort, PortChange, PortRemoval,
+    TargetBridge, TargetPort, VlanPlace, VlanPort,
     gateway::{announcer_name, patch_name, vlan_port_name},
 };
 
@@ -74,6 +74,10 @@ impl Differ<'_> {
             // The old root's VMs are below it now, and the VLAN must learn of all others.
             change.forgets = true;
             change.announces = !port.uses_patch() && port.announcer.is_none();
+        }
+        // Only a root's plain port forwards with a beacon.
+        if port.has_beacon && (becomes_root || !target.tunnels.is_empty()) {
+            change.beacon = port.patch.map(|patch| Beacon::Stop { patch });
         }
         let has_primary = port.mode == Some(BondMode::Other);
         if self.observed.lags && (port.announcer.is_some() || port.patch.is_some() && has_primary) {

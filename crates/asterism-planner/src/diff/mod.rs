@@ -244,11 +244,13 @@ impl Differ<'_> {
             add_tunnels: missing,
             adds_patch: false,
             announces: false,
+            beacon: None,
         };
         self.compare_patch(port, target, &mut change);
         if change.is_protected.is_some()
             || change.is_blocked.is_some()
             || change.forgets
+            || change.beacon.is_some()
             || change.mode.is_some()
             || change.added() > 0
             || !change.remove_interfaces.is_empty()

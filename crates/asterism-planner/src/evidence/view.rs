@@ -1,8 +1,8 @@
 //! What one host's picture shows of one network.
 
 use asterism_model::{
-    BfdState, BondMode, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, OvsVersion, Vni,
-    target::tunnel_peer,
+    BfdState, BondMode, HostId, NetworkId, ObservedBridge, ObservedInterface, ObservedPort, OvsVersion,
+    RowUuid, Vni, target::tunnel_peer,
 };
 
 use crate::Picture;
@@ -32,6 +32,13 @@ impl<'a> View<'a> {
     /// The bridge with its tunnels.
     pub fn bridge(self) -> Option<&'a ObservedBridge> {
         self.picture.bridges_of(self.network).next()
+    }
+
+    /// Its port towards the root or the VLAN, in a network of stars.
+    pub fn uplink(self) -> Option<(RowUuid, &'a ObservedPort)> {
+        self.picture
+            .ports_of(self.network)
+            .find(|(_, port)| port.is_protected == Some(true) && !port.is_blocked)
     }
 
     /// The hosts to which it has a tunnel.

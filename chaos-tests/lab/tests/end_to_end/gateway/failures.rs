@@ -17,11 +17,8 @@ type Action = fn(&mut Lab, HostName) -> Result<()>;
 
 /// Each with its repair.
 const FAULTS: [(&str, Action, Action); 3] = [
-    ("killed", Lab::kill_host, |lab, host| {
-        // The VM boots too.
-        lab.revive_host(host)?;
-        lab.vm(&vm_on(host))?.announce()
-    }),
+    // The VM stays silent, as after a crash of the switch alone. Only a beacon can announce it.
+    ("killed", Lab::kill_host, Lab::revive_host),
     ("frozen", |lab, host| lab.freeze(host, Daemons::Both), Lab::thaw),
     (
         "cut off",

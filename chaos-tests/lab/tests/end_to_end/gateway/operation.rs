@@ -95,7 +95,6 @@ fn the_gateway_follows_a_pools_vlan_through_unplugging_bonds_and_boots() {
 
         lab.reboot_host(root)?;
         lab.replug_vms(root)?;
-        lab.vm(&vm_on(root))?.announce()?;
         // Until the leader has noticed the boot, the host is still the root, and a move has no effect.
         settle(&lab, &probe)?;
         wait_for_output(&lab, &format!("network move-center blue --to {root}"), 0, "")?;

@@ -3,20 +3,27 @@
 use std::collections::BTreeSet;
 
 use asterism_model::{
-    BfdState, BondMode, NetworkId, ObservedPort, PortChange,
+    Beacon, BfdState, BondMode, HostId, NetworkId, ObservedPort, PortChange, RowUuid,
     gateway::{announcer_name, vlan_port_name},
 };
 
-use crate::{Picture, diff::Difference, scope::Scope};
+use super::{Lanes, Stale};
+use crate::{Picture, diff::Difference, evidence::View, scope::Scope};
 
 /// In the order in which a host does them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Chore {
+    StopBeacon,
     /// The standby leaves its patch for its tunnel to the root.
     Return,
     /// All our ports clear their addresses, and the uplink announces the others: the host's own VMs. Between
     /// two transactions, the switch could learn an outdated address again.
     Announce,
+    /// The root announces a VM. Those of its own pool come first, since a former root is among their hosts.
+    StartBeacon {
+        is_remote: bool,
+        mac: String,
+    },
 }
 
 #[derive(Debug, Default)]
@@ -26,29 +33,43 @@ pub(super) struct Chores {
     pub sent: BTreeSet<(NetworkId, Chore)>,
 }
 
+pub(super) fn assign(lanes: &mut Lanes, host: HostId, network: NetworkId, chore: Chore) {
+    let Some(lane) = lanes.get_mut(host) else { return };
+    lane.flushes.chores.due.insert((network, chore));
+    lanes.invalidate(Stale::Networks(host, Scope::of(network)));
+}
+
 impl Chores {
     /// Adds the next chore of each network in the scope that has no other change.
     pub fn send(&mut self, scope: &Scope, picture: &Picture, found: &mut Difference) {
-        self.due.retain(|&(network, chore)| {
-            let is_free = scope.contains(network) && !found.scope.contains(network);
+        let mut waiting = None;
+        self.due.retain(|&(network, ref chore)| {
+            let is_free =
+                waiting != Some(network) && scope.contains(network) && !found.scope.contains(network);
             let Some(changes) = is_free.then(|| chore.changes(network, picture)).flatten() else {
+                waiting = Some(network);
                 return true;
             };
             if !changes.is_empty() {
                 found.diff.change_ports.extend(changes);
                 found.scope.add(network);
-                self.sent.insert((network, chore));
+                self.sent.insert((network, chore.clone()));
             }
             false
         });
     }
+
+    pub fn cancel_beacons(&mut self, network: NetworkId, is_outdated: impl Fn(&str) -> bool) {
+        for chores in [&mut self.due, &mut self.sent] {
+            chores.retain(|(id, it)| !matches!(it, Chore::StartBeacon { mac, .. } if *id == network && is_outdated(mac)));
+        }
+    }
 }
 
 impl Chore {
-    /// `None` while the uplink is open for a planned change.
-    fn changes(self, network: NetworkId, picture: &Picture) -> Option<Vec<PortChange>> {
-        let uplink =
-            picture.ports_of(network).find(|(_, port)| port.is_protected == Some(true) && !port.is_blocked);
+    /// `None` while the uplink is open for a planned change, or has a beacon that must stop first.
+    fn changes(&self, network: NetworkId, picture: &Picture) -> Option<Vec<PortChange>> {
+        let uplink = View { picture, network }.uplink();
         let working = |port: &ObservedPort| {
             port.interfaces.values().find(|it| it.bfd_state == BfdState::Up).map(|it| it.name.clone())
         };
@@ -56,7 +77,17 @@ impl Chore {
             return None;
         }
         let unchanged = |row, name: &str| PortChange::none(row, name, network);
+        let has_beacon = uplink.is_some_and(|(_, port)| port.has_beacon);
+        let at_root = |beacon: &dyn Fn(RowUuid) -> Beacon| {
+            Vec::from_iter(uplink.filter(|(_, port)| port.interfaces.is_empty()).and_then(|(row, port)| {
+                Some(PortChange { beacon: Some(beacon(port.patch?)), ..unchanged(row, &port.name) })
+            }))
+        };
         Some(match self {
+            Self::StopBeacon if has_beacon => at_root(&|patch| Beacon::Stop { patch }),
+            Self::StopBeacon => Vec::new(),
+            _ if has_beacon => return None,
+            Self::StartBeacon { mac, .. } => at_root(&|patch| Beacon::Start { patch, mac: mac.clone() }),
             Self::Return => {
                 Vec::from_iter(uplink.filter(|(_, port)| port.uses_patch()).and_then(|(row, port)| {
                     Some(PortChange { primary: Some(working(port)?), ..unchanged(row, &port.name) })

@@ -3,18 +3,21 @@
 //! Switches of the site can't be flushed. They may have missed an announcement, or learned a VM from the late
 //! frames of a former root. So after each change of a path, all hosts of the network flush our ports and
 //! announce their VMs. Without the flush they would also announce outdated addresses, and a `balance-slb`
-//! bond of a former gateway would drop their frames.
+//! bond of a former gateway would drop their frames. Then the root announces all VMs with [`beacons`].
 
 use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
-use super::{COUNTED, Context, Lanes, Observer, Outbox, Stale, chores::Chore};
-use crate::{FlapDamping, Picture, Tick, evidence::View, scope::Scope};
+use super::{
+    COUNTED, Context, Lanes, Observer, Outbox, beacons,
+    chores::{Chore, assign},
+};
+use crate::{FlapDamping, Picture, Tick, evidence::View};
 
 /// The pause before each round of a repair. The second corrects what slow switches have learned or missed
-/// during the first.
-const ROUNDS: [Duration; 2] = [COUNTED, Duration::from_secs(1)];
+/// during the first. The last starts the beacons.
+const ROUNDS: [Duration; 3] = [COUNTED, Duration::from_secs(1), COUNTED];
 /// How long the standby's tunnel must work before it leaves its patch. Each recent return doubles this.
 const HOLD: Duration = Duration::from_secs(1);
 
@@ -23,6 +26,8 @@ pub(in crate::reconciler) struct Gateways {
     repairs: BTreeMap<NetworkId, Repair>,
     /// When standbys leave their patches.
     returns: BTreeMap<(NetworkId, HostId), Tick>,
+    /// When roots stop their beacons, also those of an earlier leader.
+    beacons: BTreeMap<(NetworkId, HostId), Tick>,
     /// How often the standby has returned since the network's choices got this revision.
     flaps: BTreeMap<NetworkId, (u64, FlapDamping)>,
 }
@@ -47,14 +52,24 @@ impl Observer for Gateways {
         before: Option<&Picture>,
         now: Tick,
     ) {
-        let Some(picture) = lanes.picture(host) else { return };
+        let Some(picture) = lanes.get(host).and_then(|lane| lane.picture().cloned()) else { return };
         let has_gateway =
             |id: &NetworkId| context.state.networks().get(id).is_some_and(|it| it.gateway.is_some());
         for network in picture.bridges.values().filter_map(|bridge| bridge.network).filter(has_gateway) {
-            let view = View { picture, network };
+            let view = View { picture: &picture, network };
             // A new leader does not know what happened without one.
-            if before.is_none_or(|picture| has_new_path(View { picture, network }, view)) {
-                self.repair(network, now);
+            match before.map(|picture| View { picture, network }).filter(|it| !has_new_path(*it, view)) {
+                Some(before) => {
+                    for gone in beacons::departed(before, view) {
+                        beacons::cancel(lanes, network, |mac| mac == gone);
+                    }
+                }
+                None => self.repair(lanes, network, now),
+            }
+            if view.patch_port().is_none_or(|port| !port.has_beacon) {
+                self.beacons.remove(&(network, host));
+            } else if !picture.lags {
+                self.beacons.entry((network, host)).or_insert(now + beacons::DURATION);
             }
             if view.can_leave_patch() {
                 let flaps = self.flaps.get(&network).map(|(_, flaps)| *flaps).unwrap_or_default();
@@ -72,17 +87,23 @@ impl Observer for Gateways {
             self.flaps.entry(network).or_insert((topology.revision, FlapDamping::default())).1.add(now, now);
             assign(lanes, host, network, Chore::Return);
         }
+        for ((network, host), _) in self.beacons.extract_if(.., |_, at| *at <= now) {
+            assign(lanes, host, network, Chore::StopBeacon);
+        }
         self.repairs.retain(|id, repair| {
             let Some(network) = state.networks().get(id).filter(|it| it.gateway.is_some()) else {
                 return false;
             };
             if repair.at <= now {
+                let Some(pause) = ROUNDS.get(repair.round + 1) else {
+                    beacons::start(lanes, state, network);
+                    return false;
+                };
                 for host in state.participants_of(network) {
                     if !may_be_frozen(lanes, host.id, *id) {
                         assign(lanes, host.id, *id, Chore::Announce);
                     }
                 }
-                let Some(pause) = ROUNDS.get(repair.round + 1) else { return false };
                 *repair = Repair { round: repair.round + 1, at: now + *pause };
             }
             true
@@ -90,15 +111,20 @@ impl Observer for Gateways {
     }
 
     fn deadline(&self, _: &Lanes) -> Option<(Tick, &'static str)> {
-        let times = self.repairs.values().map(|repair| repair.at).chain(self.returns.values().copied());
+        let times = self
+            .repairs
+            .values()
+            .map(|repair| repair.at)
+            .chain(self.returns.values().chain(self.beacons.values()).copied());
         times.min().map(|at| (at, "the paths to a gateway"))
     }
 }
 
 impl Gateways {
     /// A first round keeps its time, so that frequent changes can't postpone all announcements.
-    fn repair(&mut self, network: NetworkId, now: Tick) {
+    fn repair(&mut self, lanes: &mut Lanes, network: NetworkId, now: Tick) {
         if self.repairs.get(&network).is_none_or(|repair| repair.round > 0) {
+            beacons::cancel(lanes, network, |_| true);
             self.repairs.insert(network, Repair { round: 0, at: now + ROUNDS[0] });
         }
     }
@@ -110,12 +136,6 @@ fn may_be_frozen(lanes: &Lanes, host: HostId, network: NetworkId) -> bool {
     let tunnels = |host| lanes.picture(host).into_iter().flat_map(move |it| it.tunnels_of(network));
     tunnels(host)
         .any(|(peer, state)| state == BfdState::Up && tunnels(peer).any(|it| it == (host, BfdState::Down)))
-}
-
-fn assign(lanes: &mut Lanes, host: HostId, network: NetworkId, chore: Chore) {
-    let Some(lane) = lanes.get_mut(host) else { return };
-    lane.flushes.chores.due.insert((network, chore));
-    lanes.invalidate(Stale::Networks(host, Scope::of(network)));
 }
 
 /// Whether a tunnel has come up, a bond has switched, or the host's way into the VLAN has changed.

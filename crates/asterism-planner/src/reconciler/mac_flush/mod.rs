@@ -7,6 +7,7 @@
 //! would then send over the old path, where frames are dropped, until the VMs send something. VMs that only
 //! answer never do. In a mesh, a VM that moves has the same effect ([`vm_moves`]).
 
+mod beacons;
 mod chores;
 mod conversions;
 mod gateways;

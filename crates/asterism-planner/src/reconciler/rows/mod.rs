@@ -164,7 +164,7 @@ fn same_port(one: &ObservedPort, other: &ObservedPort) -> bool {
         && one.is_blocked == other.is_blocked
         && one.needs_reset == other.needs_reset
         && one.mode == other.mode
-        && (one.patch, one.announcer) == (other.patch, other.announcer)
+        && (one.patch, one.announcer, one.has_beacon) == (other.patch, other.announcer, other.has_beacon)
         && (one.interfaces.is_one_with(&other.interfaces) || same_interfaces(one, other))
 }
 

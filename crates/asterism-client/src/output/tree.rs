@@ -20,7 +20,7 @@ const NAMED_VMS: usize = 3;
 /// Renders one network, with a final newline.
 pub fn render(topology: &v1::Topology) -> String {
     let mut text = heading(topology);
-    text.extend(topology.gateway.iter().map(|it| format!("═ {}\n", GatewayView::from(it).line())));
+    text.extend(topology.gateway.iter().map(|it| format!("═ {}\n", GatewayView::from(it.clone()).line())));
     match root_of(topology) {
         Some(root) => write_root(&mut text, topology, root),
         None if is_mesh(topology) => write_mesh(&mut text, topology),

@@ -1,98 +1,9 @@
 //! The networks of Xen Orchestra's plugin, and the effect of adopting them.
 
-use asterism_api::v1;
-use schemars::JsonSchema;
-use serde::Serialize;
-
 use super::View;
 use crate::output::table::{indent, pairs};
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct AdoptionView {
-    pub networks: Vec<AdoptableView>,
-    pub signs: Vec<SignView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct SignView {
-    pub pool: String,
-    pub text: String,
-    pub is_overridden: bool,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct AdoptableView {
-    /// The network's uuid in Xen Orchestra.
-    pub uuid: String,
-    pub label: String,
-    pub name: String,
-    pub encapsulation: String,
-    pub vni: String,
-    pub mtu: i64,
-    pub is_encrypted: bool,
-    pub preferred_center: String,
-    pub pool_center: String,
-    pub pools: Vec<AdoptablePoolView>,
-    pub problems: Vec<String>,
-    pub notes: Vec<String>,
-    pub hosts: Vec<AdoptableHostView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct AdoptablePoolView {
-    pub pool: String,
-    pub uuid: String,
-    pub bridge: String,
-    pub transport: String,
-    pub center: String,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct AdoptableHostView {
-    pub host: String,
-    pub changes: Vec<String>,
-}
-
-impl From<v1::Adoption> for AdoptionView {
-    fn from(adoption: v1::Adoption) -> Self {
-        let signs = adoption.signs.into_iter().map(|sign| {
-            let v1::PluginSign { pool, text, is_overridden } = sign;
-            SignView { pool, text, is_overridden }
-        });
-        Self {
-            networks: adoption.networks.into_iter().map(AdoptableView::from).collect(),
-            signs: signs.collect(),
-        }
-    }
-}
-
-impl From<v1::AdoptableNetwork> for AdoptableView {
-    fn from(network: v1::AdoptableNetwork) -> Self {
-        let pools = network.pools.into_iter().map(|part| {
-            let v1::AdoptablePool { pool, uuid, bridge, transport, center } = part;
-            AdoptablePoolView { pool, uuid, bridge, transport, center }
-        });
-        let hosts = network.hosts.into_iter().map(|part| {
-            let v1::AdoptableHost { host, changes } = part;
-            AdoptableHostView { host, changes }
-        });
-        Self {
-            uuid: network.uuid,
-            label: network.label,
-            name: network.name,
-            encapsulation: network.encapsulation,
-            vni: network.vni,
-            mtu: network.mtu,
-            is_encrypted: network.is_encrypted,
-            preferred_center: network.preferred_center,
-            pool_center: network.pool_center,
-            pools: pools.collect(),
-            problems: network.problems,
-            notes: network.notes,
-            hosts: hosts.collect(),
-        }
-    }
-}
+generated!("adoption");
 
 impl AdoptionView {
     /// Whether all networks can be adopted now.

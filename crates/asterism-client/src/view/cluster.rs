@@ -4,8 +4,10 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, settings::SettingsView, time, word};
+use super::{View, settings::SettingsView};
 use crate::output::table::{NONE, pairs, table};
+
+generated!("cluster");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct ClusterView {
@@ -28,15 +30,6 @@ pub struct ClusterView {
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct InvitedView {
-    pub node: u64,
-    pub address: String,
-    pub as_learner: bool,
-    pub replaces: Option<u64>,
-    pub waiting_for: String,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
 pub struct ReplicaView {
     pub node: u64,
     pub address: String,
@@ -54,26 +47,6 @@ impl ReplicaView {
     fn takes_part(&self) -> bool {
         self.status.is_some() && self.refused.is_none()
     }
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct ReplicaStatusView {
-    pub role: String,
-    pub term: u64,
-    pub leader: Option<u64>,
-    pub last_log_index: u64,
-    pub applied_index: u64,
-    pub snapshot_index: u64,
-    pub lag: Option<u64>,
-    pub version: String,
-    pub revision: u64,
-    pub digest: String,
-    pub epoch: u64,
-    pub started_at: String,
-    pub certificate_ends: String,
-    pub certificate_days_left: i64,
-    /// Certificates that expire soon, and why new certificate files were not loaded.
-    pub certificate_alarms: Vec<String>,
 }
 
 impl From<v1::ClusterStatus> for ClusterView {
@@ -120,13 +93,6 @@ impl ClusterView {
     }
 }
 
-impl From<v1::InvitedMember> for InvitedView {
-    fn from(invited: v1::InvitedMember) -> Self {
-        let v1::InvitedMember { node, address, as_learner, replaces, waiting_for, .. } = invited;
-        Self { node, address, as_learner, replaces, waiting_for }
-    }
-}
-
 impl From<v1::Replica> for ReplicaView {
     fn from(replica: v1::Replica) -> Self {
         let (status, error) = match replica.status {
@@ -137,28 +103,6 @@ impl From<v1::Replica> for ReplicaView {
         let v1::Replica { node, address, is_voter, is_drained, refused, .. } = replica;
         let refused = (!refused.is_empty()).then_some(refused);
         Self { node, address, is_voter, is_drained, status, error, refused }
-    }
-}
-
-impl From<v1::ReplicaStatus> for ReplicaStatusView {
-    fn from(status: v1::ReplicaStatus) -> Self {
-        Self {
-            role: word!(Role, "ROLE_", status.role),
-            term: status.term,
-            leader: status.leader,
-            last_log_index: status.last_log_index,
-            applied_index: status.applied_index,
-            snapshot_index: status.snapshot_index,
-            lag: status.lag,
-            version: status.version,
-            revision: status.revision,
-            digest: status.digest,
-            epoch: status.epoch,
-            started_at: time(status.started_at_ms),
-            certificate_ends: time(status.certificate_ends_ms),
-            certificate_days_left: status.certificate_days_left,
-            certificate_alarms: status.certificate_alarms,
-        }
     }
 }
 

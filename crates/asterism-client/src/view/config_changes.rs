@@ -7,6 +7,8 @@ use serde::Serialize;
 
 use super::View;
 
+generated!("config_changes");
+
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct ConfigChangesView {
     /// Whether anything changed or would change, also outside of the configuration.
@@ -31,24 +33,6 @@ pub struct ResourceChangeView {
     /// Empty for a removal.
     pub fields: Vec<FieldChangeView>,
     pub impacts: Vec<VmImpactView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct FieldChangeView {
-    /// As a path: `transports.storage.mtu`.
-    pub field: String,
-    pub before: Option<String>,
-    pub after: Option<String>,
-}
-
-/// One effect of a change on VMs.
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct VmImpactView {
-    pub text: String,
-    /// Whether the VMs lose their connection permanently.
-    pub disconnects: bool,
-    /// The affected VMs that the leader knows: their names, or else their ports.
-    pub vms: Vec<String>,
 }
 
 impl ConfigChangesView {
@@ -94,13 +78,11 @@ impl From<v1::ResourceChange> for ResourceChangeView {
             Action::Update | Action::Unspecified => "update",
             Action::Remove => "remove",
         };
-        let field = |v1::FieldChange { field, before, after }| FieldChangeView { field, before, after };
-        let impact = |v1::VmImpact { text, disconnects, vms }| VmImpactView { text, disconnects, vms };
         Self {
             resource: change.resource,
             action,
-            fields: change.fields.into_iter().map(field).collect(),
-            impacts: change.impacts.into_iter().map(impact).collect(),
+            fields: change.fields.into_iter().map(Into::into).collect(),
+            impacts: change.impacts.into_iter().map(Into::into).collect(),
         }
     }
 }

@@ -1,30 +1,17 @@
 //! The output of `explain`: findings and their reasons.
 
-use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::View;
+
+generated!("explanation");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct ExplanationView {
     /// The network or host that is explained.
     pub subject: String,
     pub findings: Vec<FindingView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct FindingView {
-    pub rule: String,
-    pub text: String,
-    pub because: Vec<FindingView>,
-}
-
-impl From<v1::Finding> for FindingView {
-    fn from(finding: v1::Finding) -> Self {
-        let because = finding.because.into_iter().map(Self::from).collect();
-        Self { rule: finding.rule, text: finding.text, because }
-    }
 }
 
 /// Renders findings with their reasons indented below them.

@@ -4,60 +4,10 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, word, word_of};
+use super::{View, word};
 use crate::output::table::{indent, table};
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct ForecastView {
-    pub networks: Vec<NetworkForecastView>,
-    /// The number of unaffected networks.
-    pub untouched: u32,
-    pub controllers: Option<ControllersView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct NetworkForecastView {
-    pub network: String,
-    pub killed: Vec<String>,
-    pub successions: Vec<SuccessionView>,
-    /// Pairs of hosts that lose frames for a while.
-    pub interruptions: Vec<InterruptionView>,
-    /// Pairs of live hosts that stay disconnected; null if there are none.
-    pub cut: Option<InterruptionView>,
-    /// The total number of pairs of live hosts.
-    pub pairs: u64,
-    /// Omitted unless live hosts lose the VLAN of a gateway.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub gateway: Option<GatewayForecastView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct GatewayForecastView {
-    /// Null if no host gets the VLAN back.
-    pub heals_within_ms: Option<u32>,
-    /// The number of live hosts that stay without it.
-    pub hosts_cut: u32,
-    pub text: String,
-}
-
-impl From<v1::GatewayForecast> for GatewayForecastView {
-    fn from(v1::GatewayForecast { heals_within_ms, remedy, hosts_cut }: v1::GatewayForecast) -> Self {
-        let how = remedy_text(&word!(Remedy, "REMEDY_", remedy));
-        let heals = heals_within_ms.map(|ms| format!("interrupted for at most {ms} ms, restored {how}"));
-        let cut = (hosts_cut > 0).then(|| format!("permanently lost for {hosts_cut} of the live hosts"));
-        let text = format!("gateway: {}", Vec::from_iter(heals.into_iter().chain(cut)).join("; "));
-        Self { heals_within_ms, hosts_cut, text }
-    }
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct SuccessionView {
-    pub subject: String,
-    pub pool: Option<String>,
-    pub from: Option<String>,
-    pub to: Option<String>,
-    pub remedy: String,
-}
+generated!("forecast");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct InterruptionView {
@@ -66,54 +16,6 @@ pub struct InterruptionView {
     /// Null if the interruption is permanent.
     pub heals_within_ms: Option<u32>,
     pub remedy: Option<String>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct ControllersView {
-    pub voters: u32,
-    pub voters_left: u32,
-    pub has_quorum: bool,
-    pub leader_within_ms: Option<u32>,
-}
-
-impl From<v1::Forecast> for ForecastView {
-    fn from(forecast: v1::Forecast) -> Self {
-        let controllers = forecast.controllers.map(|controllers| ControllersView {
-            voters: controllers.voters,
-            voters_left: controllers.voters_left,
-            has_quorum: controllers.has_quorum,
-            leader_within_ms: controllers.leader_within_ms,
-        });
-        let networks = forecast.networks.into_iter().map(NetworkForecastView::from).collect();
-        Self { networks, untouched: forecast.untouched, controllers }
-    }
-}
-
-impl From<v1::NetworkForecast> for NetworkForecastView {
-    fn from(network: v1::NetworkForecast) -> Self {
-        Self {
-            network: network.network,
-            killed: network.killed,
-            successions: network.successions.into_iter().map(SuccessionView::from).collect(),
-            interruptions: network.interruptions.into_iter().map(InterruptionView::from).collect(),
-            cut: network.cut.filter(|cut| cut.pairs > 0).map(InterruptionView::from),
-            pairs: network.pairs,
-            gateway: network.gateway.map(Into::into),
-        }
-    }
-}
-
-impl From<v1::Succession> for SuccessionView {
-    fn from(succession: v1::Succession) -> Self {
-        let subject = v1::planned_choice::Subject::try_from(succession.subject).ok();
-        Self {
-            subject: word_of(subject.map(|subject| subject.as_str_name()), "SUBJECT_"),
-            pool: succession.pool,
-            from: succession.from,
-            to: succession.to,
-            remedy: word!(Remedy, "REMEDY_", succession.remedy),
-        }
-    }
 }
 
 impl From<v1::Interruption> for InterruptionView {
@@ -135,6 +37,15 @@ fn remedy_text(remedy: &str) -> &'static str {
         "data_plane" => "by the switches alone",
         "election" => "by an election",
         _ => "by an unknown mechanism",
+    }
+}
+
+impl GatewayForecastView {
+    fn text(&v1::GatewayForecast { heals_within_ms, remedy, hosts_cut }: &v1::GatewayForecast) -> String {
+        let how = remedy_text(&word!(Remedy, "REMEDY_", remedy));
+        let heals = heals_within_ms.map(|ms| format!("interrupted for at most {ms} ms, restored {how}"));
+        let cut = (hosts_cut > 0).then(|| format!("permanently lost for {hosts_cut} of the live hosts"));
+        format!("gateway: {}", Vec::from_iter(heals.into_iter().chain(cut)).join("; "))
     }
 }
 
@@ -163,6 +74,10 @@ impl InterruptionView {
 }
 
 impl NetworkForecastView {
+    fn cut(network: &v1::NetworkForecast) -> Option<InterruptionView> {
+        network.cut.clone().filter(|cut| cut.pairs > 0).map(Into::into)
+    }
+
     fn text(&self) -> String {
         let mut text = format!("{}:\n", self.network);
         if !self.killed.is_empty() {

@@ -1,7 +1,14 @@
 //! Views: the stable output types. They are serialised as JSON or YAML, or rendered as tables.
 //!
-//! They are separate from the gRPC messages, so that both can change independently. Enums are snake_case
-//! strings, and times are RFC 3339.
+//! Most are generated from the gRPC messages; `build/views.rs` lists them. Enums are snake_case strings, and
+//! times are RFC 3339.
+
+/// Includes the generated views of a module.
+macro_rules! generated {
+    ($module:literal) => {
+        include!(concat!(env!("OUT_DIR"), "/", $module, ".rs"));
+    };
+}
 
 pub mod adoption;
 pub mod audit;
@@ -79,6 +86,11 @@ pub fn time_short(rfc3339: &str) -> String {
         Some((seconds, _)) => format!("{seconds}Z"),
         None => rfc3339.to_owned(),
     }
+}
+
+/// Converts the numbers of a protobuf enum, for generated views.
+fn words(known: &[(i32, &str)]) -> impl Fn(i32) -> String {
+    |number| known.iter().find(|(it, _)| *it == number).map_or("unknown", |(_, word)| word).into()
 }
 
 /// Converts a protobuf enum name: `LANE_PHASE_WRITING` with the prefix `LANE_PHASE_` gives `writing`. An

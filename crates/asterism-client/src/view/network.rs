@@ -12,58 +12,10 @@ use super::{
     pool_vm::{PoolVmView, listed},
     shape::{ConversionView, shape_word},
     vm::{self, VmView},
-    word,
 };
 use crate::output::table::{names, pairs};
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct NetworkView {
-    pub name: String,
-    pub id: u32,
-    /// Omitted if it is empty.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub description: String,
-    pub encapsulation: String,
-    pub mtu: u32,
-    /// Null until the planner has chosen.
-    pub vni: Option<u32>,
-    pub requested_vni: Option<u32>,
-    /// The requested shape: `stars` or `mesh`. A mesh ignores resilience, detection and preferred centers.
-    pub shape: String,
-    /// Null unless the shape is changing.
-    pub conversion: Option<ConversionView>,
-    pub resilience: String,
-    pub detection: String,
-    pub is_encrypted: bool,
-    /// How hosts authenticate each other if the network is encrypted: `keys` or `certificates`.
-    pub authentication: String,
-    pub pools: BTreeMap<String, AttachmentView>,
-    pub preferred_pool: Option<String>,
-    /// Omitted if the network is isolated.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub gateway: Option<GatewayView>,
-    pub pool_center: Option<String>,
-    /// `pool/host`.
-    pub root: Option<String>,
-    pub revision: u64,
-    /// Omitted unless the network was adopted.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub adoption: Option<NetworkAdoptionView>,
-    /// Hosts of its pools that are not in the network; omitted if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub left_out: Vec<LeftOutView>,
-    /// Running and halted VMs of XCP-ng pools with interfaces on the network; omitted if none are known.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub vms: Vec<PoolVmView>,
-    /// The number of running VMs; omitted if it is unknown.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub vm_count: Option<u32>,
-    /// Their interfaces; omitted if there are none, and in lists of networks.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub vm_interfaces: Vec<VmView>,
-    /// What the leader sees; null in a stale answer.
-    pub status: Option<NetworkStatusView>,
-}
+generated!("network");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct AttachmentView {
@@ -77,94 +29,24 @@ pub struct AttachmentView {
     pub xapi_uuid: Option<String>,
 }
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct NetworkAdoptionView {
-    /// The network's uuid in Xen Orchestra.
-    pub uuid: String,
-    pub is_releasing: bool,
-    /// Whether the hosts of all pools connect directly to the root.
-    pub is_one_star: bool,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct LeftOutView {
-    /// `pool/host`.
-    pub host: String,
-    pub why: String,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct NetworkStatusView {
-    pub hosts: u32,
-    pub hosts_programmed: u32,
-    /// Hosts that the leader has not tried to reach yet. Their links count as not up.
-    pub hosts_untried: u32,
-    pub links: u32,
-    pub links_up: u32,
-    /// In a mesh: pairs of hosts that both answer, and whose link is not up.
-    pub pairs_disconnected: u32,
-    /// How long traffic stops when a center fails; null without centers.
-    pub failover_ms: Option<u32>,
-    /// The same while no controller leads; null if traffic then stops until one does.
-    pub failover_without_leader_ms: Option<u32>,
-}
-
-impl From<v1::Network> for NetworkView {
-    fn from(network: v1::Network) -> Self {
-        let shape = network.shape();
-        let mut bridges = network.bridges;
-        let pools = network.pools.into_iter().map(|(pool, attachment)| {
-            let v1::PoolAttachment { transport, preferred_host } = attachment;
-            let (bridge, xapi_uuid) = (bridges.remove(&pool), network.xapi_uuids.get(&pool).cloned());
-            (pool, AttachmentView { transport, preferred_host, bridge, xapi_uuid })
-        });
-        Self {
-            name: network.name,
-            id: network.id,
-            description: network.description,
-            encapsulation: word!(Encapsulation, "ENCAPSULATION_", network.encapsulation),
-            mtu: network.mtu,
-            vni: network.vni,
-            requested_vni: network.requested_vni,
-            shape: shape_word(shape).into(),
-            conversion: network.conversion.map(|it| ConversionView::of(&it, shape)),
-            resilience: word!(Resilience, "RESILIENCE_", network.resilience),
-            detection: word!(Detection, "DETECTION_", network.detection),
-            is_encrypted: network.is_encrypted,
-            authentication: word!(Authentication, "AUTHENTICATION_", network.authentication),
-            pools: pools.collect(),
-            preferred_pool: network.preferred_pool,
-            gateway: network.gateway.as_ref().map(GatewayView::from),
-            pool_center: network.pool_center,
-            root: network.root,
-            revision: network.revision,
-            adoption: network.adoption.map(|adoption| {
-                let v1::NetworkAdoption { uuid, is_releasing, is_one_star } = adoption;
-                NetworkAdoptionView { uuid, is_releasing, is_one_star }
-            }),
-            left_out: network
-                .left_out
-                .into_iter()
-                .map(|v1::LeftOutHost { host, why }| LeftOutView { host, why })
-                .collect(),
-            vms: network.vms.into_iter().map(PoolVmView::from).collect(),
-            vm_count: network.vm_count,
-            vm_interfaces: network.vm_interfaces.into_iter().map(VmView::from).collect(),
-            status: network.status.map(|status| NetworkStatusView {
-                hosts: status.hosts,
-                hosts_programmed: status.hosts_programmed,
-                links: status.links,
-                links_up: status.links_up,
-                hosts_untried: status.hosts_untried,
-                pairs_disconnected: status.pairs_disconnected,
-                failover_ms: status.failover_ms,
-                failover_without_leader_ms: status.failover_without_leader_ms,
-            }),
-        }
-    }
-}
-
 impl NetworkView {
+    fn shape(network: &v1::Network) -> String {
+        shape_word(network.shape()).into()
+    }
+
+    fn conversion(network: &v1::Network) -> Option<ConversionView> {
+        network.conversion.as_ref().map(|it| ConversionView::of(it, network.shape()))
+    }
+
+    fn pools(network: &v1::Network) -> BTreeMap<String, AttachmentView> {
+        let view = |(pool, v1::PoolAttachment { transport, preferred_host })| {
+            let [bridge, xapi_uuid] =
+                [&network.bridges, &network.xapi_uuids].map(|it| it.get::<String>(&pool).cloned());
+            (pool, AttachmentView { transport, preferred_host, bridge, xapi_uuid })
+        };
+        network.pools.clone().into_iter().map(view).collect()
+    }
+
     /// Whether the traffic uses a mesh now.
     pub fn is_mesh(&self) -> bool {
         self.conversion.as_ref().map_or(&self.shape, |conversion| &conversion.shape_in_use) == "mesh"

@@ -7,9 +7,10 @@ use serde::Serialize;
 use super::{
     View,
     explanation::{FindingView, outline},
-    word,
 };
 use crate::output::table::{indent, table};
+
+generated!("plan");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct PlanView {
@@ -22,45 +23,14 @@ pub struct PlanView {
     pub report: Vec<FindingView>,
 }
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct PlannedChoiceView {
-    pub network: String,
-    pub subject: String,
-    pub pool: Option<String>,
-    pub from: Option<String>,
-    pub to: Option<String>,
-    pub cause: String,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct PlannedHostView {
-    pub host: String,
-    pub changes: Vec<String>,
-}
-
 impl From<v1::Plan> for PlanView {
     fn from(plan: v1::Plan) -> Self {
-        let hosts = plan.hosts.into_iter();
         Self {
             revision: plan.mark.map_or(0, |mark| mark.revision),
             is_from_leader: plan.mark.is_some_and(|mark| mark.is_leader),
             choices: plan.choices.into_iter().map(PlannedChoiceView::from).collect(),
-            hosts: hosts.map(|v1::PlannedHost { host, changes }| PlannedHostView { host, changes }).collect(),
+            hosts: plan.hosts.into_iter().map(PlannedHostView::from).collect(),
             report: plan.report.into_iter().map(FindingView::from).collect(),
-        }
-    }
-}
-
-impl From<v1::PlannedChoice> for PlannedChoiceView {
-    fn from(choice: v1::PlannedChoice) -> Self {
-        let subject = v1::planned_choice::Subject::try_from(choice.subject).ok();
-        Self {
-            network: choice.network,
-            subject: super::word_of(subject.map(|subject| subject.as_str_name()), "SUBJECT_"),
-            pool: choice.pool,
-            from: choice.from,
-            to: choice.to,
-            cause: word!(Cause, "CAUSE_", choice.cause),
         }
     }
 }

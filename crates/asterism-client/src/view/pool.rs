@@ -4,36 +4,10 @@ use asterism_api::v1::{self, xapi_trust::By};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, pool_check::CheckItemView, pool_vm::PoolVmView, time, time_short, word};
+use super::{View, pool_check::CheckItemView, pool_vm::PoolVmView, time_short};
 use crate::output::table::{counted, indent, names, pairs, table};
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct PoolView {
-    pub name: String,
-    pub id: u32,
-    /// `static` if operators add the hosts, `xapi` if the pool reports them.
-    pub management: &'static str,
-    /// `pool/host`.
-    pub hosts: Vec<String>,
-    pub networks: Vec<String>,
-    /// The XAPI's connection settings and inventory; null for a static pool.
-    pub xapi: Option<XapiPoolView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct XapiPoolView {
-    pub uuid: String,
-    pub addresses: Vec<String>,
-    pub user: String,
-    pub trust: TrustView,
-    /// `pool/host`; empty until the pool was read.
-    pub master: String,
-    pub is_leaving: bool,
-    pub hosts: Vec<XapiPoolHostView>,
-    pub transports: Vec<PoolTransportView>,
-    /// What the leader sees; null in a stale answer.
-    pub status: Option<PoolStatusView>,
-}
+generated!("pool");
 
 /// How the certificates of the pool's hosts are verified.
 #[derive(Debug, Serialize, JsonSchema)]
@@ -54,118 +28,21 @@ pub struct XapiPoolHostView {
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct XapiHostView {
-    pub uuid: String,
-    pub version: String,
-    pub is_enabled: bool,
-    pub is_live: bool,
-    pub is_listed: bool,
-    pub fingerprint: String,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct PoolTransportView {
-    /// The name of the transport's bridge.
-    pub name: String,
-    /// The label of the XAPI network; empty if unknown.
-    pub label: String,
-    pub uuid: String,
-    /// Hosts with an address on it.
-    pub hosts: u32,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct PoolStatusView {
-    pub session: String,
-    pub since: String,
-    pub last_error: String,
-    pub address: String,
-    pub version: String,
-    pub event_lag_ms: Option<u64>,
-    pub waiting_for: Vec<String>,
-    /// VMs on networks that are deleted or don't span the pool; omitted if there are none.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub unserved_vms: Vec<UnservedVmsView>,
-    /// What an operator should mend although networks work; omitted if there is nothing.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub alarms: Vec<CheckItemView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
 pub struct UnservedVmsView {
     pub problem: String,
     pub remedy: String,
     pub vms: Vec<PoolVmView>,
 }
 
-impl From<v1::Pool> for PoolView {
-    fn from(pool: v1::Pool) -> Self {
-        let v1::Pool { id, name, hosts, networks, xapi } = pool;
-        let management = if xapi.is_some() { "xapi" } else { "static" };
-        Self { name, id, management, hosts, networks, xapi: xapi.map(XapiPoolView::from) }
+impl From<v1::XapiPoolHost> for XapiPoolHostView {
+    fn from(host: v1::XapiPoolHost) -> Self {
+        Self { name: host.name, xapi: host.xapi.unwrap_or_default().into() }
     }
 }
 
-impl From<v1::XapiPool> for XapiPoolView {
-    fn from(pool: v1::XapiPool) -> Self {
-        Self {
-            uuid: pool.uuid,
-            addresses: pool.addresses,
-            user: pool.user,
-            trust: match pool.trust.and_then(|trust| trust.by) {
-                Some(By::AuthorityPem(pem)) => TrustView::Authority(pem),
-                Some(By::Fingerprints(v1::Fingerprints { sha256 })) => TrustView::Fingerprints(sha256),
-                Some(By::FirstUse(_)) | None => TrustView::Unknown,
-            },
-            master: pool.master,
-            is_leaving: pool.is_leaving,
-            hosts: pool
-                .hosts
-                .into_iter()
-                .map(|host| XapiPoolHostView { name: host.name, xapi: host.xapi.unwrap_or_default().into() })
-                .collect(),
-            transports: pool.transports.into_iter().map(PoolTransportView::from).collect(),
-            status: pool.status.map(PoolStatusView::from),
-        }
-    }
-}
-
-impl From<v1::XapiHost> for XapiHostView {
-    fn from(host: v1::XapiHost) -> Self {
-        let v1::XapiHost { uuid, version, is_enabled, is_live, is_listed, fingerprint } = host;
-        Self { uuid, version, is_enabled, is_live, is_listed, fingerprint }
-    }
-}
-
-impl From<v1::PoolTransport> for PoolTransportView {
-    fn from(transport: v1::PoolTransport) -> Self {
-        let v1::PoolTransport { name, label, uuid, hosts } = transport;
-        Self { name, label, uuid, hosts }
-    }
-}
-
-impl From<v1::PoolStatus> for PoolStatusView {
-    fn from(status: v1::PoolStatus) -> Self {
-        Self {
-            session: word!(Session, "SESSION_", status.session),
-            since: time(status.since_ms),
-            last_error: status.last_error,
-            address: status.address,
-            version: status.version,
-            event_lag_ms: status.event_lag_ms,
-            waiting_for: status.waiting_for,
-            alarms: status.alarms.into_iter().map(CheckItemView::from).collect(),
-            unserved_vms: status
-                .leftovers
-                .into_iter()
-                .filter(|left| !left.problem.is_empty())
-                .map(|v1::PoolLeftover { problem, remedy, vms, .. }| UnservedVmsView {
-                    problem,
-                    remedy,
-                    vms: vms.into_iter().map(PoolVmView::from).collect(),
-                })
-                .collect(),
-        }
+impl PoolView {
+    fn management(pool: &v1::Pool) -> &'static str {
+        if pool.xapi.is_some() { "xapi" } else { "static" }
     }
 }
 
@@ -182,6 +59,20 @@ impl XapiHostView {
 }
 
 impl PoolStatusView {
+    fn unserved_vms(status: &v1::PoolStatus) -> Vec<UnservedVmsView> {
+        status
+            .leftovers
+            .iter()
+            .filter(|left| !left.problem.is_empty())
+            .cloned()
+            .map(|v1::PoolLeftover { problem, remedy, vms, .. }| UnservedVmsView {
+                problem,
+                remedy,
+                vms: vms.into_iter().map(Into::into).collect(),
+            })
+            .collect()
+    }
+
     /// The last error, or else what the leader is waiting for.
     fn remark(&self) -> String {
         if self.last_error.is_empty() { self.waiting_for.join("; ") } else { self.last_error.clone() }
@@ -211,6 +102,14 @@ impl PoolStatusView {
 }
 
 impl XapiPoolView {
+    fn trust(pool: &v1::XapiPool) -> TrustView {
+        match pool.trust.clone().and_then(|trust| trust.by) {
+            Some(By::AuthorityPem(pem)) => TrustView::Authority(pem),
+            Some(By::Fingerprints(v1::Fingerprints { sha256 })) => TrustView::Fingerprints(sha256),
+            Some(By::FirstUse(_)) | None => TrustView::Unknown,
+        }
+    }
+
     fn pairs(&self) -> Vec<(&'static str, String)> {
         let trust = match &self.trust {
             TrustView::Unknown => String::new(),

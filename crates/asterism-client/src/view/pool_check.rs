@@ -1,13 +1,13 @@
 //! The output of `pool check`.
 
-use std::collections::BTreeMap;
-
 use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, word};
+use super::View;
 use crate::output::table::{counted, names, pairs, table};
+
+generated!("pool_check");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct PoolCheckView {
@@ -24,35 +24,6 @@ pub struct PoolCheckView {
     pub items: Vec<CheckItemView>,
 }
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct SurveyedHostView {
-    pub name: String,
-    pub uuid: String,
-    pub address: String,
-    pub version: String,
-    pub backend: String,
-    pub is_master: bool,
-    pub is_enabled: bool,
-    pub is_live: bool,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct SurveyedNetworkView {
-    pub bridge: String,
-    pub label: String,
-    pub mtu: i64,
-    /// Addresses by host name; empty for a host without an address on this network.
-    pub hosts: BTreeMap<String, String>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct CheckItemView {
-    pub severity: String,
-    pub about: String,
-    pub text: String,
-    pub remedy: String,
-}
-
 impl From<v1::PoolCheck> for PoolCheckView {
     fn from(check: v1::PoolCheck) -> Self {
         let survey = check.survey.unwrap_or_default();
@@ -66,31 +37,6 @@ impl From<v1::PoolCheck> for PoolCheckView {
             hosts: survey.hosts.into_iter().map(SurveyedHostView::from).collect(),
             networks: survey.networks.into_iter().map(SurveyedNetworkView::from).collect(),
             items,
-        }
-    }
-}
-
-impl From<v1::SurveyedHost> for SurveyedHostView {
-    fn from(host: v1::SurveyedHost) -> Self {
-        let v1::SurveyedHost { name, uuid, address, version, backend, is_master, is_enabled, is_live } = host;
-        Self { name, uuid, address, version, backend, is_master, is_enabled, is_live }
-    }
-}
-
-impl From<v1::SurveyedNetwork> for SurveyedNetworkView {
-    fn from(network: v1::SurveyedNetwork) -> Self {
-        let v1::SurveyedNetwork { bridge, label, mtu, hosts } = network;
-        Self { bridge, label, mtu, hosts }
-    }
-}
-
-impl From<v1::CheckItem> for CheckItemView {
-    fn from(item: v1::CheckItem) -> Self {
-        Self {
-            severity: word!(Severity, "SEVERITY_", item.severity),
-            about: item.about,
-            text: item.text,
-            remedy: item.remedy,
         }
     }
 }

@@ -2,33 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use asterism_api::v1;
-use schemars::JsonSchema;
-use serde::Serialize;
-
-use super::word_of;
+generated!("pool_vm");
 
 /// The maximum number of VMs named per pool. Further VMs are only counted.
 const NAMED: usize = 10;
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct PoolVmView {
-    pub pool: String,
-    /// Name and uuid are empty until the VM has been looked up.
-    pub name: String,
-    pub uuid: String,
-    /// `vm`, `snapshot` or `template`.
-    pub kind: String,
-    pub is_plugged: bool,
-}
-
-impl From<v1::PoolVm> for PoolVmView {
-    fn from(vm: v1::PoolVm) -> Self {
-        let kind = word_of(Some(vm.kind().as_str_name()), "KIND_");
-        let v1::PoolVm { pool, name, uuid, kind: _, is_plugged } = vm;
-        Self { pool, name, uuid, kind, is_plugged }
-    }
-}
 
 impl PoolVmView {
     fn text(&self) -> String {
@@ -60,6 +37,8 @@ pub fn listed(vms: &[PoolVmView]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use asterism_api::v1;
+
     use super::*;
 
     #[test]

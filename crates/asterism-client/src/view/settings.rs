@@ -1,30 +1,9 @@
 //! The view of the cluster-wide settings.
 
-use asterism_api::v1;
-use schemars::JsonSchema;
-use serde::Serialize;
-
-use super::{View, word};
+use super::View;
 use crate::output::table::pairs;
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct SettingsView {
-    /// In packets per second and host.
-    pub bfd_budget: u32,
-    pub mode: String,
-    /// Whether a network is extended to an XCP-ng pool when one of its VMs arrives there.
-    pub auto_extend: bool,
-}
-
-impl From<v1::Settings> for SettingsView {
-    fn from(settings: v1::Settings) -> Self {
-        Self {
-            bfd_budget: settings.bfd_budget,
-            mode: word!(Mode, "MODE_", settings.mode),
-            auto_extend: settings.auto_extend,
-        }
-    }
-}
+generated!("settings");
 
 impl View for SettingsView {
     const KIND: &'static str = "Settings";

@@ -4,7 +4,7 @@ use asterism_api::v1;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, verification::ProblemView, vm::link_word};
+use super::{View, verification::ProblemView, vm::VmView};
 use crate::output::table::{or_none, table};
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -66,7 +66,7 @@ impl From<&v1::VmInterface> for EndView {
         let names = [&interface.name, &interface.vm, &interface.port];
         let name = names.into_iter().find(|name| !name.is_empty()).cloned().unwrap_or_default();
         let v1::VmInterface { host, port, mac, vlan, mtu, .. } = interface.clone();
-        Self { name, host, port, mac, vlan, mtu, link: link_word(interface) }
+        Self { name, host, port, mac, vlan, mtu, link: VmView::link(interface) }
     }
 }
 

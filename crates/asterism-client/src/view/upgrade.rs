@@ -8,6 +8,8 @@ use serde::Serialize;
 use super::View;
 use crate::output::table::{NONE, pairs, table};
 
+generated!("upgrade");
+
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct UpgradeView {
     /// The cluster's level. Features of higher levels are disabled.
@@ -102,20 +104,6 @@ impl View for UpgradeView {
             text.push_str(&format!("it waits for {waited_for}\n"));
         }
         text
-    }
-}
-
-/// The features that `upgrade finalize` enabled.
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct FinalizedView {
-    pub feature_level: u32,
-    pub opened: Vec<String>,
-}
-
-impl From<v1::FinalizeUpgradeResponse> for FinalizedView {
-    fn from(answer: v1::FinalizeUpgradeResponse) -> Self {
-        let v1::FinalizeUpgradeResponse { feature_level, opened } = answer;
-        Self { feature_level, opened }
     }
 }
 

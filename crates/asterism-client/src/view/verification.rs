@@ -1,68 +1,11 @@
 //! The output of `verify`.
 
 use asterism_api::v1;
-use schemars::JsonSchema;
-use serde::Serialize;
 
-use super::{View, word_of};
+use super::View;
 use crate::output::table::{counted, indent, table};
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct VerificationView {
-    /// Nothing is worse than a note.
-    pub is_well: bool,
-    pub broken: u32,
-    pub degraded: u32,
-    /// New tunnels that are not up yet.
-    pub coming_up: u32,
-    pub notes: u32,
-    pub networks: u32,
-    pub hosts: u32,
-    pub links: u32,
-    pub problems: Vec<ProblemView>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct ProblemView {
-    pub severity: String,
-    pub kind: String,
-    pub network: Option<String>,
-    pub host: Option<String>,
-    pub peer: Option<String>,
-    pub text: String,
-    /// The server's remedy. If it is empty, `doctor` supplies one.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub remedy: String,
-    /// The VM ports on `host` that the problem is limited to; omitted if it concerns all.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub ports: Vec<String>,
-}
-
-impl From<v1::Verification> for VerificationView {
-    fn from(answer: v1::Verification) -> Self {
-        let v1::Verification { broken, degraded, coming_up, notes, networks, hosts, links, .. } = answer;
-        let is_well = broken == 0 && degraded == 0 && coming_up == 0;
-        let problems = answer.problems.into_iter().map(ProblemView::from).collect();
-        Self { is_well, broken, degraded, coming_up, notes, networks, hosts, links, problems }
-    }
-}
-
-impl From<v1::Problem> for ProblemView {
-    fn from(problem: v1::Problem) -> Self {
-        let severity = v1::problem::Severity::try_from(problem.severity).ok();
-        let kind = v1::problem::Kind::try_from(problem.kind).ok();
-        Self {
-            severity: word_of(severity.map(|severity| severity.as_str_name()), "SEVERITY_"),
-            kind: word_of(kind.map(|kind| kind.as_str_name()), "KIND_"),
-            network: problem.network,
-            host: problem.host,
-            peer: problem.peer,
-            text: problem.text,
-            remedy: problem.remedy,
-            ports: problem.ports,
-        }
-    }
-}
+generated!("verification");
 
 impl ProblemView {
     pub fn is_coming_up(&self) -> bool {
@@ -79,6 +22,10 @@ impl ProblemView {
 }
 
 impl VerificationView {
+    fn is_well(answer: &v1::Verification) -> bool {
+        answer.broken == 0 && answer.degraded == 0 && answer.coming_up == 0
+    }
+
     /// Whether anything is broken or degraded. Tunnels that are coming up don't count.
     pub fn has_faults(&self) -> bool {
         self.broken + self.degraded > 0

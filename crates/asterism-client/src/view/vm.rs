@@ -1,78 +1,14 @@
 //! The interface of a VM on a network.
 
 use asterism_api::v1;
-use schemars::JsonSchema;
-use serde::Serialize;
 
-use super::{View, time, time_short, traffic::TrafficView};
+use super::{View, time_short, traffic::TrafficView};
 use crate::output::table::{indent, list, names, pairs};
+
+generated!("vm");
 
 /// The most interfaces that `network show` and `host show` print.
 const SHOWN: usize = 20;
-
-/// Texts are empty if the software that runs the VM did not write them.
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct VmView {
-    pub name: String,
-    pub vm: String,
-    pub network: String,
-    pub host: String,
-    pub port: String,
-    pub mac: String,
-    pub interface: String,
-    /// Null where the port has no VLAN tag.
-    pub vlan: Option<u32>,
-    /// The IP addresses that the guest tools report, in XCP-ng pools.
-    pub addresses: Vec<String>,
-    /// The MTU of the port; null if the switch does not report it.
-    pub mtu: Option<u32>,
-    /// The link state of the port: `up`, `down` or `unknown`.
-    pub link: String,
-    /// Why the switch could not open the port's device.
-    pub error: String,
-    /// When its host stopped answering; null while it answers.
-    pub last_seen: Option<String>,
-    /// What the VM sends and receives; omitted until it is measured.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub traffic: Option<TrafficView>,
-}
-
-impl From<v1::VmInterface> for VmView {
-    fn from(message: v1::VmInterface) -> Self {
-        let (link, traffic) = (link_word(&message), message.traffic.map(TrafficView::from));
-        let last_seen = message.last_seen_ms.map(time);
-        let v1::VmInterface {
-            network,
-            host,
-            port,
-            mac,
-            vm,
-            name,
-            interface,
-            vlan,
-            addresses,
-            mtu,
-            error,
-            ..
-        } = message;
-        Self {
-            name,
-            vm,
-            network,
-            host,
-            port,
-            mac,
-            interface,
-            vlan,
-            addresses,
-            mtu,
-            link,
-            error,
-            last_seen,
-            traffic,
-        }
-    }
-}
 
 impl View for VmView {
     const KIND: &'static str = "Vm";
@@ -103,8 +39,10 @@ impl View for VmView {
     }
 }
 
-pub(super) fn link_word(interface: &v1::VmInterface) -> String {
-    interface.is_link_up.map_or("unknown", |is_up| if is_up { "up" } else { "down" }).into()
+impl VmView {
+    pub(super) fn link(interface: &v1::VmInterface) -> String {
+        interface.is_link_up.map_or("unknown", |is_up| if is_up { "up" } else { "down" }).into()
+    }
 }
 
 /// The table of the first interfaces, for `network show` and `host show`. `filter` is the option of `vm list`

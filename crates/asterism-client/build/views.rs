@@ -1,0 +1,130 @@
+//! The messages that have a generated view, and how each view differs from its message.
+
+use Rule::{Added, Computed, Hidden, KeepsMessage, Named, Omitted, Renamed, Time};
+
+type Text = &'static str;
+
+/// Lists of fields are separated by spaces.
+#[derive(Clone, Copy)]
+pub enum Rule {
+    /// The view's name, in place of the message's name with `View`. It must be the first rule.
+    Named(Text),
+    /// These fields are not shown.
+    Hidden(Text),
+    /// These are shown unless they are empty.
+    Omitted(Text),
+    /// These become RFC 3339 times, and lose `_ms`.
+    Time(Text),
+    Renamed(Text, Text),
+    /// The field has this type. The view's function of the same name computes it from the message.
+    Computed(Text, Text),
+    /// A computed field that the message lacks.
+    Added {
+        name: Text,
+        kind: Text,
+        after: Text,
+        doc: Text,
+    },
+    /// The private field `message` has a copy.
+    KeepsMessage,
+}
+
+/// The module in `src/view/`, the message, and the rules.
+#[rustfmt::skip]
+pub const VIEWS: &[(Text, Text, &[Rule])] = &[
+    ("adoption", "Adoption", &[Hidden("receipt")]),
+    ("adoption", "PluginSign", &[Named("SignView")]),
+    ("adoption", "AdoptableNetwork", &[Named("AdoptableView")]),
+    ("adoption", "AdoptablePool", &[]),
+    ("adoption", "AdoptableHost", &[]),
+    ("cluster", "InvitedMember", &[Named("InvitedView"), Hidden("is_silent")]),
+    ("cluster", "ReplicaStatus", &[
+        Time("started_at_ms certificate_ends_ms"),
+        Hidden("feature_level secrets_keys vitals digests lost_changes other_history loss_unknown"),
+        Hidden("refusal duplicates times_deposed key_id"),
+    ]),
+    ("config_changes", "FieldChange", &[]),
+    ("config_changes", "VmImpact", &[]),
+    ("event", "Event", &[Time("at_ms"), Renamed("kind", "event")]),
+    ("explanation", "Finding", &[]),
+    ("forecast", "Forecast", &[Hidden("mark")]),
+    ("forecast", "NetworkForecast", &[Omitted("gateway"), Computed("cut", "Option<InterruptionView>")]),
+    ("forecast", "GatewayForecast", &[
+        Hidden("remedy"),
+        Added { name: "text", kind: "String", after: "hosts_cut", doc: "For people." },
+    ]),
+    ("forecast", "Succession", &[]),
+    ("forecast", "ControllersForecast", &[Named("ControllersView")]),
+    ("gateway", "Gateway", &[
+        Added { name: "text", kind: "String", after: "allow_unencrypted", doc: "As one phrase." },
+    ]),
+    ("gateway", "GatewayHost", &[]),
+    ("host", "Host", &[Omitted("vm_count vm_interfaces tunnel_traffic")]),
+    ("host", "Transport", &[Omitted("outside")]),
+    ("host", "BfdLoad", &[Named("BfdView"), Omitted("sentinel_interval_ms")]),
+    ("host", "Office", &[Named("RoleView")]),
+    ("host", "HostStatus", &[
+        Time("since_ms"),
+        Added { name: "ovs_shortcomings", kind: "String", after: "ovs_version",
+            doc: "The limitations of an unsupported, old Open vSwitch; empty for supported versions." },
+    ]),
+    ("host", "Fence", &[]),
+    ("network", "Network", &[
+        Omitted("description gateway adoption left_out vms vm_count vm_interfaces"),
+        Hidden("silent_pools bridges xapi_uuids"),
+        Computed("shape", "String"),
+        Computed("conversion", "Option<ConversionView>"),
+        Computed("pools", "BTreeMap<String, AttachmentView>"),
+    ]),
+    ("network", "NetworkAdoption", &[]),
+    ("network", "LeftOutHost", &[Named("LeftOutView")]),
+    ("network", "NetworkStatus", &[]),
+    ("plan", "PlannedChoice", &[]),
+    ("plan", "PlannedHost", &[]),
+    ("pool", "Pool", &[
+        Added { name: "management", kind: "&'static str", after: "id",
+            doc: "`static` if operators add the hosts, `xapi` if the pool reports them." },
+    ]),
+    ("pool", "XapiPool", &[Computed("trust", "TrustView")]),
+    ("pool", "XapiHost", &[]),
+    ("pool", "PoolTransport", &[]),
+    ("pool", "PoolStatus", &[
+        Omitted("unserved_vms alarms"),
+        Time("since_ms"),
+        Hidden("leftovers problems refuses_account"),
+        Added { name: "unserved_vms", kind: "Vec<UnservedVmsView>", after: "waiting_for",
+            doc: "VMs on networks that are deleted or don't span the pool." },
+    ]),
+    ("pool_check", "SurveyedHost", &[]),
+    ("pool_check", "SurveyedNetwork", &[]),
+    ("pool_check", "CheckItem", &[]),
+    ("pool_vm", "PoolVm", &[]),
+    ("settings", "Settings", &[]),
+    ("topology", "Topology", &[
+        Omitted("gateway"),
+        KeepsMessage,
+        Computed("shape", "String"),
+        Computed("conversion", "Option<ConversionView>"),
+        Added { name: "root", kind: "Option<String>", after: "gateway", doc: "`pool/host`." },
+    ]),
+    ("topology", "Choice", &[Time("since_ms")]),
+    ("topology", "NextPool", &[]),
+    ("topology", "NextCenter", &[]),
+    ("topology", "Drain", &[]),
+    ("topology", "Star", &[]),
+    ("topology", "Member", &[Named("StarMemberView"), Omitted("vms")]),
+    ("topology", "Link", &[Omitted("traffic")]),
+    ("upgrade", "FinalizeUpgradeResponse", &[Named("FinalizedView")]),
+    ("verification", "Verification", &[
+        Hidden("mark"),
+        Added { name: "is_well", kind: "bool", after: "mark", doc: "Nothing is worse than a note." },
+    ]),
+    ("verification", "Problem", &[Omitted("remedy ports")]),
+    ("vm", "VmInterface", &[
+        Named("VmView"),
+        Omitted("traffic"),
+        Time("last_seen_ms"),
+        Hidden("is_link_up is_protected"),
+        Added { name: "link", kind: "String", after: "mtu", doc: "`up`, `down` or `unknown`." },
+    ]),
+];

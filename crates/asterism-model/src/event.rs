@@ -342,10 +342,7 @@ impl fmt::Display for EventKind {
                 write!(f, "host {pool}/{host} no longer has a certificate for IPsec")
             }
             Self::TunnelKeysTurned => f.write_str("encrypted networks have new keys"),
-            Self::SettingsChanged { settings: ClusterSettings { bfd_budget, mode, auto_extend } } => {
-                let auto_extend = if *auto_extend { ", auto-extend on" } else { "" };
-                write!(f, "settings: BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}")
-            }
+            Self::SettingsChanged { settings } => write!(f, "settings: {settings}"),
             Self::LevelRaised { level } => write!(f, "the cluster's feature level is {level}"),
             Self::SecretsKeyChanged { key_id } => {
                 write!(f, "secrets are encrypted with cluster key {key_id}")

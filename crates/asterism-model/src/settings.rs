@@ -5,7 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::network::is_default;
+use crate::{Refusal, config::scalars, network::is_default};
 
 /// The settings that apply to all controllers and hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +23,43 @@ impl ClusterSettings {
     /// Smallest budget: a host with a few tunnels at the default interval. Largest: more than a switch was
     /// seen to handle.
     pub const BFD_BUDGET: (u32, u32) = (100, 1_000_000);
+
+    pub(crate) fn with(self, change: SettingsChange) -> Result<Self, Refusal> {
+        let (min, max) = Self::BFD_BUDGET;
+        if let Some(value) = change.bfd_budget.filter(|value| !(min..=max).contains(value)) {
+            return Err(Refusal::SettingOutOfRange { setting: "bfd-budget".into(), value, min, max });
+        }
+        Ok(Self {
+            bfd_budget: change.bfd_budget.unwrap_or(self.bfd_budget),
+            mode: change.mode.unwrap_or(self.mode),
+            auto_extend: change.auto_extend.unwrap_or(self.auto_extend),
+        })
+    }
+
+    pub(crate) fn change_to(self, wanted: SettingsConfig) -> SettingsChange {
+        SettingsChange {
+            bfd_budget: wanted.bfd_budget.filter(|it| *it != self.bfd_budget),
+            mode: wanted.mode.filter(|it| *it != self.mode),
+            auto_extend: wanted.auto_extend.filter(|it| *it != self.auto_extend),
+        }
+    }
+
+    /// A later setting must be left out while it has its default, since replicas compare digests of this.
+    pub(crate) fn to_config(self) -> SettingsConfig {
+        SettingsConfig {
+            bfd_budget: Some(self.bfd_budget),
+            mode: Some(self.mode),
+            auto_extend: Some(self.auto_extend),
+        }
+    }
+}
+
+impl fmt::Display for ClusterSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { bfd_budget, mode, auto_extend } = self;
+        let auto_extend = if *auto_extend { ", auto-extend on" } else { "" };
+        write!(f, "BFD budget {bfd_budget} packets/s, mode {mode}{auto_extend}")
+    }
 }
 
 impl Default for ClusterSettings {
@@ -67,5 +104,19 @@ pub struct SettingsChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<Mode>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auto_extend: Option<bool>,
+}
+
+/// The cluster-wide settings. An omitted setting keeps its value.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SettingsConfig {
+    /// In packets per second and host.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
+    #[schemars(range(min = ClusterSettings::BFD_BUDGET.0, max = ClusterSettings::BFD_BUDGET.1))]
+    pub bfd_budget: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mode: Option<Mode>,
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
     pub auto_extend: Option<bool>,
 }

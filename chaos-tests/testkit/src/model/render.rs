@@ -41,7 +41,7 @@ pub fn part(state: &NetworkState, what: &str) -> String {
         out.push_str(&events_after(state, 0));
     }
     if what == "settings" {
-        let ClusterSettings { bfd_budget, mode, auto_extend } = state.settings();
+        let ClusterSettings { bfd_budget, mode, auto_extend, .. } = state.settings();
         let auto_extend = if *auto_extend { " auto-extend" } else { "" };
         line(&mut out, format_args!("settings bfd {bfd_budget} mode {mode}{auto_extend}"));
     }

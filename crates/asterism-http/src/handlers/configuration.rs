@@ -26,9 +26,8 @@ use crate::{
 /// How often a change is tried while others change the same object. One of them succeeds in each round.
 const ATTEMPTS: usize = 16;
 
-/// Fields that keep their value if they are omitted, so that a patch can't remove them.
-const WITHOUT_DEFAULT: [&str; 7] =
-    ["mtu", "requested_vni", "datapath", "standing", "bfd_budget", "mode", "auto_extend"];
+/// Fields that keep their value if they are omitted, so that a patch can't remove them. So do all settings.
+const WITHOUT_DEFAULT: [&str; 4] = ["mtu", "requested_vni", "datapath", "standing"];
 
 enum Edit {
     Replace(Value),
@@ -202,9 +201,11 @@ fn prepare<O: Object>(
         Edit::Replace(body) => resource::to_request::<O>(resource, body.clone())?,
         Edit::Merge(patch) => {
             let mut body = current.get(resource).ok_or_else(|| missing(resource))?;
-            let is_removed =
-                |field: &&str| patch.get(field) == Some(&Value::Null) && body.get(field).is_some();
-            if let Some(field) = WITHOUT_DEFAULT.into_iter().find(is_removed) {
+            let fields = body.as_object().into_iter().flat_map(Map::keys).map(String::as_str);
+            let mut removed = fields.filter(|field| patch.get(field) == Some(&Value::Null));
+            if let Some(field) =
+                removed.find(|it| *resource == Resource::Settings || WITHOUT_DEFAULT.contains(it))
+            {
                 return Err(Problem::invalid(field, "it has no default to return to; expected a value"));
             }
             json_patch::merge(&mut body, patch);

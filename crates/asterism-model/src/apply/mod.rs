@@ -29,9 +29,9 @@ pub(crate) use self::{
     network::{MAX_DESCRIPTION, MIN_MTU},
 };
 use crate::{
-    ClusterId, ClusterIdentity, ClusterSettings, Command, Effect, Event, EventKind, FeatureLevel,
-    MemberChange, Name, NetworkState, NodeId, Operation, ReencryptedSecret, Refusal, Reply, RequestId,
-    SealedSecret, SessionId, SettingsChange, Timestamp,
+    ClusterId, ClusterIdentity, Command, Effect, Event, EventKind, FeatureLevel, MemberChange, Name,
+    NetworkState, NodeId, Operation, ReencryptedSecret, Refusal, Reply, RequestId, SealedSecret, SessionId,
+    SettingsChange, Timestamp,
     event::MAX_EVENTS,
     session::{MAX_IDLE_MS, MAX_SESSIONS, Session},
 };
@@ -236,21 +236,7 @@ impl NetworkState {
     }
 
     fn change_settings(&mut self, change: SettingsChange) -> Applied {
-        let mut settings = self.settings;
-        if let Some(value) = change.bfd_budget {
-            let (min, max) = ClusterSettings::BFD_BUDGET;
-            if !(min..=max).contains(&value) {
-                let setting = "bfd-budget".into();
-                return Err(Refusal::SettingOutOfRange { setting, value, min, max });
-            }
-            settings.bfd_budget = value;
-        }
-        if let Some(mode) = change.mode {
-            settings.mode = mode;
-        }
-        if let Some(auto_extend) = change.auto_extend {
-            settings.auto_extend = auto_extend;
-        }
+        let settings = self.settings.with(change)?;
         if settings != self.settings {
             self.settings = settings;
             self.bump();

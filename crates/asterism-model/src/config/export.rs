@@ -4,25 +4,20 @@ use serde_json::{Value, to_value};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, Resource, SettingsConfig,
-    TransportConfig, TrustConfig, XapiConfig,
+    AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, Resource, TransportConfig,
+    TrustConfig, XapiConfig,
 };
-use crate::{ClusterSettings, Host, NetworkState, Pool, PrivateNetwork, Transport, XapiTrust, hex};
+use crate::{Host, NetworkState, Pool, PrivateNetwork, Transport, XapiTrust, hex};
 
 impl Configuration {
     /// The current configuration, sorted by name, without `identity`. Pools, hosts and networks that are
     /// being removed are left out.
     pub fn of(state: &NetworkState) -> Self {
-        let ClusterSettings { bfd_budget, mode, auto_extend } = state.settings;
         let pools = state.pools.values().filter(|pool| !pool.is_leaving());
         let hosts = state.hosts.values().filter(|host| host.is_participant());
         let networks = state.networks.values().filter(|network| !network.is_releasing());
         let mut all = Self {
-            settings: Some(SettingsConfig {
-                bfd_budget: Some(bfd_budget),
-                mode: Some(mode),
-                auto_extend: Some(auto_extend),
-            }),
+            settings: Some(state.settings.to_config()),
             pools: pools.map(PoolConfig::of).collect(),
             hosts: hosts.map(|host| HostConfig::of(state, host)).collect(),
             networks: networks.map(|network| NetworkConfig::of(state, network)).collect(),

@@ -15,6 +15,7 @@ mod schema;
 mod steps;
 mod types;
 
+pub use crate::settings::SettingsConfig;
 pub use batch::{Batch, Precondition, Step};
 pub use change::{Action, Change, FieldChange, changes};
 pub use identity::{AdoptionIdentity, Identity, NetworkIdentity};
@@ -23,6 +24,6 @@ pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};
 pub use resource::Resource;
 pub use schema::NAME_PATTERN;
 pub use types::{
-    AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, SettingsConfig, ShapeConfig,
-    TransportConfig, TrustConfig, XapiConfig,
+    AttachmentConfig, Configuration, HostConfig, NetworkConfig, PoolConfig, ShapeConfig, TransportConfig,
+    TrustConfig, XapiConfig,
 };

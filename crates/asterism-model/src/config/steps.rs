@@ -63,12 +63,7 @@ impl Steps<'_> {
     }
 
     fn settings(&mut self, wanted: SettingsConfig) {
-        let current = self.state.settings();
-        let change = SettingsChange {
-            bfd_budget: wanted.bfd_budget.filter(|budget| *budget != current.bfd_budget),
-            mode: wanted.mode.filter(|mode| *mode != current.mode),
-            auto_extend: wanted.auto_extend.filter(|is_on| *is_on != current.auto_extend),
-        };
+        let change = self.state.settings().change_to(wanted);
         if change != SettingsChange::default() {
             self.push(Phase::Cluster, &Resource::Settings, Operation::ChangeSettings(change));
         }

@@ -13,12 +13,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use super::{Identity, NAME_PATTERN, scalars};
 use crate::{
-    Authentication, CertificateFingerprint, ClusterSettings, Datapath, Detection, ETHERNET_MTU,
-    Encapsulation, Gateway, HostRef, Mode, Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni,
-    XapiAccess, XapiAddress, XapiTrust,
+    Authentication, CertificateFingerprint, Datapath, Detection, ETHERNET_MTU, Encapsulation, Gateway,
+    HostRef, Name, OvsdbEndpoint, Resilience, Shape, TransportName, Vni, XapiAccess, XapiAddress, XapiTrust,
     apply::{MAX_DESCRIPTION, MIN_MTU, TRANSPORT_MTU},
     network::is_default,
     pool::Standing,
+    settings::SettingsConfig,
 };
 
 /// The configuration of a cluster, or a part of it.
@@ -35,20 +35,6 @@ pub struct Configuration {
     pub networks: Vec<NetworkConfig>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<Identity>,
-}
-
-/// The cluster-wide settings. An omitted setting keeps its value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct SettingsConfig {
-    /// In packets per second and host.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
-    #[schemars(range(min = ClusterSettings::BFD_BUDGET.0, max = ClusterSettings::BFD_BUDGET.1))]
-    pub bfd_budget: Option<u32>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub mode: Option<Mode>,
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "scalars::optional")]
-    pub auto_extend: Option<bool>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

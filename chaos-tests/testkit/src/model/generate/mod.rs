@@ -360,7 +360,7 @@ pub fn operation() -> impl Strategy<Value = Operation> {
         }),
         1 => (option::of(any::<u32>()), option::of(any::<bool>())).prop_map(|(bfd_budget, is_active)| {
             let mode = is_active.map(|is_active| if is_active { Mode::Active } else { Mode::ReadOnly });
-            Operation::ChangeSettings(SettingsChange { bfd_budget, mode, auto_extend: None })
+            Operation::ChangeSettings(SettingsChange { bfd_budget, mode, ..Default::default() })
         }),
     ]
 }

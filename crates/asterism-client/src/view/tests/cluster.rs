@@ -47,7 +47,7 @@ fn message() -> v1::ClusterStatus {
         settings: Some(v1::Settings {
             bfd_budget: 4000,
             mode: v1::Mode::ReadOnly.into(),
-            auto_extend: false,
+            ..Default::default()
         }),
         replicas: vec![
             replica(1, reachable(v1::Role::Leader, 120, "0123456789abcdef")),

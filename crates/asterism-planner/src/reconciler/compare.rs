@@ -33,14 +33,14 @@ impl Reconciler {
             let accepts_changes = |peer| lanes.accepts_changes(peer);
             let readdressing = keep_addresses(state, accepts_changes, &picture, &leaving, &mut found.diff);
             let Some(lane) = lanes.get_mut(host) else { continue };
-            lane.suspects.leave(&picture, &target, &mut found);
+            lane.suspects_mut().leave(&picture, &target, &mut found);
             if found.diff.is_empty() {
                 found.scope = Scope::none();
             }
 
             // One transaction for all of them.
             let Phase::Ready { fence: stored } = *lane.phase() else { continue };
-            lane.flushes.send(&scope, &picture, &mut found);
+            lane.flushes_mut().send(&scope, &picture, &mut found);
             let is_news = lane.note(&scope, [withheld, leaving, readdressing, steered], found.conflicts, now);
             if is_news || found.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule(now + context.settings.plan_delay);
@@ -55,7 +55,7 @@ impl Reconciler {
                 keep_members(withholding, state, &picture, &target, &mut found.diff, &mut layouts);
                 let deadline = now + context.settings.answer;
                 let fence = lane.send(context.leadership, target.revision, layouts, deadline);
-                withholding.record_sent(host, lane.holding.sent());
+                withholding.record_sent(host, lane.holding().sent());
                 lanes.invalidate(Stale::Withheld(&scope));
                 let (diff, picture) = (Box::new(found.diff), Arc::clone(picture.shown()));
                 outbox.push(Action::Transact { host, stored, fence, state: context.version, diff, picture });

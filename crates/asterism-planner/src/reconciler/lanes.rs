@@ -117,7 +117,7 @@ impl Lanes {
     /// Whether other hosts may wait for this one. It answers, and its switch has not lagged ever since the
     /// claim; such a switch may be stopped.
     pub fn responds(&self, host: HostId) -> bool {
-        self.get(host).is_some_and(|lane| lane.evidence().answers() && !lane.holding.lags_since_claim())
+        self.get(host).is_some_and(|lane| lane.evidence().answers() && !lane.holding().lags_since_claim())
     }
 
     /// Whether a host accepts changes now, or has already applied them.

@@ -183,8 +183,8 @@ impl Reconciler {
             .chain(changes.filter(|_| !self.context.is_held()))
             .chain(self.outbox.proposals.deadlines())
             .chain(self.pools.iter().flat_map(|(_, lane)| lane.deadlines()))
-            .chain(self.lanes.values().filter_map(|lane| lane.recall.deadline()))
-            .chain(self.lanes.values().filter_map(|lane| lane.suspects.deadline()))
+            .chain(self.lanes.values().filter_map(|lane| lane.recall().deadline()))
+            .chain(self.lanes.values().filter_map(|lane| lane.suspects().deadline()))
             .chain(self.observers.iter().filter_map(|observer| observer.deadline(&self.lanes)))
             .min()
     }
@@ -365,7 +365,7 @@ impl Reconciler {
             self.expire_lane(host, now);
         }
         let overdue = self.lanes.iter().filter_map(|(host, lane)| {
-            Some((*host, lane.recall.overdue(now).or_else(|| lane.suspects.overdue(now))?))
+            Some((*host, lane.recall().overdue(now).or_else(|| lane.suspects().overdue(now))?))
         });
         for (host, picture) in overdue.collect::<Vec<_>>() {
             self.take_picture(host, picture, now);

@@ -106,7 +106,7 @@ fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
     let mut scope = match &lane.phase() {
         Phase::Ready { .. } => lane.agenda().clone(),
         Phase::InFlight { .. } | Phase::Looking { .. } => {
-            let mut scope = Scope::Networks(lane.holding.sent().keys().copied().collect());
+            let mut scope = Scope::Networks(lane.holding().sent().keys().copied().collect());
             scope.extend(lane.agenda().clone());
             scope
         }

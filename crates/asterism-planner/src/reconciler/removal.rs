@@ -37,7 +37,7 @@ impl<'a> Removal<'a> {
     /// The hosts that can be deleted now without a comparison: those of XCP-ng pools, and twins.
     pub fn due(self, now: Tick) -> impl Iterator<Item = HostId> {
         let unlisted = self.unlisted().filter(move |(_, at)| *at <= now).map(|(host, _)| host);
-        let twins = self.lanes.iter().filter(|(_, lane)| lane.twin.why().is_some()).map(|(host, _)| *host);
+        let twins = self.lanes.iter().filter(|(_, lane)| lane.twin().why().is_some()).map(|(host, _)| *host);
         let clean = self
             .waiting_for_pool()
             .map(|host| host.id)

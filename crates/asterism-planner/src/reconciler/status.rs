@@ -113,7 +113,7 @@ impl Reconciler {
     /// uplink, a suspicion ended, a VM moved or a network was converted.
     pub fn has_pending_steps(&self) -> bool {
         self.steering.deadline().is_some()
-            || self.lanes.values().any(|lane| lane.suspects.deadline().is_some())
+            || self.lanes.values().any(|lane| lane.suspects().deadline().is_some())
             || self.observers.iter().any(|it| it.has_pending_steps(&self.lanes))
     }
 

@@ -61,7 +61,7 @@ pub(super) fn find(
     host: HostId,
     shown: &ObservedHost,
 ) -> Option<HostId> {
-    let lane = lanes.get(host).filter(|lane| lane.evidence().answers() && lane.twin.why().is_none())?;
+    let lane = lanes.get(host).filter(|lane| lane.evidence().answers() && lane.twin().why().is_none())?;
     let is_new = lane.picture()?.fence != shown.fence;
     let fence =
         context.leadership.wrote(&shown.fence).filter(|it| is_new && it.revision > lane.sent_revision())?;
@@ -73,14 +73,14 @@ pub(super) fn find(
     let [first, second] = both;
     let [first_label, label] = both.map(|host| context.state.host_label(host));
     let why = format!("it is the same Open vSwitch as {first_label}; run `asterctl host remove {label}`");
-    lanes.get_mut(second)?.twin = Twin::Of { host: first, why };
+    lanes.get_mut(second)?.set_twin(Twin::Of { host: first, why });
     Some(second)
 }
 
 /// Delays the first write to a host that shows the bridges of another.
 pub(super) fn test(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: Tick) {
     let Some(lane) = lanes.get(host).filter(|lane| lane.is_ready()) else { return };
-    let (Twin::No(claims @ ..CLAIMS), Some(shown)) = (&lane.twin, lane.picture()) else { return };
+    let (Twin::No(claims @ ..CLAIMS), Some(shown)) = (lane.twin(), lane.picture()) else { return };
     let has_bridge = |other: HostId| {
         lanes
             .picture(other)
@@ -89,7 +89,7 @@ pub(super) fn test(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: T
     let is_suspect = with_root(lanes, host, shown).any(has_bridge) && !has_tunnels_of(state, host, shown);
     let claims = if is_suspect { claims + 1 } else { CLAIMS };
     let Some(lane) = lanes.get_mut(host) else { return };
-    lane.twin = Twin::No(claims);
+    lane.set_twin(Twin::No(claims));
     if is_suspect {
         lane.unclaim(now + PAUSE);
     }
@@ -100,9 +100,9 @@ pub(super) fn test(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: T
 pub(super) fn forget(lanes: &mut Lanes, host: HostId) -> Vec<HostId> {
     let mut freed = Vec::new();
     for (id, lane) in lanes.iter_mut() {
-        let is_its_twin = matches!(lane.twin, Twin::Of { host: first, .. } if first == host);
+        let is_its_twin = matches!(*lane.twin(), Twin::Of { host: first, .. } if first == host);
         if is_its_twin || *id == host {
-            lane.twin = Twin::default();
+            lane.set_twin(Twin::default());
             freed.extend(is_its_twin.then_some(*id));
         }
     }
@@ -113,7 +113,7 @@ pub(super) fn forget(lanes: &mut Lanes, host: HostId) -> Vec<HostId> {
 fn with_root<'a>(lanes: &'a Lanes, host: HostId, shown: &'a ObservedHost) -> impl Iterator<Item = HostId> {
     let others = lanes.iter().filter(move |(other, lane)| **other != host && lane.evidence().answers());
     let same = others.filter(|(_, lane)| lane.picture().is_some_and(|its| its.root == shown.root));
-    same.filter(|(_, lane)| lane.twin.why().is_none()).map(|(other, _)| *other)
+    same.filter(|(_, lane)| lane.twin().why().is_none()).map(|(other, _)| *other)
 }
 
 /// Whether a tunnel starts at an address of the host.

@@ -138,11 +138,11 @@ impl Withholding {
     /// Updates the ledger with what a host may have, and schedules the hosts that wait for this.
     pub fn learn(&mut self, lanes: &mut Lanes, host: HostId, state: &NetworkState) {
         let Some(lane) = lanes.get_mut(host) else { return };
-        let Some(mut scope) = lane.holding.take_news() else { return };
+        let Some(mut scope) = lane.holding_mut().take_news() else { return };
         if let Some(picture) = lane.picture() {
             self.address_history.follow(host, picture, lane.is_ready() && !picture.lags, state);
         }
-        scope.extend(match lane.holding.layouts() {
+        scope.extend(match lane.holding().layouts() {
             Some((certainty, layouts)) => {
                 let layouts: Vec<_> =
                     layouts.flat_map(|layouts| self.address_history.readings(host, layouts, state)).collect();
@@ -188,7 +188,7 @@ impl Withholding {
         }
         for holder in lanes.hosts() {
             if let Some(lane) = lanes.get_mut(holder) {
-                lane.holding.renew();
+                lane.holding_mut().renew();
             }
             self.learn(lanes, holder, state);
         }

@@ -1,4 +1,4 @@
-//! What other parts may read of a lane. Only its own methods change these fields.
+//! What other parts may read of a lane. They can change only components that have private fields.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,7 +7,7 @@ use std::{
 
 use asterism_model::{HostId, NetworkId};
 
-use super::Lane;
+use super::{Holding, Lane, MacFlushes, Recall, Suspects, Twin};
 use crate::{Conflict, HostEvidence, LaneStatus, Phase, Picture, Tick, loop_guard::Peers, scope::Scope};
 
 impl Lane {
@@ -65,6 +65,38 @@ impl Lane {
 
     pub fn lags_since(&self) -> Option<Tick> {
         self.lags_since
+    }
+
+    pub fn recall(&self) -> &Recall {
+        &self.recall
+    }
+
+    pub fn suspects(&self) -> &Suspects {
+        &self.suspects
+    }
+
+    pub fn suspects_mut(&mut self) -> &mut Suspects {
+        &mut self.suspects
+    }
+
+    pub fn holding(&self) -> &Holding {
+        &self.holding
+    }
+
+    pub fn holding_mut(&mut self) -> &mut Holding {
+        &mut self.holding
+    }
+
+    pub fn twin(&self) -> &Twin {
+        &self.twin
+    }
+
+    pub fn flushes(&self) -> &MacFlushes {
+        &self.flushes
+    }
+
+    pub fn flushes_mut(&mut self) -> &mut MacFlushes {
+        &mut self.flushes
     }
 
     /// `waits` are the networks in which it waits for a host that responds.

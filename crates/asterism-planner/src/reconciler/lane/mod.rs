@@ -43,8 +43,8 @@ pub(super) struct Lane {
     given_up_alive: Option<Tick>,
     /// The latest picture. Kept when the session is lost, as the last known content of the host.
     picture: Option<Arc<Picture>>,
-    pub recall: Recall,
-    pub suspects: Suspects,
+    recall: Recall,
+    suspects: Suspects,
     /// Tunnels whose BFD has never been up at this end, by network and peer, since they were first seen.
     coming: BTreeMap<(NetworkId, HostId), Tick>,
     /// Since when the switch has not applied the rows.
@@ -53,7 +53,7 @@ pub(super) struct Lane {
     is_confirmed: bool,
     /// The greatest revision of any fence that was sent.
     sent_revision: u64,
-    pub holding: Holding,
+    holding: Holding,
     /// The networks to compare when the lane is ready.
     agenda: Scope,
     /// Tunnels that wait for other hosts.
@@ -66,8 +66,8 @@ pub(super) struct Lane {
     steered: Peers,
     /// The uplinks of its bonds that are open or should be, while the leader can close them.
     open: Peers,
-    pub twin: Twin,
-    pub flushes: MacFlushes,
+    twin: Twin,
+    flushes: MacFlushes,
     /// Conflicts with foreign rows.
     conflicts: BTreeSet<Conflict>,
     /// Networks whose bridge the pool still has to create on this host, and since when.
@@ -173,6 +173,10 @@ impl Lane {
         self.picture = Some(Arc::new(picture));
         self.follow_fence(is_same_fence, leadership, now);
         is_news
+    }
+
+    pub fn set_twin(&mut self, twin: Twin) {
+        self.twin = twin;
     }
 
     /// Records the verdict of a plan: why the host is dead, if it is.

@@ -42,7 +42,7 @@ pub(super) fn departed(before: View<'_>, after: View<'_>) -> BTreeSet<String> {
 
 pub(super) fn cancel(lanes: &mut Lanes, network: NetworkId, is_outdated: impl Fn(&str) -> bool) {
     for (_, lane) in lanes.iter_mut() {
-        lane.flushes.chores.cancel_beacons(network, &is_outdated);
+        lane.flushes_mut().chores.cancel_beacons(network, &is_outdated);
     }
 }
 

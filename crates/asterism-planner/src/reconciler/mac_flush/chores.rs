@@ -35,7 +35,7 @@ pub(super) struct Chores {
 
 pub(super) fn assign(lanes: &mut Lanes, host: HostId, network: NetworkId, chore: Chore) {
     let Some(lane) = lanes.get_mut(host) else { return };
-    lane.flushes.chores.due.insert((network, chore));
+    lane.flushes_mut().chores.due.insert((network, chore));
     lanes.invalidate(Stale::Networks(host, Scope::of(network)));
 }
 

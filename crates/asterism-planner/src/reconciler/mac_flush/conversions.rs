@@ -24,13 +24,13 @@ pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick)
         Some((*network, topology.temporary_vni.filter(|vni| view.has_only(&[*vni]))?))
     });
     let converted: Vec<_> = converted.collect();
-    lane.flushes.converted.set(converted.into_iter(), now + DELAY);
+    lane.flushes_mut().converted.set(converted.into_iter(), now + DELAY);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {
     let mut due = Vec::new();
     for (host, lane) in lanes.iter_mut() {
-        due.extend(lane.flushes.converted.expire(now).map(|(network, _)| (network, *host)));
+        due.extend(lane.flushes_mut().converted.expire(now).map(|(network, _)| (network, *host)));
     }
     for (network, host) in due {
         let Some(picture) = lanes.picture(host) else { continue };
@@ -40,6 +40,6 @@ pub fn follow(lanes: &mut Lanes, now: Tick) {
 }
 
 pub fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    let at = lanes.values().filter_map(|lane| lane.flushes.converted.deadline()).min()?;
+    let at = lanes.values().filter_map(|lane| lane.flushes().converted.deadline()).min()?;
     Some((at, "the second flush of a conversion"))
 }

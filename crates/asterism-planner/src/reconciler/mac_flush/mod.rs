@@ -155,8 +155,8 @@ impl MacFlushes {
 /// Schedules the flushes that have waited for a host's switch to apply its rows.
 fn resume(lanes: &mut Lanes, host: HostId) {
     if let Some(lane) = lanes.get(host).filter(|lane| lane.lags_since().is_none()) {
-        let chores = lane.flushes.chores.due.iter().map(|(network, _)| network);
-        let networks = lane.flushes.due.keys().chain(chores).copied().collect();
+        let chores = lane.flushes().chores.due.iter().map(|(network, _)| network);
+        let networks = lane.flushes().due.keys().chain(chores).copied().collect();
         lanes.invalidate(Stale::Networks(host, Scope::Networks(networks)));
     }
 }
@@ -165,7 +165,7 @@ fn resume(lanes: &mut Lanes, host: HostId) {
 fn follow_outages(lanes: &mut Lanes, state: &NetworkState, host: HostId) {
     let mut decided = Vec::new();
     for (above, lane) in lanes.iter() {
-        let dead = lane.flushes.dead.iter();
+        let dead = lane.flushes().dead.iter();
         let concerned = dead.filter(|((_, below), _)| *above == host || *below == host);
         decided.extend(concerned.filter_map(|((network, below), since)| {
             Some((*above, *network, *below, outdated_peers(lanes, *network, *above, *below, *since)?))
@@ -174,7 +174,7 @@ fn follow_outages(lanes: &mut Lanes, state: &NetworkState, host: HostId) {
     let targets = LazyCell::new(|| Targets::of(state));
     for (above, network, below, old) in decided {
         let Some(lane) = lanes.get_mut(above) else { continue };
-        lane.flushes.dead.remove(&(network, below));
+        lane.flushes_mut().dead.remove(&(network, below));
         if !old.is_empty() {
             let between = outdated_ports(lanes, &targets, network, below);
             schedule(lanes, network, old.into_iter().map(|peer| (above, peer)).chain(between));
@@ -186,7 +186,7 @@ fn follow_outages(lanes: &mut Lanes, state: &NetworkState, host: HostId) {
 fn schedule(lanes: &mut Lanes, network: NetworkId, ports: impl Iterator<Item = (HostId, HostId)>) {
     for (holder, peer) in ports {
         let Some(lane) = lanes.get_mut(holder) else { continue };
-        lane.flushes.due.entry(network).or_default().insert(peer);
+        lane.flushes_mut().due.entry(network).or_default().insert(peer);
         lanes.invalidate(Stale::Networks(holder, Scope::of(network)));
     }
 }
@@ -210,7 +210,7 @@ fn outdated_peers(
     // The only path, or a path down from the host that is called the lower one here.
     let Some(port) = port.filter(|port| port.interfaces.len() > 1) else { return Some(Vec::new()) };
     let ActiveUplink { by: active, since: switched, .. } =
-        lanes.get(below)?.flushes.uplinks.get(&network).copied()?;
+        lanes.get(below)?.flushes().uplinks.get(&network).copied()?;
     if !lower.lives(above) || !lower.lives(active) {
         return None;
     }

@@ -25,7 +25,7 @@ pub(super) struct ActiveUplink {
 pub fn follow(lanes: &mut Lanes, state: &NetworkState, now: Tick) {
     let mut due = Vec::new();
     for (below, lane) in lanes.iter_mut() {
-        let ended = lane.flushes.switchovers.extract_if(.., |_, at| *at <= now);
+        let ended = lane.flushes_mut().switchovers.extract_if(.., |_, at| *at <= now);
         due.extend(ended.map(|(network, _)| (network, *below)));
     }
     let targets = LazyCell::new(|| Targets::of(state));
@@ -36,7 +36,7 @@ pub fn follow(lanes: &mut Lanes, state: &NetworkState, now: Tick) {
 }
 
 pub fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    let switchovers = lanes.values().flat_map(|lane| lane.flushes.switchovers.values());
+    let switchovers = lanes.values().flat_map(|lane| lane.flushes().switchovers.values());
     switchovers.map(|at| (*at, "a bond that switched")).min()
 }
 
@@ -49,7 +49,7 @@ pub(super) fn outdated_ports(
     network: NetworkId,
     below: HostId,
 ) -> Vec<(HostId, HostId)> {
-    let uplink = lanes.get(below).and_then(|lane| lane.flushes.uplinks.get(&network));
+    let uplink = lanes.get(below).and_then(|lane| lane.flushes().uplinks.get(&network));
     let Some((old, new)) = uplink.and_then(|uplink| Some((uplink.before?, uplink.by))) else {
         return Vec::new();
     };

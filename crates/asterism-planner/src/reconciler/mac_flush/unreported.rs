@@ -23,17 +23,17 @@ pub fn observe(lanes: &mut Lanes, host: HostId, now: Tick) {
         !is_carrier_network(*network)
             && View { picture, network: *network }.link(*peer) == Some(BfdState::Unreported)
     };
-    let is_recalled = lane.recall.deadline().is_some();
+    let is_recalled = lane.recall().deadline().is_some();
     let is_reporting = !is_recalled && picture.tunnels().any(|(_, _, state)| state != BfdState::Unreported);
     let tunnels: Vec<_> =
         lane.coming().keys().copied().filter(|tunnel| is_reporting && is_unreported(tunnel)).collect();
-    lane.flushes.unreported.set(tunnels.into_iter(), now + DELAY);
+    lane.flushes_mut().unreported.set(tunnels.into_iter(), now + DELAY);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {
     let mut due = Vec::new();
     for (host, lane) in lanes.iter_mut() {
-        due.extend(lane.flushes.unreported.expire(now).map(|tunnel| (*host, tunnel)));
+        due.extend(lane.flushes_mut().unreported.expire(now).map(|tunnel| (*host, tunnel)));
     }
     for (host, (network, peer)) in due {
         schedule(lanes, network, [(host, peer)].into_iter());
@@ -41,6 +41,6 @@ pub fn follow(lanes: &mut Lanes, now: Tick) {
 }
 
 pub fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    let at = lanes.values().filter_map(|lane| lane.flushes.unreported.deadline()).min()?;
+    let at = lanes.values().filter_map(|lane| lane.flushes().unreported.deadline()).min()?;
     Some((at, "the BFD state of a tunnel"))
 }

@@ -35,7 +35,7 @@ pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, before: &P
     for (network, host) in vacated {
         clear_ports_to(lanes, network, host);
         if let Some(lane) = lanes.get_mut(host) {
-            lane.flushes.vacated.insert(network, now + COUNTED);
+            lane.flushes_mut().vacated.insert(network, now + COUNTED);
         }
     }
 }
@@ -45,7 +45,10 @@ pub fn follow(lanes: &mut Lanes, now: Tick) {
     let mut due = Vec::new();
     for (host, lane) in lanes.iter_mut() {
         due.extend(
-            lane.flushes.vacated.extract_if(.., |_, at| *at <= now).map(|(network, _)| (network, *host)),
+            lane.flushes_mut()
+                .vacated
+                .extract_if(.., |_, at| *at <= now)
+                .map(|(network, _)| (network, *host)),
         );
     }
     for (network, host) in due {
@@ -54,7 +57,11 @@ pub fn follow(lanes: &mut Lanes, now: Tick) {
 }
 
 pub fn deadline(lanes: &Lanes) -> Option<(Tick, &'static str)> {
-    lanes.values().flat_map(|lane| lane.flushes.vacated.values()).map(|at| (*at, "a VM that has moved")).min()
+    lanes
+        .values()
+        .flat_map(|lane| lane.flushes().vacated.values())
+        .map(|at| (*at, "a VM that has moved"))
+        .min()
 }
 
 fn clear_ports_to(lanes: &mut Lanes, network: NetworkId, host: HostId) {

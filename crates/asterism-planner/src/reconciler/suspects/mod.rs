@@ -46,14 +46,15 @@ pub(super) fn mark(
 ) -> Arc<ObservedHost> {
     let found = find(context, lanes, host, &picture, now);
     let Some(lane) = lanes.get_mut(host) else { return picture };
-    lane.suspects.tunnels.extend(found);
-    lane.suspects.reported = None;
-    if lane.suspects.tunnels.is_empty() {
+    lane.suspects_mut().tunnels.extend(found);
+    lane.suspects_mut().reported = None;
+    if lane.suspects().tunnels.is_empty() {
         return picture;
     }
     // Comparisons do not otherwise depend on BFD, or on the member that a bond uses.
-    lane.schedule(Scope::Networks(lane.suspects.tunnels.keys().map(|(network, _)| *network).collect()));
-    lane.suspects.update(Picture::after(lane.picture().map(AsRef::as_ref), picture), now)
+    lane.schedule(Scope::Networks(lane.suspects().tunnels.keys().map(|(network, _)| *network).collect()));
+    let picture = Picture::after(lane.picture().map(AsRef::as_ref), picture);
+    lane.suspects_mut().update(picture, now)
 }
 
 impl Suspects {

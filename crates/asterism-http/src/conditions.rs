@@ -3,14 +3,14 @@
 use std::str::FromStr;
 
 use axum::{
-    http::header,
+    http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
 
 use crate::{
     openapi::Operation,
     parameters::{IfMatch, IfNoneMatch},
-    problem::Result,
+    problem::{Problem, Result},
     request::{Input, Request},
     response::Output,
 };
@@ -26,6 +26,24 @@ impl<T: Output> Output for Tagged<T> {
 
     fn respond(self) -> Response {
         (self.0.map(|version| [(header::ETAG, format!("\"{version}\""))]), self.1.respond()).into_response()
+    }
+}
+
+/// Applies the conditions of a GET to a response whose ETag covers its whole body.
+pub fn check_read(request: &HeaderMap, response: Response) -> Response {
+    let Some(etag) = response.headers().get(header::ETAG) else { return response };
+    let tags = |name| {
+        let lines = request.get_all(name).iter().filter_map(|line| line.to_str().ok());
+        lines.flat_map(|line| line.split(',')).map(str::trim)
+    };
+    let is_current = |tag: &str| tag == "*" || etag == tag;
+    if request.contains_key(header::IF_MATCH) && !tags(header::IF_MATCH).any(is_current) {
+        Problem::new(StatusCode::PRECONDITION_FAILED, "precondition_failed", "the object has changed")
+            .into_response()
+    } else if tags(header::IF_NONE_MATCH).any(|tag| is_current(tag.trim_start_matches("W/"))) {
+        (StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response()
+    } else {
+        response
     }
 }
 

@@ -147,6 +147,9 @@ fn operation(route: &Route, schemas: &mut Schemas) -> Value {
         operation["requestBody"] =
             json!({"required": true, "content": {media_type: {"schema": schema(schemas)}}});
     }
+    if route.is_conditional_read() {
+        operation["responses"]["304"] = json!({"description": "`If-None-Match` has the current ETag."});
+    }
     for (status, media_type, schema) in responses {
         let response = &mut operation["responses"][status.as_str()];
         response["description"] = json!(status.canonical_reason());

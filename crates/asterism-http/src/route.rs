@@ -11,6 +11,7 @@ use axum::{
 use futures::future::BoxFuture;
 
 use crate::{
+    conditions::check_read,
     openapi::Operation,
     problem::Result,
     request::{Input, Request},
@@ -41,13 +42,22 @@ impl Route {
         Self { method, path, id, summary, operation: H::describe(), handler }
     }
 
+    /// The ETags of other routes do not cover the status in their bodies.
+    pub fn is_conditional_read(&self) -> bool {
+        self.method == Method::GET && self.path.ends_with("/config")
+    }
+
     pub fn add_to(self, router: Router, max_body_bytes: usize) -> Router {
         let method = MethodFilter::try_from(self.method.clone()).expect("routes use standard methods");
         let (path, route) = (self.path, Arc::new(self));
         let respond = move |request: axum::extract::Request| async move {
+            let conditions = route.is_conditional_read().then(|| request.headers().clone());
             let request = Request::read(request, max_body_bytes).await?;
             request.check(&route.operation, !route.method.is_safe())?;
-            (route.handler)(request).await
+            (route.handler)(request).await.map(|response| match &conditions {
+                Some(headers) => check_read(headers, response),
+                None => response,
+            })
         };
         router.route(path, on(method, respond))
     }

@@ -40,6 +40,23 @@ async fn concurrent_patches_of_different_fields_all_apply() {
 }
 
 #[tokio::test]
+async fn only_a_configuration_can_be_read_conditionally() {
+    let (_cluster, _host, api) = start().await;
+    let blue = api.get(BLUE).await;
+    for (path, condition, status) in [
+        ("/config", ("if-none-match", blue.etag()), 304),
+        ("/config", ("if-none-match", &format!("\"other\", W/{}", blue.etag())), 304),
+        ("/config", ("if-none-match", "\"other\""), 200),
+        ("/config", ("if-match", blue.etag()), 200),
+        ("/config", ("if-match", "\"other\""), 412),
+        ("", ("if-none-match", blue.etag()), 200),
+    ] {
+        let answer = api.send_with(&format!("GET {BLUE}{path}"), &[condition], Value::Null).await;
+        assert_eq!(answer.status, status, "{path} {condition:?}");
+    }
+}
+
+#[tokio::test]
 async fn documents_can_be_sent_back() {
     let (_cluster, _host, api) = start().await;
     for path in [BLUE, "/v1/pools/p1", "/v1/hosts/p1/h1", "/v1/settings"] {

@@ -131,13 +131,16 @@ fn assert_documented(method: &str, path: &str, response: &Response<Body>) {
         route.split('/').count() == segments.len()
             && pairs.all(|(one, other)| one == *other || one.starts_with('{'))
     };
-    let described = if response.status().is_success() {
+    let described = if response.status().as_u16() < 400 {
         let (_, route) =
             openapi()["paths"].as_object().unwrap().iter().find(|(route, _)| is_route(route)).unwrap();
         &route[method.to_lowercase()]["responses"][response.status().as_str()]
     } else {
         &openapi()["components"]["responses"]["Problem"]
     };
+    if response.status() == 304 {
+        return assert!(described.is_object(), "{method} {path}");
+    }
     let media_type = response.headers()["content-type"].to_str().unwrap();
     assert!(described["content"].get(media_type).is_some(), "{method} {path}: {response:?}");
 }

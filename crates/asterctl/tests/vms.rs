@@ -167,6 +167,19 @@ test!(a_vif_map_is_printed_for_xe_and_xen_orchestra, |setup| {
     "#]]);
 });
 
+test!(the_dry_run_of_a_restore_follows_networks_by_id_and_lists_their_vms, |setup| {
+    plain_host(&mut setup, &[("kept0", "")]).await;
+    setup.ok("snapshot save $DIR/snapshot");
+    setup.ok("network rename blue azure");
+    setup.ok("network create blue --pool p1:storage");
+    setup.hosts[0].vsctl(&["add-port", "ast2", "lost0"]);
+    setup.ok("host update p1/a --transport storage,mtu=9000");
+    setup.ok("network update blue --mtu 1400");
+    setup.check(expect![[r#"
+        $ snapshot restore $DIR/snapshot --dry-run
+    "#]]);
+});
+
 test!(vms_are_listed_and_found, |setup| {
     let web = "-- set Interface vnet0 external_ids:vm-id=web external_ids:attached-mac=\"0a:00:00:00:00:01\"";
     plain_host(&mut setup, &[("tap100i0", ""), ("vnet0", web)]).await;

@@ -19,6 +19,7 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
 
         copy_disks(&mut lab, &[1, 2, 3], "data", "saved")?;
         stage::create(&lab, "lost", &[1], &["--wait", "verified"])?;
+        stage::add_vms(&mut lab, "lost", &hosts[..1])?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         let (before, reverted) = (Before::look(&lab)?, probe.mark());
         copy_disks(&mut lab, &[1, 2, 3], "saved", "data")?;
@@ -34,12 +35,17 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
 
         let shown = lab.asterctl(&["cluster", "accept-data-loss"])?;
         assert!(shown.stdout.contains("--yes") || shown.stderr.contains("--yes"), "{shown:?}");
+        assert!(
+            shown.stderr.contains("VMs lose the network with id 2: vm-lost-p1h1 on p1/h1\n"),
+            "{shown:?}"
+        );
         probe.judge(reverted, || before.assert_untouched(&lab))?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         stage::assert_nothing_lost(&probe, reverted)?;
 
         lab.asterctl_ok(&["cluster", "accept-data-loss", "--yes"])?;
         lab.asterctl_ok(&["pool", "add", "p9", "--wait", "committed"])?;
+        lab.remove_vm("lost-p1h1")?;
         stage::wait_until_verified(&lab)?;
         let networks = lab.asterctl_ok(&["network", "list"])?;
         assert!(networks.contains("blue") && !networks.contains("lost"), "{networks}");

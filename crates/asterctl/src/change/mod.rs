@@ -95,7 +95,7 @@ impl Context {
     }
 
     /// `None` if a replica is too old for it.
-    async fn preview(&mut self, change: Change) -> Result<Option<v1::WritePreview>, Failure> {
+    pub async fn preview(&mut self, change: Change) -> Result<Option<v1::WritePreview>, Failure> {
         match self.client.call(v1::PreviewWriteRequest { change: Some(change) }).await {
             // It lacks the call, or has dropped the change.
             Err(failure)

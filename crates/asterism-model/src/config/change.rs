@@ -42,40 +42,74 @@ pub fn changes<'a>(
     next: &NetworkState,
     resources: impl IntoIterator<Item = &'a Resource>,
 ) -> Vec<Change> {
-    let [before, after] = [state, next].map(Configuration::of);
-    let change = |resource: &Resource| {
-        let mut change = Change::between(resource, before.get(resource), after.get(resource));
-        match resource {
+    let states = States::new(state, next);
+    resources.into_iter().map(|resource| states.change(resource)).collect()
+}
+
+/// All differences between two states. One name may stand for another network in each.
+pub fn all_changes(state: &NetworkState, next: &NetworkState) -> Vec<Change> {
+    let states = States::new(state, next);
+    let (mut others, mut networks) = (BTreeSet::from([Resource::Settings]), BTreeMap::new());
+    for (all, state) in [(&states.before, state), (&states.after, next)] {
+        others.extend(all.pools.iter().map(|pool| Resource::Pool(pool.name.clone())));
+        others.extend(all.hosts.iter().map(|host| Resource::Host(host.name.clone())));
+        networks.extend(state.networks().values().map(|network| (network.id, &network.name)));
+    }
+    let networks = networks
+        .iter()
+        .map(|(id, name)| states.network(name, state.networks().get(id), next.networks().get(id)));
+    let all = others.iter().map(|resource| states.change(resource)).chain(networks);
+    all.filter(|change| change.action != Action::Update || !change.fields.is_empty()).collect()
+}
+
+struct States<'a> {
+    state: &'a NetworkState,
+    next: &'a NetworkState,
+    before: Configuration,
+    after: Configuration,
+}
+
+impl<'a> States<'a> {
+    fn new(state: &'a NetworkState, next: &'a NetworkState) -> Self {
+        Self { state, next, before: Configuration::of(state), after: Configuration::of(next) }
+    }
+
+    fn change(&self, resource: &Resource) -> Change {
+        let Self { state, next, before, after } = self;
+        let impact = match resource {
             Resource::Network(name) => {
                 let new = next.network_named(name);
                 let old = new.map_or(state.network_named(name), |new| state.networks().get(&new.id));
-                if let Some(old) = old.filter(|old| old.name != *name) {
-                    change = Change::between(
-                        resource,
-                        before.get(&Resource::Network(old.name.clone())),
-                        after.get(resource),
-                    );
-                    let [before, after] = [&old.name, name].map(|name| Some(name.to_string()));
-                    change.fields.insert(0, FieldChange { field: "name".into(), before, after });
-                }
-                change.exposure = new.and_then(|new| impact::exposure(old, new));
-                if let (None, Some(new)) = (old, new) {
-                    change.impacts.extend(impact::of_new_network(state, new));
-                } else if let Some(old) = old {
-                    change.impacts = impact::of_network(state, old, new);
-                    change.withdrawal = withdrawal(state, old, new);
-                }
+                return self.network(name, old, new);
             }
             Resource::Host(name) => {
-                let [old, new] = [&before, &after].map(|all| all.hosts.iter().find(|it| it.name == *name));
-                change.impacts.extend(old.and_then(|old| impact::of_host(old, new)));
+                let [old, new] = [before, after].map(|all| all.hosts.iter().find(|it| it.name == *name));
+                old.and_then(|old| impact::of_host(old, new))
             }
             // A pool can only be removed when no network spans it.
-            Resource::Cluster | Resource::Settings | Resource::Pool(_) => {}
+            Resource::Cluster | Resource::Settings | Resource::Pool(_) => None,
+        };
+        let change = Change::between(resource, before.get(resource), after.get(resource));
+        Change { impacts: Vec::from_iter(impact), ..change }
+    }
+
+    fn network(&self, name: &Name, old: Option<&PrivateNetwork>, new: Option<&PrivateNetwork>) -> Change {
+        let [before, after] = [(&self.before, old), (&self.after, new)]
+            .map(|(all, network)| all.get(&Resource::Network(network?.name.clone())));
+        let mut change = Change::between(&Resource::Network(name.clone()), before, after);
+        if let Some(old) = old.filter(|old| old.name != *name) {
+            let [before, after] = [&old.name, name].map(|name| Some(name.to_string()));
+            change.fields.insert(0, FieldChange { field: "name".into(), before, after });
+        }
+        change.exposure = new.and_then(|new| impact::exposure(old, new));
+        if let (None, Some(new)) = (old, new) {
+            change.impacts.extend(impact::of_new_network(self.state, new));
+        } else if let Some(old) = old {
+            change.impacts = impact::of_network(self.state, old, new);
+            change.withdrawal = withdrawal(self.state, old, new);
         }
         change
-    };
-    resources.into_iter().map(change).collect()
+    }
 }
 
 impl Change {

@@ -17,7 +17,7 @@ mod types;
 
 pub use crate::settings::SettingsConfig;
 pub use batch::{Batch, Precondition, Step};
-pub use change::{Action, Change, FieldChange, changes};
+pub use change::{Action, Change, FieldChange, all_changes, changes};
 pub use identity::{AdoptionIdentity, Identity, NetworkIdentity};
 pub use impact::{Impact, Scope};
 pub use plan::{ConfigError, Plan, Prune, Request, TestedAccess, plan};

@@ -10,7 +10,7 @@ use asterism_model::{
 };
 use asterism_raft::View;
 
-use super::AdminService;
+use super::{AdminService, snapshot};
 use crate::busy::run_blocking;
 
 impl AdminService {
@@ -24,7 +24,6 @@ impl AdminService {
             self.writer.check(&operation).await?;
             run_blocking(|| self.preview_operation(&view, &operation))
         };
-        // Changes of the controllers affect no VM.
         let (is_change, warnings) =
             match request.change.ok_or_else(|| FieldError::new("change", "missing"))? {
                 Change::Write(write) => return of_operation(self.writer.prepare(write).await?).await,
@@ -38,6 +37,11 @@ impl AdminService {
                         format!("this change needs the role admin; this certificate has {}", caller.role);
                     return Err(ApiError::NotPermitted(problem));
                 }
+                Change::RestoreSnapshot(file) => {
+                    return run_blocking(|| self.preview_restore(&view, &file.content));
+                }
+                Change::AcceptDataLoss(_) => run_blocking(|| self.reader.effect_of_loss(&view.state))?,
+                // Changes of the controllers affect no VM.
                 Change::ChangeMembers(change) => self.members.preview(change).await?,
                 Change::TransferLeadership(transfer) => {
                     (self.members.preview_transfer(transfer.to).await?, Vec::new())
@@ -49,6 +53,13 @@ impl AdminService {
         let effect =
             run_blocking(|| based_on(&view, v1::AppliedConfiguration { warnings, ..Default::default() }));
         Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change })
+    }
+
+    fn preview_restore(&self, view: &View, file: &[u8]) -> Result<v1::WritePreview, ApiError> {
+        let next = view.state.after(&self.snapshots.restoration(snapshot::decode(file)?))?;
+        let effect =
+            based_on(view, self.reader.effect(&view.state, config::all_changes(&view.state, &next))?);
+        Ok(v1::WritePreview { choices: Vec::new(), effect: Some(effect), is_change: true })
     }
 
     fn preview_operation(&self, view: &View, operation: &Operation) -> Result<v1::WritePreview, ApiError> {

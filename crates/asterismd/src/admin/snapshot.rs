@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use asterism_api::{ApiError, FieldError, client::RestoreSnapshot, convert, v1};
-use asterism_model::{Caller, NodeId, Operation, Refusal, backup::Backup, chain};
+use asterism_model::{Caller, Operation, Refusal, backup::Backup, chain};
 use asterism_raft::View;
 use tonic::{Request, Status, Streaming};
 
@@ -39,9 +39,7 @@ impl Snapshots {
 
     /// Called on the leader.
     pub async fn restore(&self, caller: Caller, file: RestoreSnapshot) -> Result<v1::Receipt, ApiError> {
-        let backup = Backup::decode(&file.0).map_err(|error| FieldError::new("snapshot", chain(&error)))?;
-        let members: std::collections::BTreeSet<NodeId> =
-            self.consensus.status().members.iter().map(|member| member.peer.node).collect();
+        let backup = decode(&file.0)?;
         let head = &backup.head;
         tracing::warn!(
             taken_at = head.taken_at.0,
@@ -49,11 +47,19 @@ impl Snapshots {
             digest = head.digest,
             "snapshot restored"
         );
-        let state = Box::new(backup.state.for_restore());
-        let operation = Operation::RestoreState { state, members };
+        let operation = self.restoration(backup);
         let proposed = self.proposer.propose_within(DEADLINE * 2, caller, operation, None).await?;
         Ok(convert::receipt(proposed.index, proposed.reply)?)
     }
+
+    pub(super) fn restoration(&self, backup: Backup) -> Operation {
+        let members = self.consensus.status().members.iter().map(|member| member.peer.node).collect();
+        Operation::RestoreState { state: Box::new(backup.state.for_restore()), members }
+    }
+}
+
+pub(super) fn decode(file: &[u8]) -> Result<Backup, FieldError> {
+    Backup::decode(file).map_err(|error| FieldError::new("snapshot", chain(&error)))
 }
 
 /// Collects the pieces of the file into one request.

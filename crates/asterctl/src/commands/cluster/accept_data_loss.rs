@@ -5,6 +5,7 @@ use asterism_api::v1;
 use clap::Args;
 
 use crate::{
+    change::Change,
     context::Context,
     exit::{Problem, usage},
     health::lost_changes,
@@ -19,7 +20,7 @@ use crate::{
 /// the controller sets its data aside, hosts are configured from the cluster's state, and bridges of lost
 /// networks are removed, except those with VMs. Ids and VNIs of lost networks are never reused. Pending
 /// members must be invited again, under new ids, and drained members may lead again. Without --yes the
-/// command only lists what is lost.
+/// command only lists what is lost, and the VMs that would lose their network.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -41,7 +42,11 @@ pub struct AcceptDataLoss {
 impl AcceptDataLoss {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         if !self.yes {
-            return self.preview(&context.client.cluster_status().await?);
+            let status = context.client.cluster_status().await?;
+            if lost_changes::all(&status).next().is_some() {
+                output::warnings(&affected_vms(context).await);
+            }
+            return self.preview(&status);
         }
         let receipt = context.client.call(v1::AcceptDataLossRequest {}).await?;
         let done = "the loss is accepted; a new timeline begins".to_owned();
@@ -67,5 +72,14 @@ impl AcceptDataLoss {
         }
         output::notice(&text);
         if lost.is_empty() { Ok(()) } else { Err(Problem::ChangesPending.into()) }
+    }
+}
+
+/// Unlike the list of lost changes, this needs a leader and the role admin.
+async fn affected_vms(context: &mut Context) -> Vec<String> {
+    match context.preview(Change::AcceptDataLoss(v1::AcceptDataLossRequest {})).await {
+        Ok(Some(preview)) => preview.effect.unwrap_or_default().warnings,
+        Ok(None) => vec!["affected VMs are not listed: a controller runs an older version".into()],
+        Err(failure) => vec![format!("affected VMs are not listed: {failure}")],
     }
 }

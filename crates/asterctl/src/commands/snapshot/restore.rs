@@ -3,13 +3,14 @@
 use std::{path::PathBuf, sync::Arc};
 
 use anyhow::Result;
-use asterism_api::client::RestoreSnapshot;
+use asterism_api::{client::RestoreSnapshot, v1};
 use clap::Args;
 
 use super::read;
 use crate::{
+    change::Change,
     context::Context,
-    exit::{Problem, usage},
+    exit::usage,
     output::{self, OutputArgs},
     view::{receipt::ReceiptView, snapshot::SnapshotView},
 };
@@ -23,7 +24,7 @@ use crate::{
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  asterctl snapshot restore asterism.snapshot
+  asterctl snapshot restore asterism.snapshot --dry-run
   asterctl snapshot restore asterism.snapshot --yes && asterctl verify")]
 pub struct Restore {
     #[arg(value_name = "FILE")]
@@ -33,7 +34,7 @@ pub struct Restore {
     #[arg(long)]
     yes: bool,
 
-    /// Change nothing (default)
+    /// Show the changes and the VMs that would lose their network
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
 
@@ -44,12 +45,14 @@ pub struct Restore {
 impl Restore {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let (bytes, backup) = read(&self.file)?;
+        if self.dry_run {
+            return context
+                .dry_run(&self.output, Change::RestoreSnapshot(v1::SnapshotFile { content: bytes }))
+                .await;
+        }
         if !self.yes {
             let view = SnapshotView::new(&self.file, bytes.len(), &backup);
             output::data(&output::item(self.output.output, Some(backup.head.index), &view)?)?;
-            if self.dry_run {
-                return Err(Problem::ChangesPending.into());
-            }
             return Err(usage("nothing was changed; use --yes to replace the cluster's state with this one"));
         }
         let receipt = context.client.call(RestoreSnapshot(Arc::from(bytes))).await?;

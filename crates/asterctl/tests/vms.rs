@@ -177,6 +177,15 @@ test!(the_dry_run_of_a_restore_follows_networks_by_id_and_lists_their_vms, |setu
     setup.ok("network update blue --mtu 1400");
     setup.check(expect![[r#"
         $ snapshot restore $DIR/snapshot --dry-run
+        ~ host/p1/a
+            transports.storage.mtu: 9000 -> 1500
+        ~ network/blue
+            name: azure -> blue
+        - network/blue
+            ! VMs lose this network (no VMs found)
+        0 to create, 2 to change, 1 to remove (dry run, based on version d5c774304d022be89f8459b5a5ffac08)
+        ! asterctl: changes are pending
+        exit 10
     "#]]);
 });
 

@@ -7,6 +7,7 @@ const SCALARS: &[(Kind, &str)] = &[
     (Kind::Uint32, "u32"),
     (Kind::Uint64, "u64"),
     (Kind::Int64, "i64"),
+    (Kind::Sint64, "i64"),
     (Kind::String, "String"),
 ];
 
@@ -31,12 +32,14 @@ impl Field {
             (super::view_name(message.name()), "Into::into".into())
         } else if let Kind::Enum(choices) = &element {
             let words = words(choices);
-            doc +=
-                &format!(" One of `{}`.", Vec::from_iter(words.iter().map(|(_, word)| &**word)).join("`, `"));
+            doc += &format!(
+                " One of `{}` or `unknown`.",
+                Vec::from_iter(words.iter().map(|(_, word)| &**word)).join("`, `")
+            );
             ("String".into(), format!("super::words(&{words:?})"))
         } else {
-            let scalar = SCALARS.iter().find(|(kind, _)| *kind == element).expect("a known scalar");
-            (scalar.1.into(), String::new())
+            let scalar = SCALARS.iter().find(|(kind, _)| *kind == element);
+            (scalar.unwrap_or_else(|| panic!("SCALARS lacks {element:?} for {name}")).1.into(), String::new())
         };
         let (kind, value) = if source.is_map() {
             let value = format!("message.{name}.into_iter().map(|(key, it)| (key, {convert}(it))).collect()");
@@ -60,6 +63,11 @@ impl Field {
 
     pub fn declaration(&self) -> String {
         let Self { name, doc, kind, .. } = self;
+        let doc = if self.is_omitted {
+            doc.clone()
+        } else {
+            doc.replace("absent", "null").replace("Absent", "Null")
+        };
         let mut code = if doc.is_empty() { String::new() } else { format!("#[doc = {:?}]\n", doc.trim()) };
         if self.is_omitted {
             let test = if kind.starts_with("Option") { "is_none" } else { "is_empty" };
@@ -80,5 +88,5 @@ pub fn comment(file: &FileDescriptor, path: &[i32]) -> String {
 fn words(choices: &EnumDescriptor) -> Vec<(i32, String)> {
     let prefix = choices.name().len() + choices.name().matches(char::is_uppercase).count();
     let words = choices.values().map(|value| (value.number(), value.name()[prefix..].to_ascii_lowercase()));
-    words.filter(|(_, word)| word != "unspecified").collect()
+    words.filter(|(_, word)| word != "unspecified" && word != "unknown").collect()
 }

@@ -72,7 +72,8 @@ impl Caller {
 
     async fn send_with(&self, line: &str, headers: &[(&str, &str)], body: Value) -> Answer {
         let (head, body) = self.open(line, headers, body).await.into_parts();
-        let json = serde_json::from_slice(&body.collect().await.unwrap().to_bytes()).unwrap();
+        let body = body.collect().await.unwrap().to_bytes();
+        let json = if head.status == 304 { Value::Null } else { serde_json::from_slice(&body).unwrap() };
         Answer { status: head.status.as_u16(), headers: head.headers, json }
     }
 

@@ -45,7 +45,7 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
 
         lab.asterctl_ok(&["cluster", "accept-data-loss", "--yes"])?;
         lab.asterctl_ok(&["pool", "add", "p9", "--wait", "committed"])?;
-        lab.remove_vm("lost-p1h1")?;
+        lab.host(hosts[0])?.vsctl().run("del-port vm-lost-p1h1")?;
         stage::wait_until_verified(&lab)?;
         let networks = lab.asterctl_ok(&["network", "list"])?;
         assert!(networks.contains("blue") && !networks.contains("lost"), "{networks}");

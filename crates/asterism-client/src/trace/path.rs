@@ -50,7 +50,7 @@ impl<'a> Path<'a> {
     /// The tunnels in the direction of the frames. Of a broken path, all between its hosts.
     pub fn tunnels(&self, topology: &v1::Topology) -> Vec<TunnelView> {
         let tunnel = |link: &v1::Link, start: &str| {
-            let LinkView { from, to, state_at_from, state_at_to, .. } = link.into();
+            let LinkView { from, to, state_at_from, state_at_to, .. } = link.clone().into();
             if from == start {
                 TunnelView { from, to, state_at_from, state_at_to }
             } else {

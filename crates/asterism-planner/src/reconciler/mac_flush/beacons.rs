@@ -25,7 +25,7 @@ pub(super) fn start(lanes: &mut Lanes, state: &NetworkState, network: &PrivateNe
         let Some((view, exit)) = lanes.view(network.id, host.id).zip(exit(lanes, network.id, host.id)) else {
             continue;
         };
-        let is_remote = network.gateway.as_ref().is_some_and(|gateway| gateway.pool != host.pool);
+        let is_remote = state.hosts().get(&exit).is_some_and(|exit| exit.pool != host.pool);
         for mac in addresses(view) {
             assign(lanes, exit, network.id, Chore::StartBeacon { is_remote, mac });
         }

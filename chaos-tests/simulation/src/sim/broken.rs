@@ -49,6 +49,8 @@ breakages! {
     KeysIgnored "keys-ignored",
     /// Switches accept the key of either direction.
     DirectionsIgnored "directions-ignored",
+    /// A bridge passes BPDUs once it has a gateway's port.
+    BpdusPassed "bpdus-passed",
     /// Switches forward over all members of a bond.
     BondsIgnored "bonds-ignored",
     /// Timers never fire.

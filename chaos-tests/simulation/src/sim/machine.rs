@@ -219,6 +219,9 @@ impl World {
                 let revision = fence.revision.saturating_sub(3);
                 rows.fence = StoredFence::Present(Fence { revision, ..fence });
             }),
+            (Some(Breakage::BpdusPassed), Outcome::Applied) if !diff.add_vlan_ports.is_empty() => {
+                it.db.edit(|rows| rows.site_bridges.values_mut().for_each(|it| it.accepts_bpdus = true));
+            }
             (Some(Breakage::ForeignTouched), Outcome::Applied) => it.db.edit(|rows| {
                 for bridge in rows.bridges.values_mut() {
                     bridge.foreign_ports = bridge.foreign_ports.saturating_sub(1);

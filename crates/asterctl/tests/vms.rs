@@ -172,9 +172,8 @@ test!(the_dry_run_of_a_restore_follows_networks_by_id_and_lists_their_vms, |setu
     setup.ok("snapshot save $DIR/snapshot");
     setup.ok("network rename blue azure");
     setup.ok("network create blue --pool p1:storage");
-    setup.hosts[0].vsctl(&["add-port", "ast2", "lost0"]);
+    setup.attach(0, "ast3", "lost0").await;
     setup.ok("host update p1/a --transport storage,mtu=9000");
-    setup.ok("network update blue --mtu 1400");
     setup.check(expect![[r#"
         $ snapshot restore $DIR/snapshot --dry-run
         ~ host/p1/a
@@ -182,8 +181,9 @@ test!(the_dry_run_of_a_restore_follows_networks_by_id_and_lists_their_vms, |setu
         ~ network/blue
             name: azure -> blue
         - network/blue
-            ! VMs lose this network (no VMs found)
-        0 to create, 2 to change, 1 to remove (dry run, based on version d5c774304d022be89f8459b5a5ffac08)
+            ! VMs lose this network: lost0 on p1/a
+        0 to create, 2 to change, 1 to remove (dry run, based on version [..])
+        ! warning: network/blue: VMs lose this network: lost0 on p1/a
         ! asterctl: changes are pending
         exit 10
     "#]]);

@@ -1,13 +1,14 @@
 //! Measures how long waiting clients keep Raft's thread from a heartbeat: `make bench ONLY=waits`.
 //!
-//! The hosts are OVSDB servers without switches, so no tunnel comes up and no wait ends. Raft's thread also
-//! answers `/healthz`, so a heartbeat would have waited as long as that answer.
+//! The hosts are OVSDB servers without switches. The benchmark reports all tunnels as up, except one, so no
+//! wait ends. Raft's thread also answers `/healthz`, so a heartbeat would have waited as long as that answer.
 
 #![allow(clippy::print_stdout, clippy::unwrap_used)]
 
 use std::{
     io::{Read as _, Write as _},
     net::{SocketAddr, TcpStream},
+    process::Command,
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -19,12 +20,15 @@ use asterism_client::{
 };
 use asterism_model::config::Configuration;
 use asterism_rig::{Cluster, ports};
-use asterism_testkit::ovsdb_server::Server;
+use asterism_testkit::ovsdb_server::{Server, run};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 const HOSTS: usize = 64;
 const NETWORKS: usize = 1000;
+/// The networks are created in steps, since all servers share this machine. The first step lets the leader
+/// see that the hosts are alive.
+const STEPS: [usize; 6] = [1, 200, 400, 600, 800, NETWORKS];
 const MEASURED: Duration = Duration::from_secs(20);
 
 #[tokio::main]
@@ -32,14 +36,23 @@ async fn main() {
     let health = ports::free(1)[0];
     let mut cluster = Cluster::start(1, &format!("metrics.listen = \"{health}\"")).await;
     let hosts: Vec<Server> = (0..HOSTS).map(|_| Server::start()).collect();
-    let json = configuration(&hosts).to_string();
-    let all = goals::of_configuration(&serde_json::from_str::<Configuration>(&json).unwrap(), false);
-    let applied = cluster.call(v1::ApplyConfigurationRequest { json, ..Default::default() }).await.unwrap();
-    let revision = applied.receipt.unwrap().revision;
+    // In place of a switch, confirm all changes in advance.
+    hosts.iter().for_each(|host| drop(host.vsctl(&["set", "Open_vSwitch", ".", "cur_cfg=1000000"])));
     let wait = |stage| Wait { stage, timeout: Some(Duration::from_secs(600)), include_unreachable: true };
-    wait(Stage::Programmed).until(&mut cluster.client, revision, all.clone(), |_| ()).await.unwrap();
-    // The leader first reacts to the tunnels that do not come up.
-    sleep(MEASURED * 3);
+    let (start, mut all, mut revision) = (Instant::now(), Vec::new(), 0);
+    for networks in STEPS {
+        let json = configuration(&hosts, networks).to_string();
+        all = goals::of_configuration(&serde_json::from_str::<Configuration>(&json).unwrap(), false);
+        let applied =
+            cluster.call(v1::ApplyConfigurationRequest { json, ..Default::default() }).await.unwrap();
+        revision = applied.receipt.unwrap().revision;
+        wait(Stage::Programmed).until(&mut cluster.client, revision, all.clone(), |_| ()).await.unwrap();
+        hosts.iter().for_each(|host| report(host, "bfd", ["enable", "true"], "up"));
+        eprintln!("{networks} networks after {:.0?}", start.elapsed());
+    }
+    wait(Stage::Verified).until(&mut cluster.client, revision, all.clone(), |_| ()).await.unwrap();
+    report(&hosts[HOSTS - 1], "options", ["key", &NETWORKS.to_string()], "down");
+    sleep(MEASURED);
 
     println!("{NETWORKS} networks over {HOSTS} hosts: delay of Raft's thread, ms");
     println!("{:>8} {:>14} {:>8} {:>8} {:>8}", "clients", "waiting for", "median", "p99", "longest");
@@ -63,15 +76,29 @@ async fn main() {
     }
 }
 
-fn configuration(servers: &[Server]) -> Value {
+/// Sets the BFD state of the tunnels that have this pair in this column.
+fn report(host: &Server, column: &str, pair: [&str; 2], state: &str) {
+    let status = json!({"bfd_status": ["map", [["state", state], ["flap_count", "1"]]]});
+    let selected = json!([[column, "includes", ["map", [pair]]]]);
+    let update =
+        json!(["Open_vSwitch", {"op": "update", "table": "Interface", "where": selected, "row": status}]);
+    run(Command::new("ovsdb-client").args([
+        "transact",
+        &host.unix_endpoint().to_string(),
+        &update.to_string(),
+    ]));
+}
+
+fn configuration(servers: &[Server], networks: usize) -> Value {
     let hosts = servers.iter().zip(1..).map(|(server, number)| {
-        // In place of a switch, confirm all changes in advance.
-        server.vsctl(&["set", "Open_vSwitch", ".", "cur_cfg=1000000"]);
         let transports = json!({"lan": {"address": format!("10.20.1.{number}")}});
         json!({"name": format!("p/h{number}"), "ovsdb": server.endpoint().to_string(), "transports": transports})
     });
-    let networks = (0..NETWORKS)
-        .map(|number| json!({"name": format!("n{number}"), "pools": {"p": {"transport": "lan"}}}));
+    let networks = (1..=networks).map(|number| {
+        // The last host is a leaf of the last network.
+        let pools = json!({"p": {"transport": "lan", "preferred_host": format!("h{}", number % HOSTS + 1)}});
+        json!({"name": format!("n{number}"), "requested_vni": number, "resilience": "single", "pools": pools})
+    });
     json!({"pools": [{"name": "p"}], "hosts": Vec::from_iter(hosts), "networks": Vec::from_iter(networks)})
 }
 

@@ -88,9 +88,10 @@ lint: ## check formatting, clippy, documentation, scripts, licences and the last
 fmt: ## format all code
 	cargo fmt --all
 
-e2e-kernel: build ## test plain and encrypted networks on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
+e2e-kernel: build ## test plain and encrypted networks and gateways on the kernel datapath, in an emulated machine: make e2e-kernel IKE=libreswan TIMES=10
 	@.ci/setup.sh $(EMULATION)
 	chaos-tests/kernel/run.sh plain
+	chaos-tests/kernel/run.sh gateway
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 

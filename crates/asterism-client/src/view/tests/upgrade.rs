@@ -35,9 +35,12 @@ fn status() -> v1::ClusterStatus {
 
 #[test]
 fn an_upgrade_names_what_it_waits_for() {
+    let mut view = UpgradeView::from(status());
+    assert_eq!(view.opens.len(), asterism_model::level::FEATURES.len());
+    view.opens.truncate(2);
     check_item(
         Format::Table,
-        &UpgradeView::from(status()),
+        &view,
         expect![[r#"
             feature level:  1
 
@@ -46,7 +49,7 @@ fn an_upgrade_names_what_it_waits_for() {
             2           10.0.0.2:7400  0.1.0        1
             3           10.0.0.3:7400  unreachable  -
 
-            `asterctl upgrade finalize` enables: another cluster key for secrets, encryption of networks, correcting the cluster's clock, controllers that join again with an empty data directory, noticing a part of a certificate on hosts, changing a host in place, repair of a replaced CA in XCP-ng pools, extending networks automatically, applying a configuration, mesh networks, undoing a removal, renaming a network, describing a network, an outside address for hosts behind NAT, slower BFD on overloaded hosts, revoking a certificate, joining with a token, a history of outages and VMs, a gateway to a VLAN, BFD between guests, protection of adopted networks from Xen Orchestra's SDN controller, GRE over IPv6 in the hosts' kernels, bridge names that end in a digit
+            `asterctl upgrade finalize` enables: another cluster key for secrets, encryption of networks
             it waits for controller 1 to run a newer version: it supports level 2
             it waits for controller 2 to run a newer version: it supports level 1
             it waits for controller 3 to answer

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
-    NetworkState, Operation, Reply, decode_command, decode_state, encode_command, encode_state,
+    Effect, NetworkState, Operation, Reply, decode_command, decode_state, encode_command, encode_state,
     stored::digest,
 };
 use asterism_testkit::model::{
@@ -38,7 +38,9 @@ proptest! {
             let is_retry = command.request.is_some();
             if let Reply::Applied { effect, .. } = state.apply(&command) {
                 let is_new_thing = state.revision() > before.revision() && !matches!(command.operation, Operation::AdoptTopology { .. });
-                if is_new_thing && !is_retry && format!("{effect:?}") != "Done" {
+                // A leaving host or pool that is added again keeps its id.
+                let is_kept = owner(&before, effect).is_some_and(|it| Some(it) == owner(&state, effect));
+                if is_new_thing && !is_retry && !is_kept && effect != Effect::Done {
                     prop_assert!(given_out.insert(format!("{effect:?}")), "{effect:?} was given out twice");
                 }
             }
@@ -47,7 +49,15 @@ proptest! {
             prop_assert!(state.epoch() >= before.epoch());
         }
     }
+}
 
+/// The name of the host or pool that has the id.
+fn owner(state: &NetworkState, effect: Effect) -> Option<String> {
+    match effect {
+        Effect::Host(id) => state.hosts().get(&id).map(|host| format!("{}/{}", host.pool, host.name)),
+        Effect::Pool(id) => state.pools().get(&id).map(|pool| pool.name.to_string()),
+        Effect::Done | Effect::Session(_) | Effect::Epoch(_) | Effect::Network(_) => None,
+    }
 }
 
 proptest! {

@@ -2,5 +2,6 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod broadcast;
 mod fresh;
 mod promises;

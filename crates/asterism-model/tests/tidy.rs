@@ -51,6 +51,15 @@ fn every_test_module_is_declared() {
 }
 
 #[test]
+fn no_unit_test_is_in_a_library_without_tests() {
+    check(files(), |file| {
+        let (package, _) = file.path.split_once("/src/").filter(|_| file.text.contains("#[test]"))?;
+        let manifest = fs::read_to_string(root().join(package).join("Cargo.toml")).ok()?;
+        manifest.contains("[lib]\ntest = false").then(|| "its tests never run: move them".to_owned())
+    });
+}
+
+#[test]
 fn nothing_is_left_for_later() {
     // Put together here, so that this file does not find itself.
     let words =

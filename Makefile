@@ -95,7 +95,7 @@ e2e-kernel: build ## test plain and encrypted networks and gateways on the kerne
 	chaos-tests/kernel/run.sh encrypted $(or $(IKE),strongswan) $(TIMES)
 	chaos-tests/kernel/run.sh mesh $(or $(IKE),strongswan)
 
-bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves scale networks kernel pools mesh web" selects
+bench: setup ## measure, and write docs/BENCHMARKS.md (hours); ONLY="planner vms cost waits failures moves scale networks kernel pools mesh gateway web" selects
 	.ci/bench.sh $(ONLY)
 
 cost: setup ## compare three asterismd with three etcd: writes, reads, failover, memory (two minutes)

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-sections=(planner vms cost waits failures moves scale networks kernel pools mesh web)
+sections=(planner vms cost waits failures moves scale networks kernel pools mesh gateway web)
 page=docs/BENCHMARKS.md
 out=target/bench
 
@@ -36,6 +36,7 @@ measure() {
         kernel) .ci/setup.sh mmdebstrap genext2fs >&2 && compare_with_ovn chaos-tests/kernel/run.sh many strongswan ;;
         pools) measure_pools ;;
         mesh) compare_shapes ;;
+        gateway) time_gateway_failures ;;
         web) .ci/setup.sh chromium chromium-driver && build && cargo bench --workspace --bench web ;;
     esac
 }
@@ -50,6 +51,13 @@ time_vm_queries() {
     printf '\nasterctl with 200 VMs in the laboratory, longest of three runs\n'
     cargo test --release --workspace --test lab -- inventory:: --nocapture 2>&1 |
         tee $out/vms.log | sed -n 's/.*QUERY //p'
+}
+
+time_gateway_failures() {
+    cargo build --workspace --bins --test lab || return
+    printf '%-30s %14s %12s\n' 'debug build; longest gap, ms' 'from the VLAN' 'between VMs'
+    cargo test --workspace --test lab -- gateway::failures::exclusive_ --nocapture --test-threads 1 2>&1 |
+        tee $out/gateway.log | sed -n 's/.*GAP //p'
 }
 
 # Sets ASTERISM_BIN_DIR. The controllers forward no traffic, so ASTERISM_BIN_DIR=target/debug may replace the build.

@@ -20,6 +20,7 @@ use std::{
 };
 
 use nix::sys::signal::Signal;
+use serde_json::Value;
 
 use crate::{
     address::{HostName, OVSDB_PORT, PREFIX},
@@ -183,6 +184,12 @@ impl Host {
     /// When the database does not answer.
     pub fn rows(&self) -> Result<RowSnapshot> {
         rows::snapshot(self.name, &self.database_socket())
+    }
+
+    /// The names of the rows that meet the conditions (RFC 7047 section 5.1), by their UUIDs. Unlike
+    /// `ovs-vsctl`, this starts no process, so waits can repeat it often.
+    pub(crate) fn find(&self, table: &str, conditions: Value) -> Result<BTreeMap<String, String>> {
+        rows::names(&self.database_socket(), table, conditions)
     }
 
     /// The transactions that its database has kept so far; see [`Journal::since`].

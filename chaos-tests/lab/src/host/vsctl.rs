@@ -5,8 +5,15 @@
 use std::{fmt, time::Duration};
 
 use asterism_model::{NetworkId, target::bridge_name};
+use serde_json::json;
 
-use crate::{error::Result, host::Host, rows::FENCE_KEY, tool::Tool, wait::until};
+use crate::{
+    error::Result,
+    host::Host,
+    rows::{FENCE_KEY, of_network},
+    tool::Tool,
+    wait::until,
+};
 
 /// Seconds after which `ovs-vsctl` gives up on a database or switch that does not answer.
 const TIMEOUT: &str = "--timeout=30";
@@ -89,11 +96,11 @@ impl<'a> Vsctl<'a> {
     /// # Errors
     /// As [`Vsctl::run`].
     pub fn bridge_of(&self, network: u32) -> Result<Option<String>> {
-        let name = bridge_name(NetworkId(network));
-        let ours = format!("--columns=name find Bridge external_ids:asterism-network={network}");
-        let of_pool = format!("--columns=name find Bridge name={name}");
-        let found = self.run_without_switch(&format!("--bare {ours} -- {of_pool}"))?;
-        Ok(found.lines().find(|line| !line.is_empty()).map(str::to_owned))
+        let of_pool = bridge_name(NetworkId(network));
+        match self.host.find("Bridge", json!([of_network(network)]))?.into_values().next() {
+            None => Ok(self.host.find("Bridge", json!([["name", "==", of_pool]]))?.into_values().next()),
+            ours => Ok(ours),
+        }
     }
 
     /// The fence in the root row; `None` if no leader has claimed the host.

@@ -225,14 +225,19 @@ impl Probe {
 
     /// Results of the probes sent since `since`. Waits up to [`GRACE`] for answers in flight.
     pub fn report(&self, since: Mark) -> ProbeReport {
+        self.report_of(since, |_| true)
+    }
+
+    /// The same for the selected flows, without waiting for the others.
+    pub fn report_of(&self, since: Mark, which: impl Fn(&Flow) -> bool) -> ProbeReport {
         let until_mark = self.mark();
         // If the last probes were lost, this wait is expected to time out.
         drop(until("answers in flight", GRACE, || {
             let oldest = Instant::now().checked_sub(GRACE).map_or(since, Mark).max(since);
-            let open = self.report_between(oldest, until_mark).lost();
+            let open = self.report_between(oldest, until_mark).only(&which).lost();
             if open == 0 { Ok(()) } else { Err(format!("{open} open")) }
         }));
-        self.report_between(since, until_mark)
+        self.report_between(since, until_mark).only(which)
     }
 
     /// Results so far of the probes sent between two marks.

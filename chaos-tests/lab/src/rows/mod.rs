@@ -143,6 +143,22 @@ pub(crate) fn snapshot(host: HostName, socket: &Path) -> Result<RowSnapshot> {
     Ok(RowSnapshot { host, tables: tables.iter().enumerate().map(read).collect::<Result<_>>()? })
 }
 
+pub(crate) fn names(socket: &Path, table: &str, conditions: Value) -> Result<BTreeMap<String, String>> {
+    let select = json!({"op": "select", "table": table, "where": conditions, "columns": ["_uuid", "name"]});
+    let result = unixctl::call(socket, &[("transact", json!(["Open_vSwitch", select]))])?.remove(0);
+    let rows = result[0]["rows"].as_array().ok_or_else(|| LabError::Unreadable {
+        what: format!("table {table} at {}", socket.display()),
+        problem: result.to_string(),
+    })?;
+    let entry = |row: &Value| (text_of(&row["_uuid"]), row["name"].as_str().unwrap_or_default().to_owned());
+    Ok(rows.iter().map(entry).collect())
+}
+
+/// The condition for the rows that the controllers made for a network.
+pub(crate) fn of_network(network: u32) -> Value {
+    json!(["external_ids", "includes", ["map", [[NETWORK_KEY, network.to_string()]]]])
+}
+
 /// `["uuid", "..."]` as the bare text.
 fn text_of(value: &Value) -> String {
     value.get(1).and_then(Value::as_str).map_or_else(|| value.to_string(), str::to_owned)

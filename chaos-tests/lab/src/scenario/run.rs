@@ -151,7 +151,7 @@ impl Run<'_> {
             }
         }
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, &stays)?;
-        let report = probe.report(mark).only(&stays);
+        let report = probe.report_of(mark, &stays);
         let (stall, took) = (monitors.broadcasters.take_stall(), start.elapsed());
         let calls = monitors.broadcasters.tally();
         let vms = vms_of(&self.testbed.lab, &before.living);
@@ -230,7 +230,7 @@ impl Monitors {
             .map(|host| host.name())
             .collect();
         let vms = vms_of(lab, &living);
-        probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |flow| {
+        probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, |flow| {
             vms.contains(&flow.from) && vms.contains(&flow.to)
         })?;
         let counted = broadcasters.tally().calls();

@@ -1,12 +1,15 @@
 //! Waits until the leader has steered every host to its first uplink: leaves and standbys to their
 //! star-center, star-centers to the root. The switches are asked, not the controllers.
 
+use serde_json::json;
+
 use super::{roles::Roles, testbed::TIMEOUT};
 use crate::{
     address::HostName,
     error::Result,
     host::{Host, HostState},
     lab::Lab,
+    rows::of_network,
     wait::until,
 };
 
@@ -38,8 +41,8 @@ impl Lab {
                 return Err(format!("{host} bypasses {center}"));
             }
             for host in self.hosts().filter(|host| host.state() == HostState::Running) {
-                let open = host.vsctl().run("--bare --columns=name find Port lacp=passive");
-                if !open.map_err(|error| error.chain())?.trim().is_empty() {
+                let open = host.find("Port", json!([["lacp", "==", "passive"]]));
+                if !open.map_err(|error| error.chain())?.is_empty() {
                     return Err(format!("{} has an open bond", host.name()));
                 }
             }
@@ -50,14 +53,13 @@ impl Lab {
 
 /// Whether the host's tunnel to `peer` is an idle member of a bond.
 fn bypasses(host: &Host, peer: HostName, network: u32) -> Result<bool> {
-    let found = host.vsctl().run(&format!(
-        "--bare --columns=_uuid,name find Interface external_ids:asterism-network={network} options:remote_ip=\"{}\"",
-        peer.transport()
-    ))?;
-    let [interface, member] = found.split_whitespace().collect::<Vec<_>>()[..] else { return Ok(false) };
-    if host.active_members()?.iter().any(|active| active == member) {
+    let to_peer = json!(["options", "includes", ["map", [["remote_ip", peer.transport().to_string()]]]]);
+    let found = Vec::from_iter(host.find("Interface", json!([of_network(network), to_peer]))?);
+    let [(interface, member)] = &found[..] else { return Ok(false) };
+    if host.active_members()?.contains(member) {
         return Ok(false);
     }
-    let members = format!("--bare --columns=interfaces find Port interfaces{{>=}}{interface}");
-    Ok(host.vsctl().run(&members)?.split_whitespace().count() > 1)
+    let among_others =
+        ["includes", "!="].map(|function| json!(["interfaces", function, ["uuid", interface]]));
+    Ok(!host.find("Port", json!(among_others))?.is_empty())
 }

@@ -82,7 +82,7 @@ impl Site {
         let halted = &self.halted;
         let runs = |flow: &Flow| !halted.contains(&flow.from) && !halted.contains(&flow.to);
         self.probe.wait_until_calm(mark, CALM, PATIENCE, runs)?;
-        let report = self.probe.report(mark).only(runs);
+        let report = self.probe.report_of(mark, runs);
         let gap = |of: bool| report.clone().only(|flow| touched(flow) == of).longest_gap().as_millis();
         let (touched_ms, others_ms) = (gap(true), gap(false));
         eprintln!("OPERATION {what}: longest gap {touched_ms} ms, of others {others_ms} ms");

@@ -233,9 +233,10 @@ pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) -> Result<()> {
 /// The selected pairs had no [`OUTAGE`] and saw no forwarding loop.
 pub(crate) fn assert_no_outage(probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) -> Result<()> {
     const DUPLICATES_MAX: u64 = 10;
-    assert_report(probe, since, |report| {
-        let report = report.only(which);
+    probe.judge(since, || {
+        let report = probe.report_of(since, which);
         assert!(report.longest_gap() < OUTAGE && report.duplicates() < DUPLICATES_MAX, "{report}");
+        Ok(())
     })
 }
 

@@ -95,7 +95,7 @@ fn writes(lab: &Lab, pool: u8) -> Result<Vec<String>> {
 
 /// Prints the longest gap and the greatest loss of the selected pairs.
 fn print_losses(event: &str, probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) {
-    let report = probe.report(since).only(which);
+    let report = probe.report_of(since, which);
     let lost = report.flows.iter().map(|flow| flow.lost()).max().unwrap_or(0);
     let gap = report.longest_gap();
     eprintln!("XAPI EVENT {event}: longest gap {} ms, {lost} lost of a pair at most", gap.as_millis());

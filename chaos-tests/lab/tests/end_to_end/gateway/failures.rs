@@ -48,14 +48,14 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
             let (mark, survives) = (probe.mark(), |flow: &Flow| flow.to != vm_on(root));
             inject(&mut lab, root)?;
             probe.wait_until_calm(mark, 2 * CALM, PATIENCE, survives)?;
-            stage::assert_report(&probe, mark, |report| {
-                let gap =
-                    |from| report.clone().only(|flow| survives(flow) && flow.from == from).longest_gap();
+            probe.judge(mark, || {
+                let report = probe.report_of(mark, survives);
+                let gap = |from| report.clone().only(|flow| flow.from == from).longest_gap();
                 let [vlan, vms] = [OFFICE, "asking"].map(gap);
-                eprintln!(
-                    "GAP root {fault}, controller {has_controller}: {vlan:.0?} from the VLAN, {vms:.0?} between VMs"
-                );
-                assert!(vlan <= vms.mul_f64(1.2), "root {fault}:\n{report}");
+                let event = format!("root {fault}{}", if has_controller { "" } else { ", no controller" });
+                eprintln!("GAP {event:<30} {:>14} {:>12}", vlan.as_millis(), vms.as_millis());
+                assert!(vlan <= vms.mul_f64(1.2), "{event}:\n{report}");
+                Ok(())
             })?;
             repair(&mut lab, root)?;
             if !has_controller {
@@ -79,7 +79,7 @@ fn exclusive_silent_vms_stay_reachable_through_drains_lost_carriers_and_partitio
                 act(lab, roles)?;
                 probe.wait_until_calm(probe.mark(), 2 * CALM, PATIENCE, |_| true)?;
                 stage::assert_report(&probe, mark, |report| {
-                    eprintln!("GAP {event}: {:.0?} from the VLAN", report.longest_gap());
+                    eprintln!("GAP {event:<30} {:>14}", report.longest_gap().as_millis());
                     assert!(report.longest_gap() < Duration::from_millis(limit_ms), "{event}:\n{report}");
                 })
                 .map(|()| roles)

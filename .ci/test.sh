@@ -5,7 +5,7 @@
 #   test.sh --quick     the same without the laboratory
 #   test.sh --external  the tests that need other systems
 #
-# Tests with real timers run in the foreground. Pure computation runs beside them at idle priority.
+# Tests with real timers run in the foreground. The compiler and pure computation run beside them at idle priority.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,9 +23,9 @@ main() {
     touch "$logs"/{skipped,failed,results}
     trap 'stop_children $$; rm -r "$logs"' EXIT
     case "$*" in
-        "") build; compute & laboratory; components ;;
-        --quick) build; compute & components ;;
-        --external) build; external ;;
+        "") build --test lab; compute & laboratory; components ;;
+        --quick) build --tests; compute & components ;;
+        --external) build --tests; external ;;
         *) echo "test.sh: unknown argument \`$*\`; expected --quick, --external or none" >&2; exit 2 ;;
     esac
     wait
@@ -36,19 +36,20 @@ main() {
     [ ! -s "$logs/failed" ]
 }
 
-# One selection of targets for all tests: cargo would compile some dependencies again for another one.
+# Always selects the whole workspace: cargo would compile some dependencies again for a part of it.
 build() {
-    local name manifest file
-    cargo build --workspace --bins --tests --locked --message-format json-render-diagnostics >"$logs/build"
+    local name manifest file messages=$logs/build-$BASHPID
+    cargo build --workspace --bins "$@" --locked --message-format json-render-diagnostics >"$messages"
     while IFS=$'\t' read -r name manifest file; do
         directory[$name]=${manifest%/*} program[$name]=$file
-    done < <(jq -r 'select(.profile.test) | [.target.name, .manifest_path, .executable] | @tsv' "$logs/build")
-    echo "== built in $SECONDS s"
+    done < <(jq -r 'select(.profile.test) | [.target.name, .manifest_path, .executable] | @tsv' "$messages")
+    echo "== built $* after $SECONDS s"
 }
 
 compute() {
     local name
     chrt --idle --pid 0 $BASHPID
+    build --tests --quiet
     for name in "${!program[@]}"; do
         [[ ! $name =~ $computing ]] || tests "$name" --skip external_
     done
@@ -58,19 +59,23 @@ compute() {
 laboratory() {
     tests lab --test-threads "$(nproc)" exclusive_
     tests lab --test-threads $laboratories --skip exclusive_ --skip external_
+    # This waits for the build in the background.
+    build --tests
     tests chaos --test-threads $laboratories process::
 }
 
-# These tests wait most of the time. The daemon's take as long as all others together.
+# These tests wait most of the time, so they run in two sequences of about equal length.
 components() {
     local name
-    tests daemon --test-threads 3 --skip external_ &
+    {
+        tests daemon --test-threads 3 --skip external_
+        # Each of these starts three replicas several times.
+        tests cli --test-threads 2 recovery:: --skip external_
+    } &
     for name in "${!program[@]}"; do
         [[ $name =~ $computing|^(lab|chaos|daemon|cli)$ ]] || tests "$name" --test-threads 4 --skip external_
     done
     tests cli --test-threads 4 --skip recovery:: --skip external_
-    # Each of these starts three replicas several times.
-    tests cli --test-threads 2 recovery:: --skip external_
 }
 
 external() {

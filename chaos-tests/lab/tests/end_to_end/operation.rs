@@ -2,7 +2,7 @@
 //! and a static one, two networks, VMs under probing, and Xen Orchestra connected to both pools.
 //!
 //! After each step no VM has lost an interface and no host a network, `asterctl verify` finds nothing, and
-//! only the VMs that the step affects had an outage.
+//! only the VMs that the step affects had an outage. A center's move may pause the others.
 
 use std::collections::BTreeSet;
 
@@ -264,11 +264,12 @@ fn update_hosts(site: &mut Site) -> Result<()> {
                 site.lab.vms().filter(|vm| vm.host() == host).map(|vm| vm.name().to_owned()).collect();
             let moved = guests.clone();
             let is_guest = move |flow: &Flow| moved.contains(&flow.from) || moved.contains(&flow.to);
+            let (xapi, mark) = (site.pool(pool)?, site.probe.mark());
+            call(&xapi, "host.disable", vec![Value::text(xapi.host(&host.host_name()))]);
+            guests.iter().try_for_each(|vm| site.lab.move_vm(vm, other))?;
+            wait_until_idle(&site.lab, host)?;
+            stage::assert_gaps_below(stage::SILENT_MOVE_GAP, &site.probe, mark, |flow| !is_guest(flow))?;
             site.step(&format!("{host} is updated"), is_guest, |site| {
-                let xapi = site.pool(pool)?;
-                call(&xapi, "host.disable", vec![Value::text(xapi.host(&host.host_name()))]);
-                guests.iter().try_for_each(|vm| site.lab.move_vm(vm, other))?;
-                wait_until_idle(&site.lab, host)?;
                 site.lab.reboot_host(host)?;
                 let whole = Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 };
                 whole.wait(&site.lab, pool)?;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::probe::{OUTAGE, ProbePlan};
+use asterism_lab::probe::ProbePlan;
 use asterism_lab::{Cidr, Host, HostName, Lab, Result, Tool, VmSpec, wait};
 
 use super::stage::{self, CALM, PATIENCE, TICK, end_to_end};
@@ -88,7 +88,9 @@ fn silent_vms_pause_under_half_a_second_while_their_star_center_is_drained() {
             lab.ctl(&format!("host drain {center}"))?;
             lab.ctl(&format!("host undrain {center} --wait verified"))?;
         }
-        stage::assert_report(&probe, mark, |report| assert!(report.longest_gap() < 2 * OUTAGE, "{report}"))
+        stage::assert_report(&probe, mark, |report| {
+            assert!(report.longest_gap() < stage::SILENT_MOVE_GAP, "{report}")
+        })
     });
 }
 

@@ -19,6 +19,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const CALM: Duration = Duration::from_secs(1);
 /// Time between two probes of a pair.
 pub(crate) const TICK: Duration = Duration::from_millis(10);
+/// Longest pause in a planned move for a VM that only answers, and so may have to wait for a flush.
+pub(crate) const SILENT_MOVE_GAP: Duration = Duration::from_millis(500);
 /// Fits into every encapsulation.
 const MTU: u16 = 1400;
 
@@ -232,10 +234,20 @@ pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) -> Result<()> {
 
 /// The selected pairs had no [`OUTAGE`] and saw no forwarding loop.
 pub(crate) fn assert_no_outage(probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) -> Result<()> {
+    assert_gaps_below(OUTAGE, probe, since, which)
+}
+
+/// The same with another limit.
+pub(crate) fn assert_gaps_below(
+    limit: Duration,
+    probe: &Probe,
+    since: Mark,
+    which: impl Fn(&Flow) -> bool,
+) -> Result<()> {
     const DUPLICATES_MAX: u64 = 10;
     probe.judge(since, || {
         let report = probe.report_of(since, which);
-        assert!(report.longest_gap() < OUTAGE && report.duplicates() < DUPLICATES_MAX, "{report}");
+        assert!(report.longest_gap() < limit && report.duplicates() < DUPLICATES_MAX, "{report}");
         Ok(())
     })
 }

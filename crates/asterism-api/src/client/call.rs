@@ -4,12 +4,15 @@ use std::time::Duration;
 
 use tonic::{Request, Response, Status, Streaming};
 
+use self::Retry::{Idempotent, ReadOnly, Unsafe};
 use super::Channel;
 use crate::v1::{self, AdminClient};
 
 /// Extra time for calls that contact a pool's XAPI. The leader gives up earlier, and reports what it waited
 /// for.
 const POOL: Duration = Duration::from_secs(75);
+/// Extra time for calls that wait for other replicas.
+pub(super) const REPLICAS: Duration = Duration::from_secs(20);
 
 /// Whether a request may be repeated after an attempt without an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -60,13 +63,19 @@ pub trait ServerStreaming: Clone {
     fn is_complete(&self, last: Option<&Self::Item>) -> bool;
 }
 
+/// Implements [`Unary`] for requests that need the same extra time.
 macro_rules! unary {
-    ($($request:ident => $method:ident -> $answer:ident, $retry:ident;)*) => {$(
+    ($work:expr; $($request:ident => $method:ident -> $answer:ident, $retry:expr;)*) => {$(
         impl Unary for v1::$request {
             type Answer = v1::$answer;
 
             fn retry(&self) -> Retry {
-                Retry::$retry
+                let retry: fn(&Self) -> Retry = $retry;
+                retry(self)
+            }
+
+            fn work(&self) -> Duration {
+                $work
             }
 
             async fn send(
@@ -80,66 +89,62 @@ macro_rules! unary {
 }
 
 unary! {
-    InitClusterRequest => init_cluster -> InitClusterResponse, Idempotent;
-    ExtendCertificatesRequest => extend_certificates -> ExtendCertificatesResponse, Idempotent;
-    IssueTokenRequest => issue_token -> IssueTokenResponse, Idempotent;
-    RevokeCertificateRequest => revoke_certificate -> RevokeCertificateResponse, Idempotent;
-    GetMetricsRequest => get_metrics -> Metrics, ReadOnly;
-    ProbeRequest => probe -> ProbeAnswer, ReadOnly;
-    GetClusterStatusRequest => get_cluster_status -> ClusterStatus, ReadOnly;
-    ListPoolsRequest => list_pools -> ListPoolsResponse, ReadOnly;
-    ListHostsRequest => list_hosts -> ListHostsResponse, ReadOnly;
-    ListNetworksRequest => list_networks -> ListNetworksResponse, ReadOnly;
-    ListVmsRequest => list_vms -> ListVmsResponse, ReadOnly;
-    ListVmEventsRequest => list_vm_events -> ListVmEventsResponse, ReadOnly;
-    GetTopologyRequest => get_topology -> GetTopologyResponse, ReadOnly;
-    GetSettingsRequest => get_settings -> GetSettingsResponse, ReadOnly;
-    ExportConfigurationRequest => export_configuration -> ExportedConfiguration, ReadOnly;
-    GetPlanRequest => get_plan -> Plan, ReadOnly;
-    ExplainRequest => explain -> Explanation, ReadOnly;
-    ListAuditRequest => list_audit -> ListAuditResponse, ReadOnly;
-    VerifyRequest => verify -> Verification, ReadOnly;
-    WhatIfRequest => what_if -> Forecast, ReadOnly;
-    ReportDeniedRequest => report_denied -> ReportDeniedResponse, Unsafe;
-    SaveSnapshotRequest => save_snapshot -> SnapshotFile, ReadOnly;
+    Duration::ZERO;
+    InitClusterRequest => init_cluster -> InitClusterResponse, |_| Idempotent;
+    ExtendCertificatesRequest => extend_certificates -> ExtendCertificatesResponse, |_| Idempotent;
+    IssueTokenRequest => issue_token -> IssueTokenResponse, |_| Idempotent;
+    RevokeCertificateRequest => revoke_certificate -> RevokeCertificateResponse, |_| Idempotent;
+    ReportDeniedRequest => report_denied -> ReportDeniedResponse, |_| Unsafe;
+    RotateKeysRequest => rotate_keys -> Receipt, |it| of_write(it.request_id);
+    WriteRequest => write -> Receipt, |it| match it.operation {
+        // An unused session expires.
+        Some(v1::write_request::Operation::OpenSession(_)) => ReadOnly,
+        _ => of_write(it.request_id),
+    };
+    GetMetricsRequest => get_metrics -> Metrics, |_| ReadOnly;
+    ProbeRequest => probe -> ProbeAnswer, |_| ReadOnly;
+    GetClusterStatusRequest => get_cluster_status -> ClusterStatus, |_| ReadOnly;
+    ListPoolsRequest => list_pools -> ListPoolsResponse, |_| ReadOnly;
+    ListHostsRequest => list_hosts -> ListHostsResponse, |_| ReadOnly;
+    ListNetworksRequest => list_networks -> ListNetworksResponse, |_| ReadOnly;
+    ListVmsRequest => list_vms -> ListVmsResponse, |_| ReadOnly;
+    ListVmEventsRequest => list_vm_events -> ListVmEventsResponse, |_| ReadOnly;
+    GetTopologyRequest => get_topology -> GetTopologyResponse, |_| ReadOnly;
+    GetSettingsRequest => get_settings -> GetSettingsResponse, |_| ReadOnly;
+    ExportConfigurationRequest => export_configuration -> ExportedConfiguration, |_| ReadOnly;
+    GetPlanRequest => get_plan -> Plan, |_| ReadOnly;
+    ExplainRequest => explain -> Explanation, |_| ReadOnly;
+    ListAuditRequest => list_audit -> ListAuditResponse, |_| ReadOnly;
+    VerifyRequest => verify -> Verification, |_| ReadOnly;
+    WhatIfRequest => what_if -> Forecast, |_| ReadOnly;
+    SaveSnapshotRequest => save_snapshot -> SnapshotFile, |_| ReadOnly;
 }
 
-macro_rules! asks_a_pool {
-    ($($request:ident => $method:ident -> $answer:ident, $retry:expr;)*) => {$(
-        impl Unary for v1::$request {
-            type Answer = v1::$answer;
-
-            fn retry(&self) -> Retry {
-                let retry: fn(&Self) -> Retry = $retry;
-                retry(self)
-            }
-
-            fn work(&self) -> Duration {
-                POOL
-            }
-
-            async fn send(
-                mut admin: AdminClient<Channel>,
-                request: Request<Self>,
-            ) -> Result<Response<Self::Answer>, Status> {
-                admin.$method(request).await
-            }
-        }
-    )*};
+unary! {
+    POOL;
+    AddXapiPoolRequest => add_xapi_pool -> XapiReceipt, |it| of_write(it.request_id);
+    ChangeXapiAccessRequest => change_xapi_access -> XapiReceipt, |it| of_write(it.request_id);
+    AdoptRequest => adopt -> Adoption, |it| if it.commit { of_write(it.request_id) } else { ReadOnly };
+    CheckPoolRequest => check_pool -> PoolCheck, |_| ReadOnly;
+    MapVifsRequest => map_vifs -> VifMap, |_| ReadOnly;
 }
 
-asks_a_pool! {
-    AddXapiPoolRequest => add_xapi_pool -> XapiReceipt, |request| of_write(request.request_id);
-    ChangeXapiAccessRequest => change_xapi_access -> XapiReceipt, |request| of_write(request.request_id);
-    CheckPoolRequest => check_pool -> PoolCheck, |_| Retry::ReadOnly;
-    MapVifsRequest => map_vifs -> VifMap, |_| Retry::ReadOnly;
+unary! {
+    REPLICAS;
+    ChangeMembersRequest => change_members -> ChangeMembersResponse, |_| Idempotent;
+    FinalizeUpgradeRequest => finalize_upgrade -> FinalizeUpgradeResponse, |_| Idempotent;
+    RotateSecretsRequest => rotate_secrets -> RotateSecretsResponse, |_| Idempotent;
+    // A change of the leader does not change the state.
+    TransferLeadershipRequest => transfer_leadership -> TransferLeadershipResponse, |_| ReadOnly;
+    // A repeated request is refused unless more changes were lost.
+    AcceptDataLossRequest => accept_data_loss -> Receipt, |_| Unsafe;
 }
 
 impl Unary for v1::PreviewWriteRequest {
     type Answer = v1::WritePreview;
 
     fn retry(&self) -> Retry {
-        Retry::ReadOnly
+        ReadOnly
     }
 
     fn work(&self) -> Duration {
@@ -158,30 +163,11 @@ impl Unary for v1::PreviewWriteRequest {
     }
 }
 
-impl Unary for v1::AdoptRequest {
-    type Answer = v1::Adoption;
-
-    fn retry(&self) -> Retry {
-        if self.commit { of_write(self.request_id) } else { Retry::ReadOnly }
-    }
-
-    fn work(&self) -> Duration {
-        POOL
-    }
-
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<v1::Adoption>, Status> {
-        admin.adopt(request).await
-    }
-}
-
 impl Unary for v1::ApplyConfigurationRequest {
     type Answer = v1::AppliedConfiguration;
 
     fn retry(&self) -> Retry {
-        if self.dry_run { Retry::ReadOnly } else { of_write(self.request_id) }
+        if self.dry_run { ReadOnly } else { of_write(self.request_id) }
     }
 
     fn uses_request_id(answer: &Self::Answer) -> bool {
@@ -201,41 +187,7 @@ impl Unary for v1::ApplyConfigurationRequest {
 }
 
 fn of_write(request_id: Option<v1::RequestId>) -> Retry {
-    if request_id.is_some() { Retry::Idempotent } else { Retry::Unsafe }
-}
-
-impl Unary for v1::RotateKeysRequest {
-    type Answer = v1::Receipt;
-
-    fn retry(&self) -> Retry {
-        of_write(self.request_id)
-    }
-
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<v1::Receipt>, Status> {
-        admin.rotate_keys(request).await
-    }
-}
-
-impl Unary for v1::WriteRequest {
-    type Answer = v1::Receipt;
-
-    fn retry(&self) -> Retry {
-        match &self.operation {
-            // An unused session expires.
-            Some(v1::write_request::Operation::OpenSession(_)) => Retry::ReadOnly,
-            _ => of_write(self.request_id),
-        }
-    }
-
-    async fn send(
-        mut admin: AdminClient<Channel>,
-        request: Request<Self>,
-    ) -> Result<Response<v1::Receipt>, Status> {
-        admin.write(request).await
-    }
+    if request_id.is_some() { Idempotent } else { Unsafe }
 }
 
 impl ServerStreaming for v1::WatchEventsRequest {

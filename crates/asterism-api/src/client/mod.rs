@@ -8,7 +8,7 @@ mod attempt;
 mod call;
 mod channel;
 mod handshake;
-mod members;
+mod restore;
 mod security;
 mod session;
 mod stream;
@@ -26,7 +26,7 @@ use tonic::{Request, Response, Status};
 
 pub use call::{Retry, ServerStreaming, Unary};
 pub use channel::{Channel, channel};
-pub use members::RestoreSnapshot;
+pub use restore::RestoreSnapshot;
 pub use security::Security;
 pub use stream::Follow;
 

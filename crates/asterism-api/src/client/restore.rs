@@ -1,0 +1,46 @@
+//! The one request that is sent as a stream: a snapshot to restore.
+
+use std::{sync::Arc, time::Duration};
+
+use tonic::{Request, Response, Status};
+
+use super::{
+    Channel,
+    call::{REPLICAS, Retry, Unary},
+};
+use crate::v1::{self, AdminClient};
+
+/// How much of a file goes in one message.
+const PIECE: usize = 256 << 10;
+
+/// A snapshot file to restore.
+#[derive(Clone, Debug)]
+pub struct RestoreSnapshot(pub Arc<[u8]>);
+
+impl RestoreSnapshot {
+    /// Splits the snapshot into messages.
+    pub fn pieces(&self) -> Vec<v1::SnapshotPiece> {
+        self.0.chunks(PIECE).map(|content| v1::SnapshotPiece { content: content.to_vec() }).collect()
+    }
+}
+
+impl Unary for RestoreSnapshot {
+    type Answer = v1::Receipt;
+
+    /// A repeated request starts another timeline with the same state.
+    fn retry(&self) -> Retry {
+        Retry::Idempotent
+    }
+
+    fn work(&self) -> Duration {
+        REPLICAS
+    }
+
+    async fn send(
+        mut admin: AdminClient<Channel>,
+        request: Request<Self>,
+    ) -> Result<Response<Self::Answer>, Status> {
+        let request = request.map(|file| tokio_stream::iter(file.pieces()));
+        admin.restore_snapshot(request).await
+    }
+}

@@ -13,7 +13,7 @@ use crate::{
     address::HostName,
     cluster::TRANSPORT,
     error::{LabError, Result},
-    fabric::Underlay,
+    fabric::{Loss, Underlay},
     host::{BridgeRef, Daemons, Host, HostState},
     lab::Lab,
     vm::{Cidr, MTU_DEFAULT, VmSpec},
@@ -102,6 +102,11 @@ impl Testbed {
                 };
                 let host = self.host(who)?;
                 match cable {
+                    // A change of the carrier would make the userspace switch drop tunnel packets.
+                    Cable::Cut if underlay == Underlay::Management => {
+                        self.lab.lose(Loss::From { node: host.flat(), underlay })?;
+                        self.lab.lose(Loss::To { node: host.flat(), underlay })
+                    }
                     Cable::Cut => self.lab.cut(host, underlay),
                     Cable::Mend => self.lab.restore(host, underlay),
                 }

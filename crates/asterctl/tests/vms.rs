@@ -27,9 +27,15 @@ async fn xapi_pools(setup: &mut Setup) -> [Simulator; 2] {
     pools[0].create_vm("web", &["blue"]);
     until_true("the VM starts", || pools[0].start_vm("web", "h1").is_ok()).await;
     pools[0].create_vm("db", &["blue"]);
-    let has_both = |list: &v1::ListNetworksResponse| list.networks[0].vms.len() == 2;
-    setup.cluster.until_answer("the VMs are known", v1::ListNetworksRequest::default(), has_both).await;
+    until_both_are_named(setup).await;
     pools
+}
+
+/// The leader sees a VM's interface first, and then looks up its name.
+async fn until_both_are_named(setup: &mut Setup) {
+    let has_both =
+        |list: &v1::ListNetworksResponse| list.networks[0].vms.iter().map(|vm| &vm.name).eq(["db", "web"]);
+    setup.cluster.until_answer("the VMs are named", v1::ListNetworksRequest::default(), has_both).await;
 }
 
 /// The network `blue` on the plain host `p1/a`, with these ports: names and further arguments of `add-port`.
@@ -72,8 +78,7 @@ test!(a_script_is_warned_and_goes_on, |setup| {
         ! warning: network/blue: in pool p1, VMs lose this network: db, web
     "#]]);
     setup.ok("network update blue --pool p1:xenbr1 --wait committed");
-    let has_vms = |list: &v1::ListNetworksResponse| list.networks[0].vms.len() == 2;
-    setup.cluster.until_answer("the VMs are known again", v1::ListNetworksRequest::default(), has_vms).await;
+    until_both_are_named(&mut setup).await;
     assert!(
         setup
             .ok("network delete blue --wait committed")

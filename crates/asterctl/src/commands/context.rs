@@ -12,7 +12,7 @@ use crate::{
     exit::usage,
     output::{self, OutputArgs},
     saved_contexts::{self, SavedContext, SavedContexts},
-    view::View,
+    view::{Row, View},
 };
 
 #[derive(Debug, Subcommand)]
@@ -118,8 +118,7 @@ struct ContextView {
     context: SavedContext,
 }
 
-impl View for ContextView {
-    const KIND: &'static str = "Context";
+impl Row for ContextView {
     const COLUMNS: &'static [&'static str] = &["CONTEXT", "IN USE", "ENDPOINTS", "CERTIFICATE"];
 
     fn cells(&self) -> Vec<String> {
@@ -127,6 +126,10 @@ impl View for ContextView {
             (if self.is_current { "yes" } else { "" }, &self.context);
         vec![self.name.to_string(), mark.into(), endpoints.join(","), cert.display().to_string()]
     }
+}
+
+impl View for ContextView {
+    const KIND: &'static str = "Context";
 
     fn text(&self) -> String {
         output::table::list(std::slice::from_ref(self))

@@ -133,7 +133,7 @@ impl Bundle {
     }
 
     fn add_list<V: View>(&mut self, name: &str, index: u64, views: &[V]) -> Result<()> {
-        let text = output::list(Format::Json, index, views)?;
+        let text = output::series(Format::Json, index, views)?;
         self.add(name, &text)
     }
 

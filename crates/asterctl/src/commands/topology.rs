@@ -9,7 +9,7 @@ use crate::{
     args::ConsistencyArgs,
     context::Context,
     exit::usage,
-    output::{self, DrawingFormat, Format, dot, svg, tree},
+    output::{self, DrawingFormat, Format, dot, svg},
     view::{index_of, topology::TopologyView},
 };
 
@@ -54,7 +54,7 @@ impl ShowTopology {
                 output::notice("there are no networks");
                 Ok(String::new())
             }
-            DrawingFormat::Tree => Ok(topologies.iter().map(tree::render).collect::<Vec<_>>().join("\n")),
+            DrawingFormat::Tree => self.document(Format::Table, index, topologies),
             DrawingFormat::Json => self.document(Format::Json, index, topologies),
             DrawingFormat::Yaml => self.document(Format::Yaml, index, topologies),
             DrawingFormat::Dot => Ok(dot::render(one_drawing(&topologies)?)),
@@ -64,13 +64,10 @@ impl ShowTopology {
 
     /// A single topology if a network was named, else a list.
     fn document(&self, format: Format, index: u64, topologies: Vec<v1::Topology>) -> Result<String> {
-        let mut views: Vec<TopologyView> = topologies.into_iter().map(TopologyView::from).collect();
-        match (&self.network, views.pop()) {
-            (Some(_), Some(view)) => output::item(format, Some(index), &view),
-            (_, last) => {
-                views.extend(last);
-                output::list(format, index, &views)
-            }
+        let views: Vec<TopologyView> = topologies.into_iter().map(TopologyView::from).collect();
+        match (&self.network, &views[..]) {
+            (Some(_), [view]) => output::item(format, Some(index), view),
+            _ => output::series(format, index, &views),
         }
     }
 }

@@ -7,8 +7,8 @@ use clap::Args;
 use crate::{
     context::Context,
     exit::{Problem, usage},
-    output::{self, Format, OutputArgs, table::one_line},
-    view::{View as _, trace::TraceView, verification::ProblemView},
+    output::{self, OutputArgs, table::one_line},
+    view::{trace::TraceView, verification::ProblemView},
 };
 
 /// Show the path between two VMs or hosts, and what blocks it.
@@ -44,10 +44,7 @@ impl Trace {
                 TraceError::Ambiguous { .. } => usage(error.to_string()),
                 TraceError::NoCommonNetwork { .. } => Problem::NotWell(error.to_string()).into(),
             })?;
-        output::data(&match self.output.output {
-            Format::Table => traces.iter().map(TraceView::text).collect::<Vec<_>>().join("\n"),
-            format @ (Format::Json | Format::Yaml) => output::list(format, index, &traces)?,
-        })?;
+        output::data(&output::series(self.output.output, index, &traces)?)?;
         verdict(&traces)
     }
 }

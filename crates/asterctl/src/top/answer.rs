@@ -5,7 +5,7 @@ use clap::ValueEnum;
 use crate::{
     health::Symptom,
     view::{
-        View,
+        Row,
         cluster::ClusterView,
         diagnosis::{SYMPTOM_COLUMNS, symptom_cells},
     },
@@ -62,7 +62,7 @@ pub struct Page {
 }
 
 impl Page {
-    pub fn of<V: View>(items: impl IntoIterator<Item = V>) -> Self {
+    pub fn of<V: Row>(items: impl IntoIterator<Item = V>) -> Self {
         Self { columns: V::COLUMNS, rows: items.into_iter().map(|item| item.cells()).collect() }
     }
 

@@ -12,7 +12,7 @@ pub mod tree;
 use anyhow::Result;
 use clap::ValueEnum;
 
-use crate::view::View;
+use crate::view::{Row, View};
 use document::Document;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -26,9 +26,14 @@ pub enum Format {
 }
 
 /// Renders a list, read at a log index.
-pub fn list<V: View>(format: Format, index: u64, items: &[V]) -> Result<String> {
+pub fn list<V: View + Row>(format: Format, index: u64, items: &[V]) -> Result<String> {
+    if format == Format::Table { Ok(table::list(items)) } else { series(format, index, items) }
+}
+
+/// Like [`list`], for items that are too large for a table.
+pub fn series<V: View>(format: Format, index: u64, items: &[V]) -> Result<String> {
     match format {
-        Format::Table => Ok(table::list(items)),
+        Format::Table => Ok(Vec::from_iter(items.iter().map(V::text)).join("\n")),
         Format::Json => Document::list(index, items).to_json(),
         Format::Yaml => Document::list(index, items).to_yaml(),
     }

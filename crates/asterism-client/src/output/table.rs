@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::view::View;
+use crate::view::Row;
 
 /// Spaces between columns.
 const GAP: usize = 2;
@@ -10,8 +10,8 @@ const GAP: usize = 2;
 pub const NONE: &str = "-";
 
 /// A list with the columns of its view.
-pub fn list<V: View>(items: &[V]) -> String {
-    let rows: Vec<Vec<String>> = items.iter().map(View::cells).collect();
+pub fn list<V: Row>(items: &[V]) -> String {
+    let rows: Vec<Vec<String>> = items.iter().map(Row::cells).collect();
     table(V::COLUMNS, &rows)
 }
 

@@ -47,11 +47,6 @@ impl AdoptableView {
 
 impl View for AdoptionView {
     const KIND: &'static str = "Adoption";
-    const COLUMNS: &'static [&'static str] = &["NETWORKS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.networks.len().to_string()]
-    }
 
     fn text(&self) -> String {
         let mut text = self.networks.iter().map(AdoptableView::text).collect::<Vec<_>>().join("\n");

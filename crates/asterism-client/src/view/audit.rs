@@ -4,8 +4,8 @@ use asterism_api::v1::{self, audit_entry::Result as Outcome};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, time, time_short};
-use crate::output::table::pairs;
+use super::{Row, View, time, time_short};
+use crate::output::table::list;
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct AuditEntryView {
@@ -52,8 +52,7 @@ impl AuditEntryView {
     }
 }
 
-impl View for AuditEntryView {
-    const KIND: &'static str = "AuditEntry";
+impl Row for AuditEntryView {
     const COLUMNS: &'static [&'static str] =
         &["SEQUENCE", "AT", "USER", "ROLE", "FROM", "OPERATION", "SUBJECT", "RESULT"];
 
@@ -69,12 +68,12 @@ impl View for AuditEntryView {
             self.outcome(),
         ]
     }
+}
+
+impl View for AuditEntryView {
+    const KIND: &'static str = "AuditEntry";
 
     fn text(&self) -> String {
-        pairs(&[
-            ("user", format!("{} ({}) from {}", self.user, self.role, self.from)),
-            ("operation", format!("{} {}", self.operation, self.subject)),
-            ("result", self.outcome()),
-        ])
+        list(std::slice::from_ref(self))
     }
 }

@@ -97,15 +97,9 @@ impl CertificateView {
 
 impl View for CertificatesView {
     const KIND: &'static str = "Certificates";
-    const COLUMNS: &'static [&'static str] =
-        &["FILE", "SUBJECT", "ROLE", "NAMES", "EXPIRES", "DAYS", "STATUS"];
-
-    fn cells(&self) -> Vec<String> {
-        self.certificates.iter().map(|certificate| certificate.file.clone()).collect()
-    }
 
     fn text(&self) -> String {
         let rows: Vec<Vec<String>> = self.certificates.iter().map(CertificateView::row).collect();
-        table(Self::COLUMNS, &rows)
+        table(&["FILE", "SUBJECT", "ROLE", "NAMES", "EXPIRES", "DAYS", "STATUS"], &rows)
     }
 }

@@ -190,12 +190,6 @@ const REPLICA_COLUMNS: [&str; 13] = [
 
 impl View for ClusterView {
     const KIND: &'static str = "ClusterStatus";
-    const COLUMNS: &'static [&'static str] = &["CLUSTER", "LEADER"];
-
-    fn cells(&self) -> Vec<String> {
-        let leader = self.leader.map(|leader| leader.to_string());
-        vec![self.name.clone().unwrap_or_default(), leader.unwrap_or_default()]
-    }
 
     fn text(&self) -> String {
         let cluster = match (&self.name, &self.cluster_id) {
@@ -250,11 +244,6 @@ pub struct InitView {
 
 impl View for InitView {
     const KIND: &'static str = "Cluster";
-    const COLUMNS: &'static [&'static str] = &["CLUSTER", "ID", "MEMBERS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.name.clone(), self.cluster_id.clone(), self.members.to_string()]
-    }
 
     fn text(&self) -> String {
         let Self { name, cluster_id, members } = self;

@@ -118,11 +118,6 @@ impl ResourceChangeView {
 
 impl View for ConfigChangesView {
     const KIND: &'static str = "ConfigurationChanges";
-    const COLUMNS: &'static [&'static str] = &["REVISION", "CHANGES"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.revision.to_string(), self.summary()]
-    }
 
     fn text(&self) -> String {
         let state = match self.stage {

@@ -103,11 +103,6 @@ pub fn symptoms(symptoms: &[Symptom]) -> String {
 
 impl View for DiagnosisView {
     const KIND: &'static str = "Diagnosis";
-    const COLUMNS: &'static [&'static str] = &["RESULT", "FOUND"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.result.to_owned(), self.symptoms.len().to_string()]
-    }
 
     fn text(&self) -> String {
         let rows: Vec<Vec<String>> = self

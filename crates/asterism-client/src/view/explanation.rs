@@ -31,11 +31,6 @@ fn write_outline(text: &mut String, findings: &[FindingView], depth: usize) {
 
 impl View for ExplanationView {
     const KIND: &'static str = "Explanation";
-    const COLUMNS: &'static [&'static str] = &["SUBJECT", "FINDINGS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.subject.clone(), self.findings.len().to_string()]
-    }
 
     fn text(&self) -> String {
         outline(&self.findings)

@@ -126,11 +126,6 @@ impl ControllersView {
 
 impl View for ForecastView {
     const KIND: &'static str = "Forecast";
-    const COLUMNS: &'static [&'static str] = &["NETWORKS", "UNTOUCHED"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.networks.len().to_string(), self.untouched.to_string()]
-    }
 
     fn text(&self) -> String {
         let mut text: String = self.networks.iter().map(NetworkForecastView::text).collect();

@@ -4,7 +4,7 @@ use asterism_api::v1;
 use asterism_model::OvsVersion;
 
 use super::{
-    View,
+    Row, View,
     pool::XapiHostView,
     time_short,
     traffic::TrafficView,
@@ -123,8 +123,7 @@ impl HostView {
     }
 }
 
-impl View for HostView {
-    const KIND: &'static str = "Host";
+impl Row for HostView {
     const COLUMNS: &'static [&'static str] =
         &["HOST", "STANDING", "OVSDB", "TRANSPORTS", "SESSION", "TARGET", "TUNNELS", "REMARK"];
 
@@ -142,6 +141,10 @@ impl View for HostView {
             self.remark(),
         ]
     }
+}
+
+impl View for HostView {
+    const KIND: &'static str = "Host";
 
     fn text(&self) -> String {
         let transports = self.transports.iter().map(|(name, transport)| {

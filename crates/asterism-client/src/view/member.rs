@@ -7,7 +7,7 @@ use asterism_model::{HostPort, Machine};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, word};
+use super::{Row, View, word};
 use crate::output::table::{NONE, pairs};
 
 /// A member or an invited node.
@@ -86,8 +86,7 @@ impl MemberView {
     }
 }
 
-impl View for MemberView {
-    const KIND: &'static str = "Member";
+impl Row for MemberView {
     const COLUMNS: &'static [&'static str] = &["CONTROLLER", "ADDRESS", "KIND", "STATE", "LAG", "NOTE"];
 
     fn cells(&self) -> Vec<String> {
@@ -103,6 +102,10 @@ impl View for MemberView {
             notes.join("; "),
         ]
     }
+}
+
+impl View for MemberView {
+    const KIND: &'static str = "Member";
 
     fn text(&self) -> String {
         format!("{}\n", self.cells().join("  "))
@@ -119,11 +122,6 @@ pub struct MemberChangeView {
 
 impl View for MemberChangeView {
     const KIND: &'static str = "MemberChange";
-    const COLUMNS: &'static [&'static str] = &["DONE"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.done.clone()]
-    }
 
     fn text(&self) -> String {
         format!("{}\n", self.done)
@@ -160,11 +158,6 @@ impl LeaderView {
 
 impl View for LeaderView {
     const KIND: &'static str = "Leader";
-    const COLUMNS: &'static [&'static str] = &["CONTROLLER", "ADDRESS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.node.to_string(), self.address.clone()]
-    }
 
     fn text(&self) -> String {
         let number = |number: Option<u64>| number.map(|number| number.to_string());

@@ -49,18 +49,20 @@ use std::time::{Duration, UNIX_EPOCH};
 use asterism_api::v1;
 use serde::Serialize;
 
-/// An item that can be shown alone or in a list.
+/// The content of a document.
 pub trait View: Serialize {
     /// The document's `kind`. Lists append `List`.
     const KIND: &'static str;
-    /// The column headers of a list.
-    const COLUMNS: &'static [&'static str];
-
-    /// The item's row in a list.
-    fn cells(&self) -> Vec<String>;
 
     /// The item alone as text, with a final newline.
     fn text(&self) -> String;
+}
+
+/// An item whose lists are tables.
+pub trait Row {
+    const COLUMNS: &'static [&'static str];
+
+    fn cells(&self) -> Vec<String>;
 }
 
 /// The log index at which a response was read.

@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::{
-    View,
+    Row, View,
     gateway::GatewayView,
     pool_vm::{PoolVmView, listed},
     shape::{ConversionView, shape_word},
@@ -128,8 +128,7 @@ impl NetworkAdoptionView {
     }
 }
 
-impl View for NetworkView {
-    const KIND: &'static str = "Network";
+impl Row for NetworkView {
     const COLUMNS: &'static [&'static str] = &[
         "NETWORK",
         "ENCAPSULATION",
@@ -160,6 +159,10 @@ impl View for NetworkView {
             self.shape_cell(),
         ]
     }
+}
+
+impl View for NetworkView {
+    const KIND: &'static str = "Network";
 
     fn text(&self) -> String {
         let pools = self.pools.iter().map(|(pool, attachment)| match &attachment.preferred_host {

@@ -127,11 +127,6 @@ fn cut(columns: &[&str], mut rows: Vec<Vec<String>>) -> String {
 
 impl View for OverviewView {
     const KIND: &'static str = "Status";
-    const COLUMNS: &'static [&'static str] = &["CLUSTER", "ALARMS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.cluster.name.clone().unwrap_or_default(), self.alarms.len().to_string()]
-    }
 
     fn text(&self) -> String {
         let mut text = format!("{}\n{}", self.head(), self.replicas_table());

@@ -50,11 +50,6 @@ impl PlannedChoiceView {
 
 impl View for PlanView {
     const KIND: &'static str = "Plan";
-    const COLUMNS: &'static [&'static str] = &["REVISION", "CHOICES", "HOSTS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.revision.to_string(), self.choices.len().to_string(), self.hosts.len().to_string()]
-    }
 
     fn text(&self) -> String {
         let mut text = String::new();

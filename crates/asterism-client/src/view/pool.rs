@@ -4,7 +4,7 @@ use asterism_api::v1::{self, xapi_trust::By};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::{View, pool_check::CheckItemView, pool_vm::PoolVmView, time_short};
+use super::{Row, View, pool_check::CheckItemView, pool_vm::PoolVmView, time_short};
 use crate::output::table::{counted, indent, names, pairs, table};
 
 generated!("pool");
@@ -158,8 +158,7 @@ fn section(title: &str, columns: &[&str], rows: &[Vec<String>]) -> String {
     if rows.is_empty() { String::new() } else { format!("{title}:\n{}", indent(&table(columns, rows))) }
 }
 
-impl View for PoolView {
-    const KIND: &'static str = "Pool";
+impl Row for PoolView {
     const COLUMNS: &'static [&'static str] = &["POOL", "KIND", "HOSTS", "NETWORKS", "SESSION", "REMARK"];
 
     fn cells(&self) -> Vec<String> {
@@ -173,6 +172,10 @@ impl View for PoolView {
             status.map(PoolStatusView::remark).unwrap_or_default(),
         ]
     }
+}
+
+impl View for PoolView {
+    const KIND: &'static str = "Pool";
 
     fn text(&self) -> String {
         let mut kept = vec![

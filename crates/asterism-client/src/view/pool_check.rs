@@ -55,11 +55,6 @@ impl PoolCheckView {
 
 impl View for PoolCheckView {
     const KIND: &'static str = "PoolCheck";
-    const COLUMNS: &'static [&'static str] = &["POOL", "SEVERITY", "WHAT"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.label.clone(), self.severity.clone(), self.summary()]
-    }
 
     fn text(&self) -> String {
         let hosts: Vec<&str> = self.hosts.iter().map(|host| host.name.as_str()).collect();

@@ -32,16 +32,6 @@ impl ProbeView {
 
 impl View for ProbeView {
     const KIND: &'static str = "Health";
-    const COLUMNS: &'static [&'static str] = &["LEADER", "INDEX", "COMMIT", "ROUND TRIP"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![
-            self.leader.to_string(),
-            self.index.to_string(),
-            format!("{} ms", self.commit_ms),
-            format!("{} ms", self.round_trip_ms),
-        ]
-    }
 
     fn text(&self) -> String {
         let Self { leader, index, commit_ms, round_trip_ms } = self;

@@ -32,11 +32,6 @@ impl ReceiptView {
 
 impl View for ReceiptView {
     const KIND: &'static str = "Receipt";
-    const COLUMNS: &'static [&'static str] = &["REVISION", "STAGE", "WHAT"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.revision.to_string(), self.stage.to_owned(), self.text.clone()]
-    }
 
     fn text(&self) -> String {
         format!("{} ({}, revision {})\n", self.text, self.stage, self.revision)

@@ -66,11 +66,6 @@ fn list(nodes: &[u64]) -> String {
 
 impl View for SecretsView {
     const KIND: &'static str = "Secrets";
-    const COLUMNS: &'static [&'static str] = &["KEYS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.keys.iter().map(|key| key.id.as_str()).collect::<Vec<_>>().join(", ")]
-    }
 
     fn text(&self) -> String {
         if self.keys.is_empty() {
@@ -101,11 +96,6 @@ pub struct RotatedView {
 
 impl View for RotatedView {
     const KIND: &'static str = "SecretsRotated";
-    const COLUMNS: &'static [&'static str] = &["KEY", "RESEALED"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.key_id.clone(), self.resealed.to_string()]
-    }
 
     fn text(&self) -> String {
         let mut text = format!(

@@ -7,11 +7,6 @@ generated!("settings");
 
 impl View for SettingsView {
     const KIND: &'static str = "Settings";
-    const COLUMNS: &'static [&'static str] = &["BFD BUDGET", "MODE"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.bfd_budget.to_string(), self.mode.clone()]
-    }
 
     fn text(&self) -> String {
         pairs(&[

@@ -56,11 +56,6 @@ impl SnapshotView {
 
 impl View for SnapshotView {
     const KIND: &'static str = "Snapshot";
-    const COLUMNS: &'static [&'static str] = &["FILE", "TAKEN", "CLUSTER", "INDEX"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.file.clone(), self.taken_at.clone(), self.cluster.clone(), self.index.to_string()]
-    }
 
     fn text(&self) -> String {
         let Self { pools, hosts, networks, .. } = self;

@@ -51,12 +51,6 @@ pub fn uplinks(topology: &v1::Topology) -> impl Iterator<Item = &v1::Link> {
 
 impl View for TopologyView {
     const KIND: &'static str = "Topology";
-    // The columns are not used: a list of topologies is printed as a series of trees.
-    const COLUMNS: &'static [&'static str] = &["NETWORK", "ROOT"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.network.clone(), self.root.clone().unwrap_or_default()]
-    }
 
     fn text(&self) -> String {
         tree::render(&self.message)

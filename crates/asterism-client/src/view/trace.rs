@@ -72,17 +72,6 @@ impl From<&v1::VmInterface> for EndView {
 
 impl View for TraceView {
     const KIND: &'static str = "Trace";
-    const COLUMNS: &'static [&'static str] = &["NETWORK", "FROM", "TO", "PATH", "PROBLEMS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![
-            self.network.clone(),
-            self.from.name.clone(),
-            self.to.name.clone(),
-            self.path.join(" - "),
-            self.problems.len().to_string(),
-        ]
-    }
 
     fn text(&self) -> String {
         let columns = ["VM OR HOST", "HOST", "PORT", "MAC", "LINK", "MTU", "VLAN"];

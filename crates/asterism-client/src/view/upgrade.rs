@@ -80,11 +80,6 @@ impl VersionView {
 
 impl View for UpgradeView {
     const KIND: &'static str = "Upgrade";
-    const COLUMNS: &'static [&'static str] = &["LEVEL", "OPENS"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.feature_level.to_string(), self.opens.join(", ")]
-    }
 
     fn text(&self) -> String {
         let rows = self.replicas.iter().map(|replica| {
@@ -109,11 +104,6 @@ impl View for UpgradeView {
 
 impl View for FinalizedView {
     const KIND: &'static str = "UpgradeFinalized";
-    const COLUMNS: &'static [&'static str] = &["LEVEL", "OPENED"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.feature_level.to_string(), self.opened.join(", ")]
-    }
 
     fn text(&self) -> String {
         let opened = if self.opened.is_empty() {

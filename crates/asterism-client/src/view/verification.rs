@@ -40,11 +40,6 @@ impl VerificationView {
 
 impl View for VerificationView {
     const KIND: &'static str = "Verification";
-    const COLUMNS: &'static [&'static str] = &["BROKEN", "DEGRADED", "COMING UP", "NOTES"];
-
-    fn cells(&self) -> Vec<String> {
-        [self.broken, self.degraded, self.coming_up, self.notes].map(|count| count.to_string()).to_vec()
-    }
 
     fn text(&self) -> String {
         let Self { networks, hosts, links, .. } = self;

@@ -58,11 +58,6 @@ impl From<v1::VifMap> for VifMapView {
 
 impl View for VifMapView {
     const KIND: &'static str = "VifMap";
-    const COLUMNS: &'static [&'static str] = &["VM", "POOL", "TO"];
-
-    fn cells(&self) -> Vec<String> {
-        vec![self.vm.clone(), self.pool.clone(), self.to.clone()]
-    }
 
     fn text(&self) -> String {
         let rows: Vec<Vec<String>> = self

@@ -2,16 +2,15 @@
 
 use asterism_api::v1;
 
-use super::{View, time_short, traffic::TrafficView};
-use crate::output::table::{indent, list, names, pairs};
+use super::{Row, View, time_short, traffic::TrafficView};
+use crate::output::table::{indent, list};
 
 generated!("vm");
 
 /// The most interfaces that `network show` and `host show` print.
 const SHOWN: usize = 20;
 
-impl View for VmView {
-    const KIND: &'static str = "Vm";
+impl Row for VmView {
     const COLUMNS: &'static [&'static str] =
         &["VM", "NETWORK", "HOST", "PORT", "MAC", "ADDRESSES", "SENT", "RECEIVED"];
 
@@ -26,16 +25,13 @@ impl View for VmView {
             .map(String::clone)
             .to_vec()
     }
+}
+
+impl View for VmView {
+    const KIND: &'static str = "Vm";
 
     fn text(&self) -> String {
-        pairs(&[
-            ("VM", format!("{} {}", self.name, self.vm)),
-            ("network", self.network.clone()),
-            ("host", self.host.clone()),
-            ("port", self.port.clone()),
-            ("MAC", self.mac.clone()),
-            ("addresses", names(&self.addresses)),
-        ])
+        list(std::slice::from_ref(self))
     }
 }
 

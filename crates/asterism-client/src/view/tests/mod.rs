@@ -17,7 +17,7 @@ use expect_test::{Expect, expect};
 use super::{event::EventView, receipt::ReceiptView, topology::TopologyView, *};
 use crate::output::{self, Format};
 
-fn check_list<V: View>(format: Format, items: &[V], expected: Expect) {
+fn check_list<V: View + Row>(format: Format, items: &[V], expected: Expect) {
     expected.assert_eq(&output::list(format, 40, items).unwrap());
 }
 

@@ -18,11 +18,12 @@ pub struct Field {
     pub value: String,
     /// Whether an empty value is left out.
     pub is_omitted: bool,
+    pub is_flattened: bool,
     kind: String,
 }
 
 impl Field {
-    pub fn of(source: &FieldDescriptor, is_time: bool) -> Self {
+    pub fn of(source: &FieldDescriptor, is_time: bool, is_required: bool) -> Self {
         let (name, mut doc) = (source.name(), comment(&source.parent_file(), source.path()));
         let map = source.kind().as_message().filter(|_| source.is_map()).map(|it| it.map_entry_value_field());
         let element = map.as_ref().unwrap_or(source).kind();
@@ -46,6 +47,8 @@ impl Field {
             (format!("std::collections::BTreeMap<String, {kind}>"), value)
         } else if source.is_list() {
             (format!("Vec<{kind}>"), format!("message.{name}.into_iter().map({convert}).collect()"))
+        } else if is_required {
+            (kind, format!("message.{name}.unwrap_or_default().into()"))
         } else if source.supports_presence() {
             (format!("Option<{kind}>"), format!("message.{name}.map({convert})"))
         } else {
@@ -53,12 +56,19 @@ impl Field {
         };
         let value = if convert.is_empty() { format!("message.{name}") } else { value };
         let name = name.strip_suffix("_ms").filter(|_| is_time).unwrap_or(name).into();
-        Self { name, doc, value, is_omitted: false, kind }
+        Self { name, doc, value, is_omitted: false, is_flattened: false, kind }
     }
 
     pub fn computed(name: &str, kind: &str, doc: &str) -> Self {
         let value = format!("Self::{name}(&message)");
-        Self { name: name.into(), doc: doc.into(), value, is_omitted: false, kind: kind.into() }
+        Self {
+            name: name.into(),
+            doc: doc.into(),
+            value,
+            is_omitted: false,
+            is_flattened: false,
+            kind: kind.into(),
+        }
     }
 
     pub fn declaration(&self) -> String {
@@ -72,6 +82,8 @@ impl Field {
         if self.is_omitted {
             let test = if kind.starts_with("Option") { "is_none" } else { "is_empty" };
             code += &format!("#[serde(skip_serializing_if = \"<{kind}>::{test}\")]\n");
+        } else if self.is_flattened {
+            code += "#[serde(flatten)]\n";
         }
         code + &format!("pub {name}: {kind},\n")
     }

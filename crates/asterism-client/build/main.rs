@@ -66,22 +66,26 @@ fn fields(message: &MessageDescriptor, rules: &[Rule]) -> Vec<Field> {
     let lists = |names: &str, name: &str| names.split(' ').any(|it| it == name);
     let declared =
         message.descriptor_proto().field.iter().filter_map(|it| message.get_field_by_name(it.name()));
-    let mut fields = Vec::new();
+    let added = |previous: &str| {
+        Vec::from_iter(rules.iter().filter_map(|rule| {
+            let Rule::Added { name, kind, after, doc } = *rule else { return None };
+            (after == previous).then(|| Field::computed(name, kind, doc))
+        }))
+    };
+    let mut fields = added("");
     for source in declared {
-        let is_time =
-            rules.iter().any(|rule| matches!(rule, Rule::Time(names) if lists(names, source.name())));
-        fields.push(Field::of(&source, is_time));
-        for rule in rules {
-            if let Rule::Added { name, kind, after, doc } = *rule
-                && after == source.name()
-            {
-                fields.push(Field::computed(name, kind, doc));
-            }
-        }
+        let is_time = rules.iter().any(|it| matches!(it, Rule::Time(names) if lists(names, source.name())));
+        let is_required =
+            rules.iter().any(|it| matches!(it, Rule::Required(names) if lists(names, source.name())));
+        fields.push(Field::of(&source, is_time, is_required));
+        fields.extend(added(source.name()));
     }
     for rule in rules {
-        let (Rule::Hidden(names) | Rule::Omitted(names) | Rule::Renamed(names, _) | Rule::Computed(names, _)) =
-            rule
+        let (Rule::Hidden(names)
+        | Rule::Omitted(names)
+        | Rule::Flattened(names)
+        | Rule::Renamed(names, _)
+        | Rule::Computed(names, _)) = rule
         else {
             continue;
         };
@@ -91,9 +95,14 @@ fn fields(message: &MessageDescriptor, rules: &[Rule]) -> Vec<Field> {
             match *rule {
                 Rule::Hidden(_) => drop(fields.remove(place)),
                 Rule::Omitted(_) => fields[place].is_omitted = true,
+                Rule::Flattened(_) => fields[place].is_flattened = true,
                 Rule::Renamed(_, name) => fields[place].name = name.into(),
                 Rule::Computed(_, kind) => fields[place] = Field::computed(name, kind, &fields[place].doc),
-                Rule::Named(_) | Rule::Time(_) | Rule::Added { .. } | Rule::KeepsMessage => {}
+                Rule::Named(_)
+                | Rule::Time(_)
+                | Rule::Required(_)
+                | Rule::Added { .. }
+                | Rule::KeepsMessage => {}
             }
         }
     }

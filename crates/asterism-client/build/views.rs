@@ -1,6 +1,6 @@
 //! The messages that have a generated view, and how each view differs from its message.
 
-use Rule::{Added, Computed, Hidden, KeepsMessage, Named, Omitted, Renamed, Time};
+use Rule::{Added, Computed, Flattened, Hidden, KeepsMessage, Named, Omitted, Renamed, Required, Time};
 
 type Text = &'static str;
 
@@ -13,12 +13,16 @@ pub enum Rule {
     Hidden(Text),
     /// These are shown unless they are empty.
     Omitted(Text),
+    /// These messages count as empty if they are absent.
+    Required(Text),
+    /// The fields of this required message are shown in its place.
+    Flattened(Text),
     /// These become RFC 3339 times, and lose `_ms`.
     Time(Text),
     Renamed(Text, Text),
     /// The field has this type. The view's function of the same name computes it from the message.
     Computed(Text, Text),
-    /// A computed field that the message lacks.
+    /// A computed field that the message lacks. It comes first if `after` is empty.
     Added {
         name: Text,
         kind: Text,
@@ -37,12 +41,20 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("adoption", "AdoptableNetwork", &[Named("AdoptableView")]),
     ("adoption", "AdoptablePool", &[]),
     ("adoption", "AdoptableHost", &[]),
+    ("cluster", "ClusterStatus", &[
+        Named("ClusterView"),
+        Hidden("feature_level secrets clock_ms recent_leaders"),
+        Computed("waiting_for", "Option<String>"),
+        Added { name: "has_quorum", kind: "Option<bool>", after: "leader",
+            doc: "Whether a majority of the voters answers; null before the cluster is initialised." },
+    ]),
     ("cluster", "InvitedMember", &[Named("InvitedView"), Hidden("is_silent")]),
     ("cluster", "ReplicaStatus", &[
         Time("started_at_ms certificate_ends_ms"),
         Hidden("feature_level secrets_keys vitals digests lost_changes other_history loss_unknown"),
         Hidden("refusal duplicates times_deposed key_id"),
     ]),
+    ("config_changes", "ResourceChange", &[Hidden("withdrawal")]),
     ("config_changes", "FieldChange", &[]),
     ("config_changes", "VmImpact", &[]),
     ("event", "Event", &[Time("at_ms"), Renamed("kind", "event")]),
@@ -79,6 +91,11 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("network", "NetworkAdoption", &[]),
     ("network", "LeftOutHost", &[Named("LeftOutView")]),
     ("network", "NetworkStatus", &[]),
+    ("plan", "Plan", &[
+        Hidden("mark"),
+        Added { name: "revision", kind: "u64", after: "", doc: "The revision that the plan is based on." },
+        Added { name: "is_from_leader", kind: "bool", after: "", doc: "Whether the leader answered." },
+    ]),
     ("plan", "PlannedChoice", &[]),
     ("plan", "PlannedHost", &[]),
     ("pool", "Pool", &[
@@ -86,6 +103,7 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
             doc: "`static` if operators add the hosts, `xapi` if the pool reports them." },
     ]),
     ("pool", "XapiPool", &[Computed("trust", "TrustView")]),
+    ("pool", "XapiPoolHost", &[Required("xapi"), Flattened("xapi")]),
     ("pool", "XapiHost", &[]),
     ("pool", "PoolTransport", &[]),
     ("pool", "PoolStatus", &[
@@ -95,10 +113,17 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
         Added { name: "unserved_vms", kind: "Vec<UnservedVmsView>", after: "waiting_for",
             doc: "VMs on networks that are deleted or don't span the pool." },
     ]),
+    ("pool_check", "PoolCheck", &[
+        Required("survey"),
+        Flattened("survey"),
+        Added { name: "severity", kind: "String", after: "", doc: "That of its worst item, or `ok`." },
+    ]),
+    ("pool_check", "PoolSurvey", &[]),
     ("pool_check", "SurveyedHost", &[]),
     ("pool_check", "SurveyedNetwork", &[]),
     ("pool_check", "CheckItem", &[]),
     ("pool_vm", "PoolVm", &[]),
+    ("secrets", "RotateSecretsResponse", &[Named("RotatedView"), Hidden("left")]),
     ("settings", "Settings", &[]),
     ("topology", "Topology", &[
         Omitted("gateway"),
@@ -114,12 +139,20 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("topology", "Star", &[]),
     ("topology", "Member", &[Named("StarMemberView"), Omitted("vms")]),
     ("topology", "Link", &[Omitted("traffic")]),
+    ("traffic", "Traffic", &[Required("sent received")]),
+    ("traffic", "Rate", &[]),
     ("upgrade", "FinalizeUpgradeResponse", &[Named("FinalizedView")]),
     ("verification", "Verification", &[
         Hidden("mark"),
         Added { name: "is_well", kind: "bool", after: "mark", doc: "Nothing is worse than a note." },
     ]),
     ("verification", "Problem", &[Omitted("remedy ports")]),
+    ("vif_map", "VifMap", &[
+        Added { name: "map", kind: "BTreeMap<String, String>", after: "vifs",
+            doc: "The uuid of the target network, by interface uuid." },
+        Added { name: "xe", kind: "String", after: "vifs", doc: "The map as arguments for `xe vm-migrate`." },
+    ]),
+    ("vif_map", "MappedVif", &[]),
     ("vm", "VmInterface", &[
         Named("VmView"),
         Omitted("traffic"),

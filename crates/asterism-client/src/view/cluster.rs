@@ -10,26 +10,6 @@ use crate::output::table::{NONE, pairs, table};
 generated!("cluster");
 
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct ClusterView {
-    /// Null before the cluster is initialised.
-    pub cluster_id: Option<String>,
-    pub name: Option<String>,
-    /// The replica that answered.
-    pub node: u64,
-    pub leader: Option<u64>,
-    /// Whether a majority of the voters answers; without one nothing can be changed. Null before the cluster
-    /// is initialised.
-    pub has_quorum: Option<bool>,
-    /// As the answering replica has them; null before the cluster is initialised.
-    pub settings: Option<SettingsView>,
-    pub replicas: Vec<ReplicaView>,
-    /// Nodes that are joining or being promoted.
-    pub invited: Vec<InvitedView>,
-    /// What the answering replica waits for before it is a member.
-    pub waiting_for: Option<String>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
 pub struct ReplicaView {
     pub node: u64,
     pub address: String,
@@ -49,28 +29,6 @@ impl ReplicaView {
     }
 }
 
-impl From<v1::ClusterStatus> for ClusterView {
-    fn from(status: v1::ClusterStatus) -> Self {
-        let replicas: Vec<ReplicaView> = status.replicas.into_iter().map(ReplicaView::from).collect();
-        Self {
-            has_quorum: status.cluster_id.is_some().then(|| has_quorum(&replicas)),
-            cluster_id: status.cluster_id,
-            name: status.name,
-            node: status.node,
-            leader: status.leader,
-            settings: status.settings.map(SettingsView::from),
-            replicas,
-            invited: status.invited.into_iter().map(InvitedView::from).collect(),
-            waiting_for: (!status.waiting_for.is_empty()).then_some(status.waiting_for),
-        }
-    }
-}
-
-fn has_quorum(replicas: &[ReplicaView]) -> bool {
-    let (answering, voters) = voters(replicas);
-    answering > voters / 2
-}
-
 /// The number of voters that take part, and the number of all voters.
 fn voters(replicas: &[ReplicaView]) -> (usize, usize) {
     let voters = || replicas.iter().filter(|replica| replica.is_voter);
@@ -78,6 +36,15 @@ fn voters(replicas: &[ReplicaView]) -> (usize, usize) {
 }
 
 impl ClusterView {
+    fn has_quorum(status: &v1::ClusterStatus) -> Option<bool> {
+        let (answering, voters) = voters(&Vec::from_iter(status.replicas.iter().cloned().map(Into::into)));
+        status.cluster_id.is_some().then_some(answering > voters / 2)
+    }
+
+    fn waiting_for(status: &v1::ClusterStatus) -> Option<String> {
+        Some(status.waiting_for.clone()).filter(|it| !it.is_empty())
+    }
+
     /// `2 of 3 voters answer`
     pub fn voters_text(&self) -> String {
         let (answering, voters) = voters(&self.replicas);

@@ -1,6 +1,6 @@
 //! The changes that applying a configuration makes, or would make.
 
-use asterism_api::v1::{self, resource_change::Action};
+use asterism_api::v1;
 use asterism_model::Listing;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -22,17 +22,6 @@ pub struct ConfigChangesView {
     pub based_on: String,
     pub changes: Vec<ResourceChangeView>,
     pub warnings: Vec<String>,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct ResourceChangeView {
-    /// `cluster`, `settings`, `pool/NAME`, `host/POOL/NAME` or `network/NAME`.
-    pub resource: String,
-    /// `create`, `update` or `remove`.
-    pub action: &'static str,
-    /// Empty for a removal.
-    pub fields: Vec<FieldChangeView>,
-    pub impacts: Vec<VmImpactView>,
 }
 
 impl ConfigChangesView {
@@ -71,25 +60,9 @@ impl ConfigChangesView {
     }
 }
 
-impl From<v1::ResourceChange> for ResourceChangeView {
-    fn from(change: v1::ResourceChange) -> Self {
-        let action = match change.action() {
-            Action::Create => "create",
-            Action::Update | Action::Unspecified => "update",
-            Action::Remove => "remove",
-        };
-        Self {
-            resource: change.resource,
-            action,
-            fields: change.fields.into_iter().map(Into::into).collect(),
-            impacts: change.impacts.into_iter().map(Into::into).collect(),
-        }
-    }
-}
-
 impl ResourceChangeView {
     fn text(&self) -> String {
-        let sign = match self.action {
+        let sign = match self.action.as_str() {
             "create" => '+',
             "remove" => '-',
             _ => '~',

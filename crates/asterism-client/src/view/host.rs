@@ -71,7 +71,7 @@ impl HostStatusView {
         }
     }
 
-    fn text(&self, traffic: Option<TrafficView>) -> String {
+    fn text(&self, traffic: Option<&TrafficView>) -> String {
         let traffic = traffic.map(|it| format!("sent {}; received {}", it.sent.text(), it.received.text()));
         let fence =
             self.fence.as_ref().map(|fence| format!("epoch {}, revision {}", fence.epoch, fence.revision));
@@ -178,7 +178,7 @@ impl View for HostView {
         match &self.status {
             Some(status) => format!(
                 "{kept}{roles}as the leader sees it:\n{}{vms}",
-                indent(&status.text(self.tunnel_traffic))
+                indent(&status.text(self.tunnel_traffic.as_ref()))
             ),
             None => kept + &roles,
         }

@@ -1,8 +1,6 @@
 //! The view of a plan.
 
 use asterism_api::v1;
-use schemars::JsonSchema;
-use serde::Serialize;
 
 use super::{
     View,
@@ -12,26 +10,13 @@ use crate::output::table::{indent, table};
 
 generated!("plan");
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct PlanView {
-    /// The revision that the plan is based on.
-    pub revision: u64,
-    /// Whether the leader answered: only it knows which hosts differ.
-    pub is_from_leader: bool,
-    pub choices: Vec<PlannedChoiceView>,
-    pub hosts: Vec<PlannedHostView>,
-    pub report: Vec<FindingView>,
-}
+impl PlanView {
+    fn revision(plan: &v1::Plan) -> u64 {
+        plan.mark.map_or(0, |mark| mark.revision)
+    }
 
-impl From<v1::Plan> for PlanView {
-    fn from(plan: v1::Plan) -> Self {
-        Self {
-            revision: plan.mark.map_or(0, |mark| mark.revision),
-            is_from_leader: plan.mark.is_some_and(|mark| mark.is_leader),
-            choices: plan.choices.into_iter().map(PlannedChoiceView::from).collect(),
-            hosts: plan.hosts.into_iter().map(PlannedHostView::from).collect(),
-            report: plan.report.into_iter().map(FindingView::from).collect(),
-        }
+    fn is_from_leader(plan: &v1::Plan) -> bool {
+        plan.mark.is_some_and(|mark| mark.is_leader)
     }
 }
 

@@ -20,24 +20,10 @@ pub enum TrustView {
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
-pub struct XapiPoolHostView {
-    /// `pool/host`.
-    pub name: String,
-    #[serde(flatten)]
-    pub xapi: XapiHostView,
-}
-
-#[derive(Debug, Serialize, JsonSchema)]
 pub struct UnservedVmsView {
     pub problem: String,
     pub remedy: String,
     pub vms: Vec<PoolVmView>,
-}
-
-impl From<v1::XapiPoolHost> for XapiPoolHostView {
-    fn from(host: v1::XapiPoolHost) -> Self {
-        Self { name: host.name, xapi: host.xapi.unwrap_or_default().into() }
-    }
 }
 
 impl PoolView {

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use asterism_api::v1;
+use asterism_api::{Client, Failure, v1};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::View;
 use crate::output::table::{NONE, table};
+
+generated!("secrets");
 
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct SecretsView {
@@ -85,13 +87,19 @@ impl View for SecretsView {
     }
 }
 
-/// The result of a key rotation.
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct RotatedView {
-    pub key_id: String,
-    pub resealed: u32,
-    /// One message for each secret that must be entered again.
-    pub lost: Vec<String>,
+impl RotatedView {
+    /// Encrypts all secrets with the newest key. `show` gets the numbers of finished and remaining ones.
+    pub async fn rotate(client: &mut Client, show: impl Fn(u32, u32)) -> Result<Self, Failure> {
+        let mut resealed = 0;
+        loop {
+            let answer = client.call(v1::RotateSecretsRequest {}).await?;
+            resealed += answer.resealed;
+            if answer.left == 0 {
+                return Ok(Self { resealed, ..answer.into() });
+            }
+            show(resealed, answer.left);
+        }
+    }
 }
 
 impl View for RotatedView {

@@ -3,56 +3,21 @@
 use std::collections::BTreeMap;
 
 use asterism_api::v1;
-use schemars::JsonSchema;
-use serde::Serialize;
 
 use super::View;
 use crate::output::table::{pairs, table};
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct VifMapView {
-    pub vm: String,
-    pub uuid: String,
-    pub pool: String,
-    pub to: String,
-    pub vifs: Vec<MappedVifView>,
-    /// The uuid of the target network, by interface uuid.
-    pub map: BTreeMap<String, String>,
-    /// The map as arguments for `xe vm-migrate`.
-    pub xe: String,
-}
+generated!("vif_map");
 
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct MappedVifView {
-    pub uuid: String,
-    pub device: String,
-    /// The snapshot that owns the interface; empty if the VM owns it.
-    pub snapshot: String,
-    pub network: String,
-    /// The uuid of the target network; empty if there is a problem.
-    pub to_network: String,
-    pub problem: String,
-}
+impl VifMapView {
+    fn map(message: &v1::VifMap) -> BTreeMap<String, String> {
+        let mapped = message.vifs.iter().filter(|vif| !vif.to_network.is_empty());
+        mapped.map(|vif| (vif.uuid.clone(), vif.to_network.clone())).collect()
+    }
 
-impl From<v1::VifMap> for VifMapView {
-    fn from(map: v1::VifMap) -> Self {
-        let vifs: Vec<MappedVifView> = map
-            .vifs
-            .into_iter()
-            .map(|v1::MappedVif { uuid, device, snapshot, network, to_network, problem }| MappedVifView {
-                uuid,
-                device,
-                snapshot,
-                network,
-                to_network,
-                problem,
-            })
-            .collect();
-        let mapped = vifs.iter().filter(|vif| !vif.to_network.is_empty());
-        let entries: BTreeMap<String, String> =
-            mapped.map(|vif| (vif.uuid.clone(), vif.to_network.clone())).collect();
-        let xe: Vec<String> = entries.iter().map(|(vif, network)| format!("vif:{vif}={network}")).collect();
-        Self { vm: map.vm, uuid: map.uuid, pool: map.pool, to: map.to, vifs, map: entries, xe: xe.join(" ") }
+    fn xe(message: &v1::VifMap) -> String {
+        Vec::from_iter(Self::map(message).iter().map(|(vif, network)| format!("vif:{vif}={network}")))
+            .join(" ")
     }
 }
 

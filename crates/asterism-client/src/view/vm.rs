@@ -17,7 +17,7 @@ impl Row for VmView {
     fn cells(&self) -> Vec<String> {
         let vm = if self.name.is_empty() { &self.vm } else { &self.name };
         let [sent, received] =
-            self.traffic.map(|it| [it.sent.text(), it.received.text()]).unwrap_or_default();
+            self.traffic.as_ref().map(|it| [it.sent.text(), it.received.text()]).unwrap_or_default();
         let last_seen = self.last_seen.as_ref().map(|at| format!(" (last seen {})", time_short(at)));
         let host = self.host.clone() + &last_seen.unwrap_or_default();
         let port = self.port.clone() + if self.error.is_empty() { "" } else { " (no device)" };

@@ -40,14 +40,7 @@ pub async fn finalize(mut client: Client) -> Result<One<FinalizedView>> {
 }
 
 pub async fn rotate_secrets(mut client: Client) -> Result<One<RotatedView>> {
-    let mut resealed = 0;
-    loop {
-        let answer = client.call(v1::RotateSecretsRequest {}).await?;
-        resealed += answer.resealed;
-        if answer.left == 0 {
-            return Ok(One::new(RotatedView { key_id: answer.key_id, resealed, lost: answer.lost }));
-        }
-    }
+    Ok(One::new(RotatedView::rotate(&mut client, |_, _| ()).await?))
 }
 
 pub async fn snapshot(mut client: Client, Consistency(consistency): Consistency) -> Result<Binary> {

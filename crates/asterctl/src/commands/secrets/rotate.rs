@@ -1,7 +1,6 @@
 //! `asterctl secrets rotate`
 
 use anyhow::Result;
-use asterism_api::v1;
 use clap::Args;
 
 use crate::{
@@ -30,21 +29,11 @@ impl Rotate {
         if self.admin.dry_run {
             return context.dry_run(&self.admin.output, Change::RotateSecrets(Default::default())).await;
         }
-        let mut resealed = 0;
-        let answer = loop {
-            let answer = context.client.call(v1::RotateSecretsRequest {}).await?;
-            resealed += answer.resealed;
-            if answer.left == 0 {
-                break answer;
-            }
-            output::notice(&format!("{resealed} of {} encrypted with the new key", resealed + answer.left));
-        };
-        let lost = answer.lost.len();
-        output::data(&output::item(
-            self.admin.output.output,
-            None,
-            &RotatedView { key_id: answer.key_id, resealed, lost: answer.lost },
-        )?)?;
+        let show =
+            |done, left| output::notice(&format!("{done} of {} encrypted with the new key", done + left));
+        let view = RotatedView::rotate(&mut context.client, show).await?;
+        output::data(&output::item(self.admin.output.output, None, &view)?)?;
+        let lost = view.lost.len();
         if lost > 0 {
             return Err(
                 Problem::NotWell(format!("{lost} could not be decrypted and must be entered again")).into()

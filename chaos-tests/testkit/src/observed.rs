@@ -146,7 +146,7 @@ fn kept_bridge(target: TargetBridge) -> impl Strategy<Value = Option<BridgeDraft
         is_there.then(|| BridgeDraft {
             name: target.name.clone(),
             network: key.unwrap_or(Some(network)),
-            datapath_type: datapath.unwrap_or_else(|| target.datapath.as_str().to_owned()),
+            datapath_type: datapath.unwrap_or_else(|| target.datapath.into_str().to_owned()),
             own_interface: mtu.unwrap_or(Some(Some(target.mtu))),
             ports: ports.into_iter().flatten().chain(strays).collect(),
             foreign_ports,
@@ -169,7 +169,7 @@ fn kept_port(network: NetworkId, target: &TargetPort) -> impl Strategy<Value = O
                 .iter()
                 .map(|tunnel| ObservedInterface {
                     name: tunnel.name.clone(),
-                    kind: tunnel.kind.as_str().into(),
+                    kind: tunnel.kind.into_str().into(),
                     options: tunnel.to_options(),
                     bfd: tunnel.to_bfd(),
                     bfd_state: BfdState::Unknown,

@@ -54,7 +54,7 @@ impl Failure {
 
     /// Whether a replica gave this reason.
     pub fn is(&self, reason: Reason) -> bool {
-        self.reason == reason.as_str()
+        self.reason == reason.into_str()
     }
 
     /// Whether a replica of an older version does not have the call.

@@ -132,7 +132,7 @@ impl Writer {
             _ = self.stopped.wait_for(|stopped| *stopped) => Err("this server is shutting down".to_owned()),
         };
         change.revision = Some(revision);
-        change.stage = Some(reached.as_ref().map_or(Stage::Committed, |it| it.stage).as_str());
+        change.stage = Some(reached.as_ref().map_or(Stage::Committed, |it| it.stage).into_str());
         match reached {
             Ok(reached) => {
                 change.warnings.extend([reached.remarks, reached.unreachable].concat());

@@ -86,11 +86,11 @@ parameters! {
     LastEventId(Option<u64>) = optional(Header, "Last-Event-ID", number), {"type": "integer"};
     /// The stage to compare with. Default: `verified`.
     TargetStage(Option<Stage>) = optional(Query, "stage", stage),
-        {"type": "string", "enum": STAGES.map(Stage::as_str)};
+        {"type": "string", "enum": STAGES.map(<&str>::from)};
 
     /// The stage that the change must reach before the response. Default: `programmed`.
     Wait(Option<Stage>) = optional(Query, "wait", stage),
-        {"type": "string", "enum": STAGES.map(Stage::as_str)};
+        {"type": "string", "enum": STAGES.map(<&str>::from)};
     /// The time limit for `wait`, at most `10m`. Default: `30s`, more while XCP-ng pools finish tunnels.
     WaitTimeout(Option<Duration>) = optional(Query, "wait_timeout", wait_timeout), {"type": "string"};
     /// Wait for unreachable hosts too.
@@ -139,7 +139,7 @@ fn consistency(text: &str) -> Result<i32, String> {
 }
 
 fn stage(text: &str) -> Result<Stage, String> {
-    one_of(text, &STAGES.map(|stage| (stage.as_str(), stage)))
+    one_of(text, &STAGES.map(|stage| (stage.into_str(), stage)))
 }
 
 fn one_of<T: Copy>(text: &str, choices: &[(&str, T)]) -> Result<T, String> {

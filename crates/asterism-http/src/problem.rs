@@ -50,7 +50,7 @@ impl Problem {
 
     pub(crate) fn invalid(field: &str, problem: impl Display) -> Self {
         let problem =
-            Self::new(StatusCode::BAD_REQUEST, Reason::Invalid.as_str(), format!("{field}: {problem}"));
+            Self::new(StatusCode::BAD_REQUEST, Reason::Invalid.into_str(), format!("{field}: {problem}"));
         Self { field: Some(truncate(field)), ..problem }
     }
 
@@ -63,7 +63,7 @@ impl Problem {
     }
 
     pub(crate) fn is(&self, reason: Reason) -> bool {
-        *self.reason == *reason.as_str()
+        *self.reason == *reason.into_str()
     }
 
     pub(crate) fn status(&self) -> StatusCode {

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 /// The permissions of a certificate's holder. Each role includes the earlier roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case", const_into_str)]
 pub enum AccessRole {
     /// May read, but not change.
     Viewer,
@@ -20,14 +22,6 @@ impl AccessRole {
     /// From the least to the greatest.
     pub const ALL: [Self; 3] = [Self::Viewer, Self::Operator, Self::Admin];
 
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Viewer => "viewer",
-            Self::Operator => "operator",
-            Self::Admin => "admin",
-        }
-    }
-
     /// The DNS name of the role in a certificate.
     pub fn dns_name(self) -> &'static str {
         match self {
@@ -38,17 +32,11 @@ impl AccessRole {
     }
 }
 
-impl fmt::Display for AccessRole {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
 impl std::str::FromStr for AccessRole {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let found = Self::ALL.into_iter().find(|role| role.as_str() == text);
+        let found = Self::ALL.into_iter().find(|role| role.into_str() == text);
         found.ok_or_else(|| format!("`{text}` is not a role: expected viewer, operator or admin"))
     }
 }

@@ -29,29 +29,16 @@ pub(crate) const ESP_OVERHEAD: u16 = 8 + 8 + 3 + 2 + 16;
 /// The state of a host's IPsec guard, as its database last showed it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Guard {
     #[default]
     Absent,
     Present,
     /// The guard is active, but the host has an incomplete certificate. Its IPsec monitor then accepts
     /// neither keys nor names.
+    #[strum(to_string = "present, with an incomplete certificate")]
     PartialCertificate,
-}
-
-impl Guard {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Absent => "absent",
-            Self::Present => "present",
-            Self::PartialCertificate => "present, with an incomplete certificate",
-        }
-    }
-}
-
-impl fmt::Display for Guard {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
 }
 
 /// A host's IPsec daemon with its version, as the daemon reports it. The daemons differ in how they accept
@@ -85,27 +72,14 @@ impl fmt::Display for IpsecDaemon {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Authentication {
     /// Pre-shared keys, one for each pair of hosts, managed by the controllers.
     #[default]
     Keys,
     /// Certificates that you have installed on the hosts (cluster-config/host).
     Certificates,
-}
-
-impl Authentication {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Keys => "keys",
-            Self::Certificates => "certificates",
-        }
-    }
-}
-
-impl fmt::Display for Authentication {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
 }
 
 /// Why a host can't be in an encrypted network, and the fix.

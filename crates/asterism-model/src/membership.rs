@@ -57,19 +57,12 @@ pub struct Invitation {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum MemberRole {
     Voter,
     /// Receives the log and doesn't vote.
     Learner,
-}
-
-impl fmt::Display for MemberRole {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Voter => "voter",
-            Self::Learner => "learner",
-        })
-    }
 }
 
 /// A change of the membership. Raft decides who votes; the proposer of such a change has checked that the

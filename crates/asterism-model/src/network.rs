@@ -94,24 +94,17 @@ pub struct PoolAttachment {
 /// Which hosts of a network have a tunnel between them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Shape {
     /// A star in each pool, and a star of their centers.
     #[default]
     Stars,
     /// One star: the hosts of all pools lead to the root. Only adopted networks have this shape.
+    #[strum(to_string = "one star")]
     OneStar,
     /// A tunnel between any two hosts, and no centers.
     Mesh,
-}
-
-impl fmt::Display for Shape {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Stars => "stars",
-            Self::OneStar => "one star",
-            Self::Mesh => "mesh",
-        })
-    }
 }
 
 /// The tunnel protocol between hosts (schema: `Interface.type`).
@@ -120,6 +113,8 @@ impl fmt::Display for Shape {
 )]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[derive(strum::Display, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case", const_into_str)]
 pub enum Encapsulation {
     #[default]
     Vxlan,
@@ -140,15 +135,6 @@ impl Encapsulation {
         }
     }
 
-    /// The value of `Interface.type`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Vxlan => "vxlan",
-            Self::Gre => "gre",
-            Self::Geneve => "geneve",
-        }
-    }
-
     /// Bytes between a VM's IP packet and the transport's: the inner Ethernet header (14), the tunnel's own
     /// header, and the outer IP header (20 or 40). VXLAN (RFC 7348 §5) and Geneve without options (RFC 8926
     /// §3) have 8 bytes over UDP's 8; GRE with a key (RFC 2784 §2, RFC 2890 §2) has 8 over IP.
@@ -162,19 +148,13 @@ impl Encapsulation {
     }
 }
 
-impl fmt::Display for Encapsulation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
 impl FromStr for Encapsulation {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         Self::ALL
             .into_iter()
-            .find(|encapsulation| encapsulation.as_str() == text)
+            .find(|encapsulation| encapsulation.into_str() == text)
             .ok_or_else(|| format!("`{text}` is not an encapsulation: expected vxlan, gre or geneve"))
     }
 }
@@ -183,6 +163,8 @@ impl FromStr for Encapsulation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Resilience {
     /// Each host has one tunnel; a failed center is replaced by an election.
     Single,
@@ -191,46 +173,18 @@ pub enum Resilience {
     Dual,
 }
 
-impl Resilience {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Single => "single",
-            Self::Dual => "dual",
-        }
-    }
-}
-
-impl fmt::Display for Resilience {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
 /// How fast the network's hosts notice that a tunnel is dead, as far as their budgets allow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Detection {
     /// BFD every 100 ms: a failed tunnel is detected after 300 ms.
     #[default]
     Normal,
     /// BFD every 15 ms if the hosts' BFD budget allows it: a failed tunnel is detected after 45 ms.
     Fast,
-}
-
-impl Detection {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Normal => "normal",
-            Self::Fast => "fast",
-        }
-    }
-}
-
-impl fmt::Display for Detection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
 }
 
 /// Lets the stored form omit fields that have their default.

@@ -1,6 +1,6 @@
 //! Pools, their hosts, and the transports that carry tunnels.
 
-use std::{collections::BTreeMap, fmt, net::IpAddr};
+use std::{collections::BTreeMap, net::IpAddr};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -108,6 +108,8 @@ pub enum Standing {
 /// How many uplinks a host can have in one network, as its Open vSwitch was last seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Uplinks {
     /// An active-backup bond of tunnels. Assumed for a host that was never seen.
     #[default]
@@ -115,15 +117,6 @@ pub enum Uplinks {
     /// The host has no active-backup bonds. When its center dies, it waits for an election, regardless of the
     /// network's resilience.
     One,
-}
-
-impl fmt::Display for Uplinks {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Several => "several",
-            Self::One => "one",
-        })
-    }
 }
 
 /// One NIC, bond or VLAN of a host whose address carries tunnels.
@@ -156,26 +149,12 @@ impl Transport {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[derive(strum::Display, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case", const_into_str)]
 pub enum Datapath {
     /// Kernel module.
     #[default]
     System,
     /// Userspace, with or without DPDK.
     Netdev,
-}
-
-impl Datapath {
-    /// The value of `Bridge.datapath_type`.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::System => "system",
-            Self::Netdev => "netdev",
-        }
-    }
-}
-
-impl fmt::Display for Datapath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
 }

@@ -73,27 +73,14 @@ impl Default for ClusterSettings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
+#[derive(strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Mode {
     /// Configure hosts and elect centers.
     #[default]
     Active,
     /// Only observe and report.
     ReadOnly,
-}
-
-impl Mode {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Active => "active",
-            Self::ReadOnly => "read-only",
-        }
-    }
-}
-
-impl fmt::Display for Mode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
 }
 
 /// A change of the settings; absent fields keep their values.

@@ -1,7 +1,7 @@
 //! The choices made for a network: its VNI, the star-center of each pool, the pool-center. Replicated,
 //! sticky, and never derived again from anything else.
 
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -203,6 +203,8 @@ pub struct Choice<T> {
 /// Why a choice was made. The one before is in the event that records the change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Cause {
     /// There was none.
     First,
@@ -215,58 +217,30 @@ pub enum Cause {
     /// The previous holder was declared dead.
     Dead,
     /// The previous holder was alive but had no path to the root. The new holder has one.
+    #[strum(to_string = "cut off")]
     CutOff,
     /// An operator asked for the move.
     Moved,
-}
-
-impl Cause {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::First => "first",
-            Self::Preferred => "preferred",
-            Self::Disabled => "disabled",
-            Self::Removed => "removed",
-            Self::Dead => "dead",
-            Self::CutOff => "cut off",
-            Self::Moved => "moved",
-        }
-    }
-}
-
-impl fmt::Display for Cause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
 }
 
 /// A host's position in a network's order. Every uplink leads to a strictly lower rank, so links in use can't
 /// form a loop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Rank {
     Root,
+    #[strum(to_string = "root's standby")]
     RootStandby,
     /// The star-center of the next pool-center during a planned move.
+    #[strum(to_string = "next root")]
     NextRoot,
+    #[strum(to_string = "next root's standby")]
     NextRootStandby,
     StarCenter,
     Standby,
     Leaf,
-}
-
-impl fmt::Display for Rank {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Root => "root",
-            Self::RootStandby => "root's standby",
-            Self::NextRoot => "next root",
-            Self::NextRootStandby => "next root's standby",
-            Self::StarCenter => "star-center",
-            Self::Standby => "standby",
-            Self::Leaf => "leaf",
-        })
-    }
 }
 
 /// What the planner proposes for one network; `apply` adds the time and the revision.

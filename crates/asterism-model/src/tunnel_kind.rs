@@ -1,12 +1,24 @@
 //! The tunnel types of Open vSwitch.
 
-use std::{fmt, net::IpAddr, str::FromStr};
+use std::net::IpAddr;
 
 use crate::{Datapath, Encapsulation, FeatureLevel};
 
 /// A value of `Interface.type`. It follows from the network's encapsulation, and from what carries the
 /// tunnel.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    strum::Display,
+    strum::EnumString,
+    strum::IntoStaticStr,
+)]
+#[strum(serialize_all = "lowercase", const_into_str)]
 pub enum TunnelKind {
     Vxlan,
     /// The kernel has it over IPv4 alone.
@@ -17,8 +29,6 @@ pub enum TunnelKind {
 }
 
 impl TunnelKind {
-    const ALL: [Self; 4] = [Self::Vxlan, Self::Gre, Self::Ip6Gre, Self::Geneve];
-
     /// A switch in userspace has `gre` over either version of IP, and gives all GRE that it receives to one
     /// of both kinds. Versions before [`FeatureLevel::GRE_OVER_IPV6`] would write `gre` everywhere.
     pub fn of(encapsulation: Encapsulation, local: IpAddr, datapath: Datapath, level: FeatureLevel) -> Self {
@@ -44,30 +54,6 @@ impl TunnelKind {
             Self::Geneve => Encapsulation::Geneve,
         }
     }
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Vxlan => "vxlan",
-            Self::Gre => "gre",
-            Self::Ip6Gre => "ip6gre",
-            Self::Geneve => "geneve",
-        }
-    }
-}
-
-impl fmt::Display for TunnelKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
-/// Fails for types that Asterism does not use.
-impl FromStr for TunnelKind {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<Self, ()> {
-        Self::ALL.into_iter().find(|kind| kind.as_str() == text).ok_or(())
-    }
 }
 
 #[cfg(test)]
@@ -86,8 +72,8 @@ mod tests {
                 (v6, Datapath::System, FeatureLevel::FIRST, false),
             ] {
                 let kind = TunnelKind::of(encapsulation, address, datapath, level);
-                let name = if is_own { "ip6gre" } else { encapsulation.as_str() };
-                assert_eq!((kind.as_str(), kind.encapsulation()), (name, encapsulation));
+                let name = if is_own { "ip6gre" } else { encapsulation.into_str() };
+                assert_eq!((kind.into_str(), kind.encapsulation()), (name, encapsulation));
                 assert_eq!(name.parse(), Ok(kind));
             }
         }

@@ -76,7 +76,8 @@ const TESTKIT: &str = "asterism-testkit";
 const RIG: &str = "asterism-rig";
 
 /// What the pure crates may use of others' crates: values, their stored form and schema, and errors.
-const PURE: &[&str] = &["clap", "compact_str", "schemars", "serde", "serde_json", "sha2", "thiserror"];
+const PURE: &[&str] =
+    &["clap", "compact_str", "schemars", "serde", "serde_json", "sha2", "strum", "thiserror"];
 /// What their tests may use besides: expectations, generators, scripts, and the manifests that they read.
 const PURE_TESTS: &[&str] = &["expect-test", "proptest", "toml"];
 

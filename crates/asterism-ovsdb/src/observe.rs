@@ -308,7 +308,7 @@ impl View<'_> {
             let key = interface.get("options", "in_key").or(interface.get("options", "key"))?;
             Some(ForeignTunnel {
                 name: interface.text("name").to_owned(),
-                kind: kind.as_str().to_owned(),
+                kind: kind.into_str().to_owned(),
                 remote_ip: interface.get("options", "remote_ip")?.to_owned(),
                 key: match key {
                     "flow" => None,

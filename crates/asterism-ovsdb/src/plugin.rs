@@ -60,7 +60,7 @@ fn plugin_port(replica: &Replica, bridge: &str, port: &Row) -> Option<PluginPort
         is_marked,
         interface: uuid,
         interface_name: interface.text("name").to_owned(),
-        kind: kind.as_str().to_owned(),
+        kind: kind.into_str().to_owned(),
         options: without_secret(interface.pairs("options")).collect(),
     })
 }

@@ -43,7 +43,7 @@ impl Fact {
         match self {
             Self::Bridge(_, name) => bridge.name == *name,
             Self::Tunnel { name, kind, options, .. } => {
-                has(name, &|_, tunnel| tunnel.kind.as_str() == kind && tunnel.is_shown_by(options))
+                has(name, &|_, tunnel| tunnel.kind.into_str() == kind && tunnel.is_shown_by(options))
             }
             Self::Role { tunnel, is_uplink, .. } => {
                 has(tunnel, &|port, _| port.role.is_protected() == *is_uplink)

@@ -292,7 +292,7 @@ pub fn apply_diff(rows: &ObservedHost, diff: &HostDiff, last_row: &mut u128) -> 
             name: target.name.clone(),
             network: Some(target.network),
             owner: BridgeOwner::Ours,
-            datapath_type: target.datapath.as_str().into(),
+            datapath_type: target.datapath.into_str().into(),
             is_secure: false,
             settings: asterism_model::BridgeSettings {
                 forwards_bpdus: Some(target.forwards_bpdus),
@@ -433,7 +433,7 @@ fn new_port(network: NetworkId, port: &TargetPort, last_row: &mut u128) -> (RowU
 pub(super) fn new_interface(tunnel: &Tunnel) -> ObservedInterface {
     ObservedInterface {
         name: tunnel.name.clone(),
-        kind: tunnel.kind.as_str().into(),
+        kind: tunnel.kind.into_str().into(),
         options: tunnel.to_options(),
         bfd: tunnel.to_bfd(),
         bfd_state: BfdState::Unknown,

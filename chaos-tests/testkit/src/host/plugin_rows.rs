@@ -75,7 +75,7 @@ pub fn apply_releases(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), St
                 is_marked: true,
                 interface: released.interface,
                 interface_name: port.name.into(),
-                kind: released.tunnel.kind.as_str().into(),
+                kind: released.tunnel.kind.into_str().into(),
                 options: interface.options,
             };
             bridge.plugin_ports.insert(released.port, seen);

@@ -403,14 +403,14 @@ fn parse_cause(text: &str) -> Cause {
         Cause::Moved,
     ]
     .into_iter()
-    .find(|cause| cause.as_str().replace(' ', "-") == text)
+    .find(|cause| cause.to_string().replace(' ', "-") == text)
     .unwrap_or_else(|| panic!("there is no cause `{text}`"))
 }
 
 fn parse_resilience(text: &str) -> Resilience {
     [Resilience::Single, Resilience::Dual]
         .into_iter()
-        .find(|resilience| resilience.as_str() == text)
+        .find(|resilience| resilience.to_string() == text)
         .unwrap_or_else(|| panic!("there is no resilience `{text}`"))
 }
 
@@ -421,14 +421,14 @@ fn parse_shape(text: &str) -> Shape {
 fn parse_detection(text: &str) -> Detection {
     [Detection::Normal, Detection::Fast]
         .into_iter()
-        .find(|detection| detection.as_str() == text)
+        .find(|detection| detection.to_string() == text)
         .unwrap_or_else(|| panic!("there is no detection `{text}`"))
 }
 
 fn parse_mode(text: &str) -> Mode {
     [Mode::Active, Mode::ReadOnly]
         .into_iter()
-        .find(|mode| mode.as_str() == text)
+        .find(|mode| mode.to_string() == text)
         .unwrap_or_else(|| panic!("there is no mode `{text}`"))
 }
 

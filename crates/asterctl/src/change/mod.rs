@@ -117,7 +117,7 @@ impl Context {
     ) -> Result<()> {
         let Reached { stage, remarks, interruption, .. } = self.wait(args, receipt.revision, goals).await?;
         done.extend(interruption.iter().chain(&remarks).map(|remark| format!("; {remark}")));
-        let view = ReceiptView::new(receipt, stage.as_str(), done);
+        let view = ReceiptView::new(receipt, stage.into_str(), done);
         output::data(&output::item(args.output.output, Some(receipt.index), &view)?)
     }
 

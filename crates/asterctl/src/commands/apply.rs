@@ -93,7 +93,7 @@ impl Apply {
             .inspect(|it| output::warnings(&it.remarks));
         // The changes are printed even if the wait fails, since they are committed.
         let stage = reached.as_ref().map_or(Stage::Committed, |it| it.stage);
-        let view = ConfigChangesView::new(answer, Some(stage.as_str()));
+        let view = ConfigChangesView::new(answer, Some(stage.into_str()));
         reached.and(output::data(&output::item(self.write.output.output, Some(receipt.index), &view)?))
     }
 

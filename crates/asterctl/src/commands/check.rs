@@ -76,7 +76,7 @@ impl CheckCluster {
 
 fn wanted(asked: &[CheckArg]) -> Vec<Check> {
     let is_asked = |check: &Check| asked.contains(&CheckArg::All) || asked.contains(&CheckArg::One(*check));
-    Check::ALL.into_iter().filter(is_asked).collect()
+    Check::ALL.iter().copied().filter(is_asked).collect()
 }
 
 /// Maps the worst symptom to an exit code.

@@ -27,7 +27,7 @@ pub struct Doctor {
 impl Doctor {
     pub async fn run(self, context: &mut Context) -> Result<()> {
         let facts = context.facts().await?;
-        let view = DiagnosisView::of(&Check::ALL, examine(&facts));
+        let view = DiagnosisView::of(Check::ALL, examine(&facts));
         let text = match self.output.output {
             Format::Table => view.text_with_remedies(),
             format @ (Format::Json | Format::Yaml) => output::item(format, None, &view)?,

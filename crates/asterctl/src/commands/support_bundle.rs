@@ -145,7 +145,7 @@ impl Bundle {
                 0
             }
         };
-        let diagnosis = DiagnosisView::of(&Check::ALL, examine(&facts));
+        let diagnosis = DiagnosisView::of(Check::ALL, examine(&facts));
         self.add("doctor.txt", &diagnosis.text_with_remedies())?;
         self.add_item("cluster.json", None, &ClusterView::from(facts.cluster.clone()))?;
         self.add_list(

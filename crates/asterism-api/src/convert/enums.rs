@@ -4,15 +4,16 @@ use asterism_model::{
     Authentication, Cause, Datapath, Detection, DrainExtent, Encapsulation, Mode, Rank, Resilience, Uplinks,
     config::ShapeConfig as Shape, pool::Standing,
 };
+use serde::Serialize;
+use serde_json::json;
 
 use super::FieldError;
 use crate::v1;
 
 /// An enum on the wire that mirrors one of the model.
 pub trait Mirror: Sized + TryFrom<i32> {
-    type Model;
-    /// The valid values, for error messages.
-    const EXPECTED: &'static str;
+    type Model: Serialize + 'static;
+    const ALL: &[Self::Model];
 
     /// `None` for `UNSPECIFIED`.
     fn to_model(self) -> Option<Self::Model>;
@@ -23,20 +24,17 @@ pub trait Mirror: Sized + TryFrom<i32> {
 /// # Errors
 /// The number is unknown, for example from a newer client.
 pub fn known<P: Mirror>(field: &str, number: i32) -> Result<Option<P::Model>, FieldError> {
-    match P::try_from(number) {
-        Ok(value) => Ok(value.to_model()),
-        Err(_) => {
-            Err(FieldError::new(field, format_args!("{number} is not known: expected {}", P::EXPECTED)))
-        }
-    }
+    P::try_from(number).map(P::to_model).map_err(|_| {
+        let expected = Vec::from_iter(P::ALL.iter().map(|it| json!(it).to_string().replace('"', "")));
+        FieldError::new(field, format_args!("{number} is not known: expected {}", expected.join(", ")))
+    })
 }
 
 macro_rules! mirror {
-    ($name:ident { $first:ident = $first_text:literal $(, $variant:ident = $text:literal)* }) => {
+    ($name:ident { $($variant:ident),* }) => {
         impl From<$name> for v1::$name {
             fn from(value: $name) -> Self {
                 match value {
-                    $name::$first => Self::$first,
                     $($name::$variant => Self::$variant,)*
                 }
             }
@@ -44,12 +42,11 @@ macro_rules! mirror {
 
         impl Mirror for v1::$name {
             type Model = $name;
-            const EXPECTED: &'static str = concat!($first_text $(, ", ", $text)*);
+            const ALL: &[$name] = &[$($name::$variant),*];
 
             fn to_model(self) -> Option<$name> {
                 match self {
                     Self::Unspecified => None,
-                    Self::$first => Some($name::$first),
                     $(Self::$variant => Some($name::$variant),)*
                 }
             }
@@ -57,31 +54,15 @@ macro_rules! mirror {
     };
 }
 
-mirror!(Authentication { Keys = "keys", Certificates = "certificates" });
-mirror!(Cause {
-    First = "first",
-    Preferred = "preferred",
-    Disabled = "disabled",
-    Removed = "removed",
-    Dead = "dead",
-    CutOff = "cut_off",
-    Moved = "moved"
-});
-mirror!(Datapath { System = "system", Netdev = "netdev" });
-mirror!(Detection { Normal = "normal", Fast = "fast" });
-mirror!(DrainExtent { Announced = "announced", Standby = "standby", All = "all", Cut = "cut" });
-mirror!(Encapsulation { Vxlan = "vxlan", Gre = "gre", Geneve = "geneve" });
-mirror!(Mode { Active = "active", ReadOnly = "read_only" });
-mirror!(Rank {
-    Root = "root",
-    RootStandby = "root_standby",
-    NextRoot = "next_root",
-    NextRootStandby = "next_root_standby",
-    StarCenter = "star_center",
-    Standby = "standby",
-    Leaf = "leaf"
-});
-mirror!(Resilience { Single = "single", Dual = "dual" });
-mirror!(Shape { Stars = "stars", Mesh = "mesh" });
-mirror!(Standing { Enabled = "enabled", Disabled = "disabled", Leaving = "leaving" });
-mirror!(Uplinks { Several = "several", One = "one" });
+mirror!(Authentication { Keys, Certificates });
+mirror!(Cause { First, Preferred, Disabled, Removed, Dead, CutOff, Moved });
+mirror!(Datapath { System, Netdev });
+mirror!(Detection { Normal, Fast });
+mirror!(DrainExtent { Announced, Standby, All, Cut });
+mirror!(Encapsulation { Vxlan, Gre, Geneve });
+mirror!(Mode { Active, ReadOnly });
+mirror!(Rank { Root, RootStandby, NextRoot, NextRootStandby, StarCenter, Standby, Leaf });
+mirror!(Resilience { Single, Dual });
+mirror!(Shape { Stars, Mesh });
+mirror!(Standing { Enabled, Disabled, Leaving });
+mirror!(Uplinks { Several, One });

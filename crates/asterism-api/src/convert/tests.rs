@@ -12,7 +12,7 @@ use expect_test::{Expect, expect};
 use proptest::{collection::btree_map, collection::vec, option, prelude::*};
 use prost::Message;
 
-use super::*;
+use super::{enums::Mirror, *};
 use crate::v1;
 
 fn name() -> impl Strategy<Value = Name> {

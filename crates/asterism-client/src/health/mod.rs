@@ -26,6 +26,8 @@ pub(crate) use networks::remedy;
 /// A health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[derive(strum::IntoStaticStr, strum::VariantArray)]
+#[strum(serialize_all = "kebab-case", const_into_str)]
 pub enum Check {
     /// A majority of the voters answers, even after one more failure
     QuorumCritical,
@@ -52,40 +54,14 @@ pub enum Check {
 }
 
 impl Check {
-    pub const ALL: [Self; 11] = [
-        Self::QuorumCritical,
-        Self::Elections,
-        Self::Digest,
-        Self::LostChanges,
-        Self::Certs,
-        Self::Clock,
-        Self::Disk,
-        Self::Backups,
-        Self::Hosts,
-        Self::Pools,
-        Self::Networks,
-    ];
-
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::QuorumCritical => "quorum-critical",
-            Self::Elections => "elections",
-            Self::Digest => "digest",
-            Self::LostChanges => "lost-changes",
-            Self::Certs => "certs",
-            Self::Clock => "clock",
-            Self::Disk => "disk",
-            Self::Backups => "backups",
-            Self::Hosts => "hosts",
-            Self::Pools => "pools",
-            Self::Networks => "networks",
-        }
-    }
+    pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
 }
 
 /// The severity of a symptom. Greater is worse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case", const_into_str)]
 pub enum Severity {
     /// Information; not a problem.
     Note,
@@ -95,17 +71,6 @@ pub enum Severity {
     Unknown,
     /// It does not work, or needs immediate action.
     Critical,
-}
-
-impl Severity {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Note => "note",
-            Self::Warning => "warning",
-            Self::Unknown => "unknown",
-            Self::Critical => "critical",
-        }
-    }
 }
 
 /// A problem or note that a check found.

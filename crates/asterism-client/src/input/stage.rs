@@ -4,7 +4,8 @@ use asterism_api::v1;
 use clap::ValueEnum;
 
 /// The stage that a change must reach before the command returns.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case", const_into_str)]
 pub enum Stage {
     /// A majority of the replicas has stored the change
     Committed,
@@ -15,14 +16,6 @@ pub enum Stage {
 }
 
 impl Stage {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Committed => "committed",
-            Self::Programmed => "programmed",
-            Self::Verified => "verified",
-        }
-    }
-
     pub fn to_proto(self) -> v1::Stage {
         match self {
             Self::Committed => v1::Stage::Committed,

@@ -34,21 +34,15 @@ pub struct CertificateView {
 /// Whether a certificate is valid, and whether it needs renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
+#[derive(strum::Display)]
+#[strum(serialize_all = "snake_case")]
 pub enum Standing {
     Valid,
+    #[strum(to_string = "expires soon")]
     EndsSoon,
     /// Expired, or not valid yet.
+    #[strum(to_string = "not valid")]
     NotValid,
-}
-
-impl Standing {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Valid => "valid",
-            Self::EndsSoon => "expires soon",
-            Self::NotValid => "not valid",
-        }
-    }
 }
 
 impl CertificateView {
@@ -90,7 +84,7 @@ impl CertificateView {
             self.names.join(", "),
             time_short(&self.ends),
             self.days_left.to_string(),
-            self.standing.as_str().to_owned(),
+            self.standing.to_string(),
         ]
     }
 }

@@ -35,11 +35,11 @@ impl DiagnosisView {
         let checks = checks.iter().map(|check| {
             let found = || symptoms.iter().filter(|it| it.check == *check && it.severity > Severity::Note);
             let worst = found().map(|it| it.severity).max();
-            CheckView { check: *check, result: worst.map_or("ok", Severity::as_str), found: found().count() }
+            CheckView { check: *check, result: worst.map_or("ok", Severity::into), found: found().count() }
         });
         let checks = checks.collect();
         let mut view = Self { result: "ok", checks, symptoms };
-        view.result = view.worst().map_or("ok", Severity::as_str);
+        view.result = view.worst().map_or("ok", Severity::into);
         view
     }
 
@@ -75,7 +75,7 @@ impl DiagnosisView {
         let mut text = String::new();
         for symptom in &self.symptoms {
             let Symptom { severity, about, what, remedy, .. } = symptom;
-            text.push_str(&format!("{}  {about}: {}\n", severity.as_str(), one_line(what)));
+            text.push_str(&format!("{}  {about}: {}\n", severity.into_str(), one_line(what)));
             if !remedy.is_empty() && !what.ends_with(remedy) {
                 text.push_str(&format!("    do: {remedy}\n"));
             }
@@ -89,7 +89,7 @@ pub const SYMPTOM_COLUMNS: [&str; 3] = ["SEVERITY", "ABOUT", "WHAT"];
 
 /// Its row under [`SYMPTOM_COLUMNS`].
 pub fn symptom_cells(symptom: &Symptom) -> Vec<String> {
-    vec![symptom.severity.as_str().to_owned(), symptom.about.clone(), symptom.what.clone()]
+    vec![symptom.severity.into_str().to_owned(), symptom.about.clone(), symptom.what.clone()]
 }
 
 /// A table of symptoms; empty where there is none.
@@ -110,7 +110,7 @@ impl View for DiagnosisView {
             .iter()
             .map(|it| {
                 let found = if it.found == 0 { String::new() } else { it.found.to_string() };
-                vec![it.check.as_str().to_owned(), it.result.to_owned(), found]
+                vec![it.check.into_str().to_owned(), it.result.to_owned(), found]
             })
             .collect();
         let mut text = table(&["CHECK", "RESULT", "FOUND"], &rows);

@@ -82,7 +82,7 @@ impl Wait {
                 sleep(INTERVAL).await;
             }
         };
-        let missed = format!("not {}", self.stage.as_str());
+        let missed = format!("not {}", self.stage.into_str());
         let ended = tokio::select! {
             biased;
             ended = waiting => Ok(ended),

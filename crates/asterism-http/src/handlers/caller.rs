@@ -30,7 +30,7 @@ pub async fn who_am_i(Backend { identity, .. }: Backend) -> Result<Json<Caller>>
     Ok(Json(Caller {
         expires: time(identity.expires_ms()),
         name: identity.name,
-        role: identity.role.as_str(),
+        role: identity.role.into_str(),
     }))
 }
 

@@ -172,7 +172,7 @@ async fn commit<O: Object>(
         };
         if attempts == 0 {
             let detail = format!("another request changed {resource} at the same time; send a new request");
-            return Err(Problem::new(StatusCode::CONFLICT, Reason::ConfigurationChanged.as_str(), detail));
+            return Err(Problem::new(StatusCode::CONFLICT, Reason::ConfigurationChanged.into_str(), detail));
         }
         match writer.send(|request_id| v1::ApplyConfigurationRequest { request_id, ..request }).await {
             Err(problem) if problem.is(Reason::ConfigurationChanged) => attempts -= 1,

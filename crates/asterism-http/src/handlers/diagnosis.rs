@@ -31,7 +31,7 @@ pub async fn status(backend: Backend) -> Result<One<OverviewView>> {
 }
 
 pub async fn doctor(backend: Backend) -> Result<One<DiagnosisView>> {
-    Ok(One::new(DiagnosisView::of(&Check::ALL, examine(&facts(backend).await?))))
+    Ok(One::new(DiagnosisView::of(Check::ALL, examine(&facts(backend).await?))))
 }
 
 pub async fn health(mut client: Client) -> Result<One<ProbeView>> {

@@ -57,7 +57,7 @@ impl Builder<'_> {
         }
         let mut row = json!({
             "name": bridge.name,
-            "datapath_type": bridge.datapath.as_str(),
+            "datapath_type": bridge.datapath.into_str(),
             "external_ids": mark,
             "ports": ["set", ports],
         });

@@ -320,7 +320,7 @@ impl Builder<'_> {
             }
         }
         let columns = [
-            ("type", json!(tunnel.kind.as_str())),
+            ("type", json!(tunnel.kind.into_str())),
             ("options", map_json(options)),
             ("bfd", map_json(tunnel.to_bfd().iter())),
         ];

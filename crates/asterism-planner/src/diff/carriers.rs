@@ -11,7 +11,7 @@ impl Differ<'_> {
         let mut left = target.clone();
         let (observed, conflicts) = (self.observed, &mut self.result.conflicts);
         let whose = |tunnel: &Tunnel| {
-            let way = (tunnel.kind.as_str().to_owned(), tunnel.remote_ip.to_string());
+            let way = (tunnel.kind.into_str().to_owned(), tunnel.remote_ip.to_string());
             observed.encrypted_by_others.get(&way)
         };
         left.bridges.retain(|network, bridge| {

@@ -156,7 +156,7 @@ impl Differ<'_> {
         let change = match bridge.owner {
             BridgeOwner::Ours => BridgeChange {
                 datapath_type: (!same_datapath(&bridge.datapath_type, target.datapath))
-                    .then(|| target.datapath.as_str().to_owned()),
+                    .then(|| target.datapath.into_str().to_owned()),
                 ends_secure: bridge.is_secure,
                 ends_spanning_tree: bridge.settings.runs_spanning_tree,
                 forwards_bpdus,
@@ -393,7 +393,7 @@ impl Differ<'_> {
 
 /// An empty type means the kernel's (schema: `Bridge.datapath_type`).
 pub(crate) fn same_datapath(observed: &str, wanted: Datapath) -> bool {
-    observed == wanted.as_str() || (observed.is_empty() && wanted == Datapath::System)
+    observed == wanted.into_str() || (observed.is_empty() && wanted == Datapath::System)
 }
 
 /// The next mode of a bond. A plain port is not a bond, whatever its columns say, but it is set to closed so
@@ -424,7 +424,7 @@ pub(crate) fn same_tunnel(interface: &ObservedInterface, tunnel: &Tunnel, owner:
         BridgeOwner::Ours | BridgeOwner::Pool => tunnel.is_shown_by(options),
         BridgeOwner::Adopted => tunnel.is_carried_by(options),
     };
-    kind == tunnel.kind.as_str() && is_shown && tunnel.has_bfd(bfd)
+    kind == tunnel.kind.into_str() && is_shown && tunnel.has_bfd(bfd)
 }
 
 #[cfg(test)]

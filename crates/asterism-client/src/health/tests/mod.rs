@@ -26,7 +26,7 @@ fn lose(facts: &mut Facts, node: usize) {
 }
 
 fn check(facts: &Facts, expected: Expect) {
-    expected.assert_eq(&DiagnosisView::of(&Check::ALL, examine(facts)).text_with_remedies());
+    expected.assert_eq(&DiagnosisView::of(Check::ALL, examine(facts)).text_with_remedies());
 }
 
 fn faulty() -> Facts {
@@ -250,7 +250,9 @@ fn severities_change_at_their_thresholds() {
         let mut facts = healthy();
         change(&mut facts);
         let found = examine(&facts);
-        found.first().map_or("ok".to_owned(), |it| format!("{} {}", it.check.as_str(), it.severity.as_str()))
+        found
+            .first()
+            .map_or("ok".to_owned(), |it| format!("{} {}", it.check.into_str(), it.severity.into_str()))
     };
     let ends = |days: i64| {
         of(&|facts| {

@@ -30,6 +30,14 @@ pub mod v1 {
     pub use admin_client::AdminClient;
     pub use admin_server::{Admin, AdminServer};
 
+    impl Replica {
+        /// Its own report, if it has answered.
+        pub fn reachable(&self) -> Option<&ReplicaStatus> {
+            let Some(replica::Status::Reachable(status)) = &self.status else { return None };
+            Some(status)
+        }
+    }
+
     impl std::fmt::Debug for Secret {
         /// Omits the secret.
         fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

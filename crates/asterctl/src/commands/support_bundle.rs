@@ -175,7 +175,7 @@ impl Bundle {
         }
         self.add_events(client, consistency).await?;
         for replica in &facts.cluster.replicas {
-            if let Some(Status::Reachable(_)) = &replica.status {
+            if replica.reachable().is_some() {
                 self.add_metrics(client, replica.node).await?;
             }
         }

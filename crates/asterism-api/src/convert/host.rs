@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr};
 
 use asterism_model::{
-    ETHERNET_MTU, Host, HostChange, HostRef, HostSpec, Name, NetworkState, Pool, Refusal, Transport,
-    TransportChange, TransportName, pool::Standing,
+    ETHERNET_MTU, Host, HostChange, HostRef, HostSpec, Name, NetworkState, Pool, Transport, TransportChange,
+    TransportName, pool::Standing,
 };
 
 use super::{
@@ -148,7 +148,7 @@ pub fn list_pools<'a>(
     request: &v1::ListPoolsRequest,
 ) -> Result<Vec<&'a Pool>, ApiError> {
     let mut pools = match &request.pool {
-        Some(name) => vec![find_pool(state, &parse_name("pool", name)?)?],
+        Some(name) => vec![&state.pools()[&state.find_pool(&parse_name("pool", name)?)?]],
         None => state.pools().values().collect(),
     };
     pools.sort_by(|a, b| a.name.cmp(&b.name));
@@ -164,35 +164,16 @@ pub fn list_hosts<'a>(
     request: &v1::ListHostsRequest,
 ) -> Result<Vec<&'a Host>, ApiError> {
     let pool = match &request.pool {
-        Some(name) => Some(find_pool(state, &parse_name("pool", name)?)?.id),
+        Some(name) => Some(state.find_pool(&parse_name("pool", name)?)?),
         None => None,
     };
     let mut hosts = match &request.host {
-        Some(label) => vec![find_host(state, &parse_host("host", label)?)?],
+        Some(label) => vec![&state.hosts()[&state.find_host(&parse_host("host", label)?)?]],
         None => state.hosts().values().collect(),
     };
     hosts.retain(|host| pool.is_none_or(|pool| host.pool == pool));
     hosts.sort_by_key(|host| (state.pool_label(host.pool), host.name.clone()));
     Ok(hosts)
-}
-
-fn find_pool<'a>(state: &'a NetworkState, name: &Name) -> Result<&'a Pool, Refusal> {
-    state.pool_named(name).ok_or_else(|| Refusal::UnknownPool {
-        name: name.clone(),
-        known: state.pools().values().map(|pool| pool.name.clone()).collect(),
-    })
-}
-
-/// The host of that name.
-///
-/// # Errors
-/// There is no such host. The refusal lists the existing names, as for a write.
-pub fn find_host<'a>(state: &'a NetworkState, label: &HostRef) -> Result<&'a Host, Refusal> {
-    let pool = find_pool(state, &label.pool)?.id;
-    state.host_named(label).ok_or_else(|| Refusal::UnknownHost {
-        host: label.clone(),
-        known: state.hosts_of(pool).map(|host| host.name.clone()).collect(),
-    })
 }
 
 /// Whether the host's networks count on it as center, for its row in a topology.

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use asterism_model::{
-    HostId, Name, NetworkChange, NetworkSpec, NetworkState, PoolAttachmentSpec, PrivateNetwork, Refusal,
-    Shape, Vni,
+    HostId, Name, NetworkChange, NetworkSpec, NetworkState, PoolAttachmentSpec, PrivateNetwork, Shape, Vni,
 };
 
 use super::{
@@ -202,20 +201,9 @@ pub fn list_networks<'a>(
     name: Option<&String>,
 ) -> Result<Vec<&'a PrivateNetwork>, ApiError> {
     let mut networks = match name {
-        Some(name) => vec![find_network(state, &parse_name("network", name)?)?],
+        Some(name) => vec![state.find_network(&parse_name("network", name)?)?],
         None => state.networks().values().collect(),
     };
     networks.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(networks)
-}
-
-/// The network of that name.
-///
-/// # Errors
-/// There is no such network. The refusal lists the existing names, as for a write.
-pub fn find_network<'a>(state: &'a NetworkState, name: &Name) -> Result<&'a PrivateNetwork, Refusal> {
-    state.network_named(name).ok_or_else(|| Refusal::UnknownNetwork {
-        name: name.clone(),
-        known: state.networks().values().map(|network| network.name.clone()).collect(),
-    })
 }

@@ -2,18 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use asterism_api::v1::replica::Status;
-
 use super::{
     Check, Facts, OwnCertificate, Severity, Symptom,
     machines::{certificate_severity, expiry_text},
 };
 
 pub(super) fn examine(facts: &Facts) -> Vec<Symptom> {
-    let answering = facts.cluster.replicas.iter().filter_map(|replica| match &replica.status {
-        Some(Status::Reachable(status)) => status.vitals.as_ref(),
-        Some(Status::Unreachable(_)) | None => None,
-    });
+    let answering = facts.cluster.replicas.iter().filter_map(|replica| replica.reachable()?.vitals.as_ref());
     // Use the replicas' time, since the local clock may differ.
     let Some(now_ms) = answering.clone().map(|vitals| vitals.now_ms).min() else { return Vec::new() };
     // Replicas may have seen different certificates for one name. The latest expiry counts.

@@ -2,7 +2,7 @@
 
 use asterism_api::v1;
 
-use super::{Check, Severity, Symptom, replicas::reachable};
+use super::{Check, Severity, Symptom};
 
 /// Within ten minutes. A rolling restart of seven replicas stays below this.
 const LEADERS: u32 = 10;
@@ -10,7 +10,8 @@ const LEADERS: u32 = 10;
 const DEPOSED: u32 = 4;
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Option<Symptom> {
-    let deposed: u32 = cluster.replicas.iter().filter_map(reachable).map(|it| it.times_deposed).sum();
+    let deposed: u32 =
+        cluster.replicas.iter().filter_map(v1::Replica::reachable).map(|it| it.times_deposed).sum();
     let changes = cluster.recent_leaders.max(deposed);
     let (cause, remedy) = if deposed >= DEPOSED {
         (

@@ -2,7 +2,7 @@
 
 use asterism_api::v1;
 
-use super::{Check, Severity, Symptom, replicas::reachable};
+use super::{Check, Severity, Symptom};
 use crate::view::time;
 
 pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
@@ -28,14 +28,14 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
 
 /// The lost changes that the leader reports.
 pub fn all(cluster: &v1::ClusterStatus) -> impl Iterator<Item = &v1::LostChanges> {
-    let statuses = cluster.replicas.iter().filter_map(reachable);
+    let statuses = cluster.replicas.iter().filter_map(v1::Replica::reachable);
     statuses.flat_map(|status| status.lost_changes.iter().chain(&status.other_history))
 }
 
 /// Why changes may be lost although none are reported.
 pub fn unknown(cluster: &v1::ClusterStatus) -> Option<String> {
     let leader = cluster.replicas.iter().find(|replica| Some(replica.node) == cluster.leader);
-    let leader = leader.and_then(reachable).filter(|status| status.role() == v1::Role::Leader);
+    let leader = leader.and_then(v1::Replica::reachable).filter(|status| status.role() == v1::Role::Leader);
     let why = match leader.filter(|_| super::replicas::has_quorum(cluster)) {
         Some(leader) => Some(leader.loss_unknown.as_str()).filter(|why| !why.is_empty())?,
         None => "no controller leads a majority",

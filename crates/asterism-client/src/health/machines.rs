@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use asterism_api::v1::{self, replica::Status};
+use asterism_api::v1;
 use asterism_model::{
     NodeId,
     clocks::{CLOCK_TOLERANCE_MS, ComparedClocks, Gap},
@@ -25,7 +25,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut found: Vec<Symptom> = replicated_clock(cluster).into_iter().collect();
     let clocks = Clocks::of(cluster);
     for replica in &cluster.replicas {
-        let Some(Status::Reachable(status)) = &replica.status else { continue };
+        let Some(status) = replica.reachable() else { continue };
         let Some(vitals) = &status.vitals else { continue };
         let about = format!("controller {}", replica.node);
         found.extend(disk(&about, vitals));
@@ -113,10 +113,8 @@ impl Clocks {
 
 /// Checks the clock of the replicated state, which dates events and the audit trail.
 fn replicated_clock(cluster: &v1::ClusterStatus) -> Option<Symptom> {
-    let now = cluster.replicas.iter().filter_map(|replica| match &replica.status {
-        Some(Status::Reachable(status)) => status.vitals.as_ref().map(|vitals| vitals.now_ms),
-        Some(Status::Unreachable(_)) | None => None,
-    });
+    let now =
+        cluster.replicas.iter().filter_map(|replica| Some(replica.reachable()?.vitals.as_ref()?.now_ms));
     // Use the earliest clock, so that a replica whose clock is ahead can't hide the problem.
     let ahead = cluster.clock_ms.saturating_sub(now.min()?);
     if ahead <= CLOCK_TOLERANCE_MS {

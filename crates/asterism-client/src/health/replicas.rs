@@ -18,20 +18,13 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     found
 }
 
-pub(super) fn reachable(replica: &v1::Replica) -> Option<&v1::ReplicaStatus> {
-    match &replica.status {
-        Some(Status::Reachable(status)) => Some(status),
-        Some(Status::Unreachable(_)) | None => None,
-    }
-}
-
 /// The number of voters that fulfil a condition.
 fn count_voters(cluster: &v1::ClusterStatus, fulfils: fn(&v1::Replica) -> bool) -> usize {
     cluster.replicas.iter().filter(|replica| replica.is_voter && fulfils(replica)).count()
 }
 
 fn takes_part(replica: &v1::Replica) -> bool {
-    reachable(replica).is_some() && replica.refused.is_empty()
+    replica.reachable().is_some() && replica.refused.is_empty()
 }
 
 pub(super) fn has_quorum(cluster: &v1::ClusterStatus) -> bool {
@@ -41,7 +34,7 @@ pub(super) fn has_quorum(cluster: &v1::ClusterStatus) -> bool {
 /// The last resort, with the replica that loses the least.
 fn recovery(cluster: &v1::ClusterStatus) -> String {
     let ranked = cluster.replicas.iter().filter_map(|replica| {
-        let status = reachable(replica)?;
+        let status = replica.reachable()?;
         Some(((status.epoch / EPOCHS_PER_TIMELINE, status.revision, status.last_log_index), replica.node))
     });
     let best = ranked.max().map_or(cluster.node, |(_, node)| node);
@@ -112,7 +105,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             None => {}
         }
     }
-    let statuses = cluster.replicas.iter().filter_map(reachable);
+    let statuses = cluster.replicas.iter().filter_map(v1::Replica::reachable);
     for node in statuses.flat_map(|status| &status.duplicates).collect::<BTreeSet<_>>() {
         let what =
             format!("two processes run as controller {node}, each with its own copy of the data directory");
@@ -136,7 +129,7 @@ fn quorum(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
 
 /// Reports an upgrade that is in progress or can be finalized.
 fn versions(cluster: &v1::ClusterStatus) -> Option<Symptom> {
-    let known = cluster.replicas.iter().filter_map(reachable);
+    let known = cluster.replicas.iter().filter_map(v1::Replica::reachable);
     let known: BTreeSet<(u32, &str)> =
         known.map(|status| (level(status.feature_level), status.version.as_str())).collect();
     let (what, remedy) = if known.len() > 1 {
@@ -157,7 +150,7 @@ fn versions(cluster: &v1::ClusterStatus) -> Option<Symptom> {
 fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
     let mut at: BTreeMap<u64, BTreeMap<&str, BTreeSet<u64>>> = BTreeMap::new();
     let answering: Vec<(u64, &v1::ReplicaStatus)> =
-        cluster.replicas.iter().filter_map(|it| Some((it.node, reachable(it)?))).collect();
+        cluster.replicas.iter().filter_map(|it| Some((it.node, it.reachable()?))).collect();
     // A refused replica may have another history, which has its own symptom.
     for (node, status) in answering.iter().filter(|(_, status)| status.refusal.is_empty()) {
         let now = (status.applied_index, status.digest.as_str());
@@ -181,7 +174,7 @@ fn digests(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
             _ => "the controllers have no common entry yet at which their states can be compared",
         };
         let checks = [Check::Digest].into_iter().chain((answering.len() < 2).then_some(Check::Clock));
-        return checks.map(|check| Symptom::new(check, Severity::Unknown, check.as_str(), what)).collect();
+        return checks.map(|check| Symptom::new(check, Severity::Unknown, check.into_str(), what)).collect();
     }
     Vec::new()
 }

@@ -143,10 +143,7 @@ impl LeaderView {
     pub fn of(status: &v1::ClusterStatus) -> Option<Self> {
         let leader = status.leader?;
         let replica = status.replicas.iter().find(|replica| replica.node == leader);
-        let known = replica.and_then(|replica| match &replica.status {
-            Some(v1::replica::Status::Reachable(status)) => Some(status),
-            Some(v1::replica::Status::Unreachable(_)) | None => None,
-        });
+        let known = replica.and_then(v1::Replica::reachable);
         Some(Self {
             node: leader,
             address: replica.map(|replica| replica.address.clone()).unwrap_or_default(),

@@ -33,10 +33,10 @@ pub struct KeyView {
 impl From<v1::ClusterStatus> for SecretsView {
     fn from(status: v1::ClusterStatus) -> Self {
         let v1::Secrets { key_id, sealed } = status.secrets.unwrap_or_default();
-        let known = status.replicas.iter().map(|replica| match &replica.status {
-            Some(v1::replica::Status::Reachable(known)) => (replica.node, known.secrets_keys.as_slice()),
-            Some(v1::replica::Status::Unreachable(_)) | None => (replica.node, [].as_slice()),
-        });
+        let known = status
+            .replicas
+            .iter()
+            .map(|it| (it.node, it.reachable().map_or(&[][..], |own| &own.secrets_keys)));
         let known: BTreeMap<u64, &[String]> = known.collect();
         let of_leader = status.leader.and_then(|leader| known.get(&leader)?.first());
         let current = key_id.as_ref().or(of_leader);

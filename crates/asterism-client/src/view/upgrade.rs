@@ -55,10 +55,7 @@ pub fn level(reported: u32) -> u32 {
 
 impl VersionView {
     fn of(replica: &v1::Replica) -> Self {
-        let status = match &replica.status {
-            Some(v1::replica::Status::Reachable(status)) => Some(status),
-            Some(v1::replica::Status::Unreachable(_)) | None => None,
-        };
+        let status = replica.reachable();
         Self {
             node: replica.node,
             address: replica.address.clone(),

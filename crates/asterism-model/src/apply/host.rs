@@ -282,7 +282,7 @@ impl NetworkState {
         }
     }
 
-    pub(super) fn find_host(&self, label: &HostRef) -> Result<HostId, Refusal> {
+    pub fn find_host(&self, label: &HostRef) -> Result<HostId, Refusal> {
         let pool = self.find_pool(&label.pool)?;
         self.hosts_of(pool).find(|host| host.name == label.host).map(|host| host.id).ok_or_else(|| {
             Refusal::UnknownHost {

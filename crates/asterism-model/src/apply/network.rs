@@ -450,7 +450,7 @@ impl NetworkState {
         }
     }
 
-    pub(super) fn find_network(&self, name: &Name) -> Result<&PrivateNetwork, Refusal> {
+    pub fn find_network(&self, name: &Name) -> Result<&PrivateNetwork, Refusal> {
         self.network_named(name).ok_or_else(|| Refusal::UnknownNetwork {
             name: name.clone(),
             known: self.networks.values().map(|network| network.name.clone()).collect(),

@@ -170,7 +170,7 @@ impl NetworkState {
         }
     }
 
-    pub(super) fn find_pool(&self, name: &Name) -> Result<PoolId, Refusal> {
+    pub fn find_pool(&self, name: &Name) -> Result<PoolId, Refusal> {
         self.pool_named(name).map(|pool| pool.id).ok_or_else(|| Refusal::UnknownPool {
             name: name.clone(),
             known: self.pools.values().map(|pool| pool.name.clone()).collect(),

@@ -170,11 +170,7 @@ impl Health {
 
 /// The leader by the replicas' own reports, for a replica that is refused and follows none.
 fn leader_among(replicas: &[v1::Replica]) -> Option<u64> {
-    let leaders = replicas.iter().filter_map(|replica| match &replica.status {
-        Some(v1::replica::Status::Reachable(status)) if status.role() == v1::Role::Leader => {
-            Some((status.term, replica.node))
-        }
-        Some(_) | None => None,
-    });
-    leaders.max().map(|(_, node)| node)
+    let reports = replicas.iter().filter_map(|replica| Some((replica.reachable()?, replica.node)));
+    let leaders = reports.filter(|(status, _)| status.role() == v1::Role::Leader);
+    leaders.map(|(status, node)| (status.term, node)).max().map(|(_, node)| node)
 }

@@ -76,17 +76,15 @@ impl Forecaster {
         for (place, kill) in kills.iter().enumerate() {
             let field = |name: &str| format!("kill[{place}].{name}");
             let host = |name: &str, label: &str| -> Result<HostId, ApiError> {
-                Ok(convert::find_host(state, &convert::parse_host(&field(name), label)?)?.id)
+                Ok(state.find_host(&convert::parse_host(&field(name), label)?)?)
             };
             match &kill.what {
                 Some(What::Host(label)) => {
                     killed.hosts.insert(host("host", label)?);
                 }
                 Some(What::Pool(name)) => {
-                    let request = v1::ListPoolsRequest { pool: Some(name.clone()), ..Default::default() };
-                    let pools = convert::list_pools(state, &request)?;
-                    let hosts = pools.into_iter().flat_map(|pool| state.hosts_of(pool.id));
-                    killed.hosts.extend(hosts.map(|host| host.id));
+                    let pool = state.find_pool(&convert::parse_name("pool", name)?)?;
+                    killed.hosts.extend(state.hosts_of(pool).map(|host| host.id));
                 }
                 Some(What::Link(v1::LinkKill { one, other })) => {
                     let mut ends = [host("link.one", one)?, host("link.other", other)?];

@@ -59,10 +59,7 @@ impl Statuses {
             .replicas
             .into_iter()
             .filter(|replica| replica.node == peer.node.0)
-            .find_map(|replica| match replica.status {
-                Some(v1::replica::Status::Reachable(status)) => Some(status),
-                Some(v1::replica::Status::Unreachable(_)) | None => None,
-            })
+            .find_map(|replica| replica.reachable().cloned())
             .ok_or_else(|| "another controller answers there; check the addresses".to_owned())
     }
 

@@ -77,7 +77,7 @@ fn shared_files(dir: &Path, status: &v1::ClusterStatus) -> Result<Parcel> {
     let keys = parcel.files[CLUSTER_KEY].split(|it: char| !it.is_ascii_hexdigit()).filter_map(hex::decode);
     let ids: Vec<String> = keys.map(|key| cluster_key_id(&key)).collect();
     for replica in &status.replicas {
-        if let Some(v1::replica::Status::Reachable(own)) = &replica.status
+        if let Some(own) = replica.reachable()
             && own.secrets_keys.iter().any(|id| !ids.contains(id))
         {
             let (path, node) = (dir.join(CLUSTER_KEY), replica.node);

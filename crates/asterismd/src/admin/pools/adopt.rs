@@ -162,10 +162,7 @@ impl Selection {
 
 fn find_pool(state: &NetworkState, field: &str, name: &str) -> Result<PoolId, ApiError> {
     let name = convert::parse_name(field, name)?;
-    let pool = state.pool_named(&name).ok_or_else(|| Refusal::UnknownPool {
-        name: name.clone(),
-        known: state.pools().values().map(|pool| pool.name.clone()).collect(),
-    })?;
+    let pool = &state.pools()[&state.find_pool(&name)?];
     if pool.xapi().is_none() {
         return Err(Refusal::PoolIsStatic { pool: name }.into());
     }

@@ -20,7 +20,7 @@ impl Reader {
     ) -> Result<v1::Verification, ApiError> {
         let state = &view.state;
         let only = match &request.network {
-            Some(name) => Some(convert::find_network(state, &convert::parse_name("network", name)?)?.id),
+            Some(name) => Some(state.find_network(&convert::parse_name("network", name)?)?.id),
             None => None,
         };
         let shown = self.view.borrow().clone();

@@ -20,12 +20,12 @@ impl Reader {
     ) -> Result<v1::Explanation, ApiError> {
         let findings = match &request.subject {
             Some(v1::explain_request::Subject::Network(name)) => {
-                let network = convert::find_network(&view.state, &convert::parse_name("network", name)?)?;
+                let network = view.state.find_network(&convert::parse_name("network", name)?)?;
                 self.explain_network(&view.state, network)
             }
             Some(v1::explain_request::Subject::Host(label)) => {
-                let host = convert::find_host(&view.state, &convert::parse_host("host", label)?)?;
-                self.explain_host(&view.state, host)
+                let host = view.state.find_host(&convert::parse_host("host", label)?)?;
+                self.explain_host(&view.state, &view.state.hosts()[&host])
             }
             None => {
                 return Err(FieldError::new("subject", "missing: expected a network or a host").into());

@@ -116,76 +116,43 @@ impl ApiError {
         Self::OfResource { resource: resource.clone(), error: Box::new(self) }
     }
 
-    fn code(&self) -> Code {
-        match self {
-            Self::Refused(refusal) => classify(refusal).0,
-            Self::OfResource { error, .. } => error.code(),
-            Self::Invalid(_) => Code::InvalidArgument,
-            Self::NotFound(_) => Code::NotFound,
-            Self::NotLeader { .. }
-            | Self::ForwardingDenied(_)
-            | Self::NoQuorum(_)
-            | Self::Busy(_)
-            | Self::LabelsUnknown { .. }
-            | Self::ShuttingDown
-            | Self::Stopped(_) => Code::Unavailable,
-            Self::RateLimited(_) => Code::ResourceExhausted,
-            Self::Pool { .. } | Self::Members { .. } => Code::FailedPrecondition,
-            Self::OutcomeUnknown(_) | Self::LeaderReplaced { .. } => Code::Unknown,
-            Self::Deadline(_) => Code::DeadlineExceeded,
-            Self::NotPermitted(_) => Code::PermissionDenied,
-            Self::Internal(_) => Code::Internal,
+    fn describe(&self) -> (Code, ErrorDetail) {
+        let (code, reason, field) = match self {
+            Self::Refused(refusal) => return (classify(refusal).0, refusal_detail(refusal)),
+            Self::OfResource { resource, error } => {
+                let (code, detail) = error.describe();
+                return (code, resource_detail(resource, detail));
+            }
+            Self::Invalid(error) => (Code::InvalidArgument, Reason::Invalid, error.field.as_str()),
+            Self::NotFound(_) => (Code::NotFound, Reason::NotFound, ""),
+            Self::NotLeader { .. } | Self::ForwardingDenied(_) => (Code::Unavailable, Reason::NotLeader, ""),
+            Self::NoQuorum(_) => (Code::Unavailable, Reason::NoQuorum, ""),
+            Self::Busy(_) => (Code::Unavailable, Reason::Busy, ""),
+            Self::RateLimited(_) => (Code::ResourceExhausted, Reason::RateLimited, ""),
+            Self::OutcomeUnknown(_) | Self::LeaderReplaced { .. } => {
+                (Code::Unknown, Reason::OutcomeUnknown, "")
+            }
+            Self::Deadline(_) => (Code::DeadlineExceeded, Reason::Deadline, ""),
+            Self::NotPermitted(_) => (Code::PermissionDenied, Reason::NotPermitted, ""),
+            Self::Pool { reason, field, .. } => (Code::FailedPrecondition, *reason, *field),
+            Self::Members { reason, .. } => (Code::FailedPrecondition, *reason, ""),
+            Self::LabelsUnknown { .. } => (Code::Unavailable, Reason::LabelsUnknown, "xapi_networks"),
+            Self::ShuttingDown => (Code::Unavailable, Reason::ShuttingDown, ""),
+            Self::Stopped(_) => (Code::Unavailable, Reason::Stopped, ""),
+            Self::Internal(_) => (Code::Internal, Reason::Internal, ""),
+        };
+        let mut detail = ErrorDetail { reason: reason.to_string(), field: field.to_owned(), leader: None };
+        if let Self::NotLeader { leader } | Self::LeaderReplaced { leader } = self {
+            detail.leader = leader.clone().map(|(node, address)| Leader { node: node.0, address });
         }
-    }
-
-    fn detail(&self) -> ErrorDetail {
-        let (reason, field) = match self {
-            Self::Refused(refusal) => return refusal_detail(refusal),
-            Self::OfResource { resource, error } => return resource_detail(resource, error.detail()),
-            Self::Invalid(error) => (Reason::Invalid, error.field.as_str()),
-            Self::NotFound(_) => (Reason::NotFound, ""),
-            Self::NotLeader { .. } | Self::ForwardingDenied(_) => (Reason::NotLeader, ""),
-            Self::NoQuorum(_) => (Reason::NoQuorum, ""),
-            Self::Busy(_) => (Reason::Busy, ""),
-            Self::RateLimited(_) => (Reason::RateLimited, ""),
-            Self::OutcomeUnknown(_) | Self::LeaderReplaced { .. } => (Reason::OutcomeUnknown, ""),
-            Self::Deadline(_) => (Reason::Deadline, ""),
-            Self::NotPermitted(_) => (Reason::NotPermitted, ""),
-            Self::Pool { reason, field, .. } => (*reason, *field),
-            Self::Members { reason, .. } => (*reason, ""),
-            Self::LabelsUnknown { .. } => (Reason::LabelsUnknown, "xapi_networks"),
-            Self::ShuttingDown => (Reason::ShuttingDown, ""),
-            Self::Stopped(_) => (Reason::Stopped, ""),
-            Self::Internal(_) => (Reason::Internal, ""),
-        };
-        let leader = match self {
-            Self::NotLeader { leader } | Self::LeaderReplaced { leader } => leader.as_ref(),
-            Self::Refused(_)
-            | Self::Invalid(_)
-            | Self::OfResource { .. }
-            | Self::NotFound(_)
-            | Self::ForwardingDenied(_)
-            | Self::NoQuorum(_)
-            | Self::Busy(_)
-            | Self::LabelsUnknown { .. }
-            | Self::RateLimited(_)
-            | Self::OutcomeUnknown(_)
-            | Self::Deadline(_)
-            | Self::NotPermitted(_)
-            | Self::Pool { .. }
-            | Self::Members { .. }
-            | Self::ShuttingDown
-            | Self::Stopped(_)
-            | Self::Internal(_) => None,
-        };
-        let leader = leader.map(|(node, address)| Leader { node: node.0, address: address.clone() });
-        ErrorDetail { reason: reason.as_str().to_owned(), field: field.to_owned(), leader }
+        (code, detail)
     }
 }
 
 impl From<ApiError> for Status {
     fn from(error: ApiError) -> Self {
-        status::with_detail(error.code(), &error.to_string(), &error.detail())
+        let (code, detail) = error.describe();
+        status::with_detail(code, &error.to_string(), &detail)
     }
 }
 

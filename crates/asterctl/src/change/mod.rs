@@ -56,7 +56,7 @@ impl Context {
             }
             // The write itself reports any other refusal, so that the audit trail has it.
             unknown => {
-                self.require_level(operation.clone()).await?;
+                self.require_features(operation.clone()).await?;
                 let disconnects = unknown.is_ok() && goals::is_removal(&goal);
                 let warnings = disconnects.then(|| NO_PREVIEW.into()).into_iter().collect();
                 v1::AppliedConfiguration { disconnects, warnings, ..Default::default() }
@@ -83,15 +83,14 @@ impl Context {
     }
 
     /// An older replica would drop the fields that it does not know, and make the rest of the change.
-    async fn require_level(&mut self, operation: v1::write_request::Operation) -> Result<()> {
+    async fn require_features(&mut self, operation: v1::write_request::Operation) -> Result<()> {
         let Some(feature) = newest_feature(operation) else { return Ok(()) };
         let cluster = self.client.call(v1::GetClusterStatusRequest { local: true }).await?;
-        let level = cluster.feature_level.max(1).try_into().unwrap_or(FeatureLevel::HIGHEST);
-        if cluster.cluster_id.is_none() || level >= feature.level {
-            return Ok(());
+        if cluster.cluster_id.is_none() {
+            Ok(())
+        } else {
+            require_level(&cluster, feature.name, feature.level)
         }
-        let refusal = Refusal::FeatureClosed { feature: feature.name.into(), needed: feature.level, level };
-        Err(Failure::from(ApiError::from(refusal)).into())
     }
 
     /// `None` if a replica is too old for it.
@@ -165,6 +164,16 @@ pub fn show_dry_run(output: &OutputArgs, effect: v1::AppliedConfiguration, is_ch
     let view = ConfigChangesView { changed: is_change, ..ConfigChangesView::new(effect, None) };
     let printed = output::data(&output::item(output.output, index, &view)?);
     if is_change { Err(Problem::ChangesPending.into()) } else { printed }
+}
+
+/// Refuses a feature above the cluster's level.
+pub fn require_level(cluster: &v1::ClusterStatus, feature: &str, needed: FeatureLevel) -> Result<()> {
+    let level = cluster.feature_level.max(1).try_into().unwrap_or(FeatureLevel::HIGHEST);
+    if level >= needed {
+        return Ok(());
+    }
+    Err(Failure::from(ApiError::from(Refusal::FeatureClosed { feature: feature.into(), needed, level }))
+        .into())
 }
 
 fn newest_feature(mut operation: v1::write_request::Operation) -> Option<&'static level::Feature> {

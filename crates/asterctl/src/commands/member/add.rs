@@ -1,10 +1,9 @@
 //! `asterctl member add`
 
 use anyhow::Result;
-use asterism_api::v1::{self, change_members_request::Change};
 use clap::Args;
 
-use super::{Goal, WaitArgs, dry_run, invite::InviteArgs, request};
+use super::invite::InviteArgs;
 use crate::{args::MemberArg, context::Context};
 
 /// Add a controller to the cluster.
@@ -30,31 +29,11 @@ pub struct Add {
     learner: bool,
 
     #[command(flatten)]
-    wait: WaitArgs,
-
-    #[command(flatten)]
     invite: InviteArgs,
-
-    /// Check the change, and change nothing
-    #[arg(long)]
-    dry_run: bool,
 }
 
 impl Add {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        if self.dry_run {
-            return dry_run(context, &Default::default(), self.request()).await;
-        }
-        self.invite.invite(context, &self.node, self.request()).await?;
-        let goal = Goal::Joined { node: self.node.node, replaced: None };
-        self.wait.until(context, goal).await
+        self.invite.run(context, &self.node, self.learner, None).await
     }
-
-    pub fn request(&self) -> v1::ChangeMembersRequest {
-        request(Change::Add(invitation(&self.node, self.learner)), false)
-    }
-}
-
-pub(super) fn invitation(node: &MemberArg, as_learner: bool) -> v1::AddMember {
-    v1::AddMember { node: node.node, address: node.address.to_string(), as_learner }
 }

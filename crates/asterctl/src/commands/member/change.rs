@@ -1,10 +1,8 @@
-//! `asterctl member promote`, `demote`, `drain` and `undrain`
+//! The arguments of `asterctl member promote`, `demote`, `remove`, `drain` and `undrain`
 
-use anyhow::Result;
-use asterism_api::v1::{self, change_members_request::Change};
 use clap::Args;
 
-use super::{Goal, WaitArgs, request};
+use super::WaitArgs;
 use crate::args::{AdminArgs, ForceArgs};
 
 /// Make a learner a voter as soon as it is up to date
@@ -16,27 +14,13 @@ Examples:
 pub struct Promote {
     /// Controller to change
     #[arg(value_name = "ID")]
-    node: u64,
+    pub node: u64,
 
     #[command(flatten)]
     pub wait: WaitArgs,
 
     #[command(flatten)]
     pub admin: AdminArgs,
-}
-
-impl Promote {
-    pub fn request(&self) -> v1::ChangeMembersRequest {
-        request(Change::Promote(self.node), false)
-    }
-
-    pub fn goal(&self) -> Goal {
-        Goal::Joined { node: self.node, replaced: None }
-    }
-
-    pub fn done(&self) -> String {
-        format!("controller {} becomes a voter", self.node)
-    }
 }
 
 /// Make a voter a learner, which receives the log and does not vote
@@ -48,23 +32,34 @@ Examples:
 pub struct Demote {
     /// Controller to change
     #[arg(value_name = "ID")]
-    node: u64,
+    pub node: u64,
 
     #[command(flatten)]
-    force: ForceArgs,
+    pub force: ForceArgs,
 
     #[command(flatten)]
     pub admin: AdminArgs,
 }
 
-impl Demote {
-    pub fn request(&self) -> Result<v1::ChangeMembersRequest> {
-        Ok(request(Change::Demote(self.node), self.force.confirmed(self.node)?))
-    }
+/// Remove a controller from the cluster permanently; its id can't be reused.
+///
+/// Refused unless a majority of the remaining voters answers. Stop the controller afterwards. For a
+/// controller that was only invited, this cancels the invitation.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member remove 3
+  asterctl member remove 3 --force --yes-remove 3   # even if the quorum is lost")]
+pub struct Remove {
+    /// Controller to remove
+    #[arg(value_name = "ID")]
+    pub node: u64,
 
-    pub fn done(&self) -> String {
-        format!("controller {} is a learner", self.node)
-    }
+    #[command(flatten)]
+    pub force: ForceArgs,
+
+    #[command(flatten)]
+    pub admin: AdminArgs,
 }
 
 /// Keep a controller from leading, for maintenance.
@@ -80,27 +75,13 @@ Examples:
 pub struct Drain {
     /// Controller to drain
     #[arg(value_name = "ID")]
-    node: u64,
+    pub node: u64,
 
     #[command(flatten)]
     pub wait: WaitArgs,
 
     #[command(flatten)]
     pub admin: AdminArgs,
-}
-
-impl Drain {
-    pub fn request(&self) -> v1::ChangeMembersRequest {
-        request(Change::Drain(self.node), false)
-    }
-
-    pub fn goal(&self) -> Goal {
-        Goal::NotLeading { node: self.node }
-    }
-
-    pub fn done(&self) -> String {
-        format!("controller {} is drained: it does not lead", self.node)
-    }
 }
 
 /// Allow a drained controller to lead again
@@ -111,18 +92,8 @@ Examples:
 pub struct Undrain {
     /// Controller to undrain
     #[arg(value_name = "ID")]
-    node: u64,
+    pub node: u64,
 
     #[command(flatten)]
     pub admin: AdminArgs,
-}
-
-impl Undrain {
-    pub fn request(&self) -> v1::ChangeMembersRequest {
-        request(Change::Undrain(self.node), false)
-    }
-
-    pub fn done(&self) -> String {
-        format!("controller {} may lead", self.node)
-    }
 }

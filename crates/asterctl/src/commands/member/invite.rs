@@ -1,18 +1,19 @@
-//! What `member add` and `member replace` print for the new controller: a configuration, or a join token.
+//! Invites a controller for `member add` and `member replace`, and prints its configuration or a join token.
 
 use std::{fs, path::Path};
 
 use anyhow::Result;
-use asterism_api::{ApiError, Failure, v1};
+use asterism_api::v1;
 use asterism_client::join::{self, Parcel, SHARED_FILES};
-use asterism_model::{FeatureLevel, NodeId, Refusal, hex};
+use asterism_model::{FeatureLevel, NodeId, hex};
 use asterism_pki::{CLUSTER_KEY, Issued, cluster_key_id, files, token::Invitee};
 use clap::Args;
 
-use super::warn;
+use super::{Change, Goal, WaitArgs, dry_run, request, warn};
 use crate::{
     args::MemberArg,
     authority::{AuthorityArgs, problem, unreadable},
+    change::require_level,
     clock::now,
     context::Context,
     exit::Problem,
@@ -22,6 +23,9 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub struct InviteArgs {
+    #[command(flatten)]
+    wait: WaitArgs,
+
     /// Print an `asterismd join` command for the new machine instead of its configuration. The token works
     /// once, for an hour, and replaces an earlier one. Needs the CA's key
     #[arg(long)]
@@ -29,10 +33,33 @@ pub struct InviteArgs {
 
     #[command(flatten)]
     authority: AuthorityArgs,
+
+    /// Check the change, and change nothing
+    #[arg(long)]
+    dry_run: bool,
 }
 
 impl InviteArgs {
-    pub async fn invite(
+    pub async fn run(
+        self,
+        context: &mut Context,
+        new: &MemberArg,
+        as_learner: bool,
+        replaced: Option<u64>,
+    ) -> Result<()> {
+        let by = v1::AddMember { node: new.node, address: new.address.to_string(), as_learner };
+        let change = match replaced {
+            Some(node) => Change::Replace(v1::ReplaceMember { node, by: Some(by) }),
+            None => Change::Add(by),
+        };
+        if self.dry_run {
+            return dry_run(context, &Default::default(), request(change, false)).await;
+        }
+        self.invite(context, new, request(change, false)).await?;
+        self.wait.until(context, Goal::Joined { node: new.node, replaced }).await
+    }
+
+    async fn invite(
         &self,
         context: &mut Context,
         new: &MemberArg,
@@ -45,16 +72,7 @@ impl InviteArgs {
             return output::data(&node_config(new.node, &new.address, &answer.cluster));
         }
         let (dir, status) = (self.authority.dir(&context.connection)?, client.cluster_status().await?);
-        let (level, needed) =
-            (status.feature_level.max(1).try_into().unwrap_or(FeatureLevel::HIGHEST), FeatureLevel::TOKENS);
-        if level < needed {
-            return Err(Failure::from(ApiError::from(Refusal::FeatureClosed {
-                feature: "--token".into(),
-                needed,
-                level,
-            }))
-            .into());
-        }
+        require_level(&status, "--token", FeatureLevel::TOKENS)?;
         let authority = files::open_authority(&dir).map_err(problem)?;
         let parcel =
             shared_files(&dir, &status)?.for_node(&authority, NodeId(new.node), &new.address, now())?;

@@ -4,7 +4,6 @@ mod add;
 mod change;
 mod invite;
 mod list;
-mod remove;
 mod replace;
 
 use std::time::Duration;
@@ -15,7 +14,6 @@ use clap::{Args, Subcommand};
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    args::AdminArgs,
     context::Context,
     exit::Problem,
     output::{self, OutputArgs},
@@ -30,7 +28,7 @@ pub enum Verb {
     Promote(change::Promote),
     Demote(change::Demote),
     #[command(alias = "rm")]
-    Remove(remove::Remove),
+    Remove(change::Remove),
     Replace(replace::Replace),
     Drain(change::Drain),
     Undrain(change::Undrain),
@@ -38,35 +36,43 @@ pub enum Verb {
 
 impl Verb {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        match self {
-            Self::List(verb) => verb.run(context).await,
-            Self::Add(verb) => verb.run(context).await,
-            Self::Promote(verb) => {
-                verb.wait.change(context, &verb.admin, verb.request(), verb.goal(), verb.done()).await
+        let (mut is_forced, mut wait) = (false, None);
+        let (admin, change, done) = match self {
+            Self::List(verb) => return verb.run(context).await,
+            Self::Add(verb) => return verb.run(context).await,
+            Self::Replace(verb) => return verb.run(context).await,
+            Self::Promote(change::Promote { node, wait: limit, admin }) => {
+                wait = Some((limit, Goal::Joined { node, replaced: None }));
+                (admin, Change::Promote(node), format!("{node} becomes a voter"))
             }
-            Self::Demote(verb) => change(context, &verb.admin, verb.request()?, verb.done()).await,
-            Self::Remove(verb) => change(context, &verb.admin, verb.request()?, verb.done()).await,
-            Self::Replace(verb) => verb.run(context).await,
-            Self::Drain(verb) => {
-                verb.wait.change(context, &verb.admin, verb.request(), verb.goal(), verb.done()).await
+            Self::Demote(change::Demote { node, force, admin }) => {
+                is_forced = force.confirmed(node)?;
+                (admin, Change::Demote(node), format!("{node} is a learner"))
             }
-            Self::Undrain(verb) => change(context, &verb.admin, verb.request(), verb.done()).await,
+            Self::Remove(change::Remove { node, force, admin }) => {
+                is_forced = force.confirmed(node)?;
+                (admin, Change::Remove(node), format!("{node} removed; stop it, its id can't be used again"))
+            }
+            Self::Drain(change::Drain { node, wait: limit, admin }) => {
+                wait = Some((limit, Goal::NotLeading { node }));
+                (admin, Change::Drain(node), format!("{node} is drained: it does not lead"))
+            }
+            Self::Undrain(change::Undrain { node, admin }) => {
+                (admin, Change::Undrain(node), format!("{node} may lead"))
+            }
+        };
+        if admin.dry_run {
+            return dry_run(context, &admin.output, request(change, is_forced)).await;
         }
+        let answer = context.client.call(request(change, is_forced)).await?;
+        if let Some((limit, goal)) = wait {
+            limit.until(context, goal).await?;
+        }
+        warn(&answer);
+        let done = format!("controller {done}");
+        let view = MemberChangeView { cluster: answer.cluster, done, warnings: answer.warnings };
+        output::data(&output::item(admin.output.output, None, &view)?)
     }
-}
-
-/// Makes a change that is complete when the leader responds.
-async fn change(
-    context: &mut Context,
-    admin: &AdminArgs,
-    request: v1::ChangeMembersRequest,
-    done: String,
-) -> Result<()> {
-    if admin.dry_run {
-        return dry_run(context, &admin.output, request).await;
-    }
-    let answer = context.client.call(request).await?;
-    show(&admin.output, answer, done)
 }
 
 async fn dry_run(
@@ -75,12 +81,6 @@ async fn dry_run(
     request: v1::ChangeMembersRequest,
 ) -> Result<()> {
     context.dry_run(output, crate::change::Change::ChangeMembers(request)).await
-}
-
-fn show(output: &OutputArgs, answer: v1::ChangeMembersResponse, done: String) -> Result<()> {
-    warn(&answer);
-    let view = MemberChangeView { cluster: answer.cluster, done, warnings: answer.warnings };
-    output::data(&output::item(output.output, None, &view)?)
 }
 
 fn warn(answer: &v1::ChangeMembersResponse) {
@@ -114,22 +114,6 @@ pub enum Goal {
 }
 
 impl WaitArgs {
-    async fn change(
-        self,
-        context: &mut Context,
-        admin: &AdminArgs,
-        request: v1::ChangeMembersRequest,
-        goal: Goal,
-        done: String,
-    ) -> Result<()> {
-        if admin.dry_run {
-            return dry_run(context, &admin.output, request).await;
-        }
-        let answer = context.client.call(request).await?;
-        self.until(context, goal).await?;
-        show(&admin.output, answer, done)
-    }
-
     /// Waits for the goal. Returns at once without `--wait`.
     async fn until(self, context: &mut Context, goal: Goal) -> Result<()> {
         let Some(wait) = self.wait else { return Ok(()) };

@@ -1,10 +1,9 @@
 //! `asterctl member replace`
 
 use anyhow::Result;
-use asterism_api::v1::{self, change_members_request::Change};
 use clap::Args;
 
-use super::{Goal, WaitArgs, add::invitation, dry_run, invite::InviteArgs, request};
+use super::invite::InviteArgs;
 use crate::{args::MemberArg, context::Context};
 
 /// Replace a controller, working or failed, by a new one.
@@ -28,28 +27,11 @@ pub struct Replace {
     new: MemberArg,
 
     #[command(flatten)]
-    wait: WaitArgs,
-
-    #[command(flatten)]
     invite: InviteArgs,
-
-    /// Check the change, and change nothing
-    #[arg(long)]
-    dry_run: bool,
 }
 
 impl Replace {
     pub async fn run(self, context: &mut Context) -> Result<()> {
-        if self.dry_run {
-            return dry_run(context, &Default::default(), self.request()).await;
-        }
-        self.invite.invite(context, &self.new, self.request()).await?;
-        let goal = Goal::Joined { node: self.new.node, replaced: Some(self.old) };
-        self.wait.until(context, goal).await
-    }
-
-    pub fn request(&self) -> v1::ChangeMembersRequest {
-        let by = Some(invitation(&self.new, false));
-        request(Change::Replace(v1::ReplaceMember { node: self.old, by }), false)
+        self.invite.run(context, &self.new, false, Some(self.old)).await
     }
 }

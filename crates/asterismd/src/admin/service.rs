@@ -11,266 +11,115 @@ use crate::{
     busy::run_blocking,
 };
 
-/// The consistency of reads whose request has no such field.
-const LINEARIZABLE: i32 = v1::Consistency::Linearizable as i32;
+type Pieces = Streaming<v1::SnapshotPiece>;
+type AnswerTo<R> = Answer<<R as Unary>::Answer>;
 
-#[tonic::async_trait]
-impl v1::Admin for AdminService {
-    async fn write(&self, request: Request<v1::WriteRequest>) -> Answer<v1::Receipt> {
-        self.change(request, |caller, request| self.writer.write(caller, request)).await
+/// Implements the service. A group of methods has the name of the function that routes them, which also gets
+/// the field that follows a request's type.
+macro_rules! methods {
+    ($admin:ident;
+        $($route:ident { $($method:ident($request:ident $(.$field:ident)?) => $handler:expr;)* })*
+    ) => {
+        #[tonic::async_trait]
+        impl v1::Admin for AdminService {
+            $($(async fn $method(&self, request: Request<v1::$request>) -> AnswerTo<v1::$request> {
+                let $admin = self;
+                $admin.$route($(request.get_ref().$field,)? request, $handler).await
+            })*)*
+
+            async fn restore_snapshot(&self, request: Request<Pieces>) -> Answer<v1::Receipt> {
+                let request = snapshot::receive(request).await?;
+                self.change(request, |caller, file| self.snapshots.restore(caller, file)).await
+            }
+
+            type WatchEventsStream = Streamed<v1::Event>;
+
+            async fn watch_events(
+                &self,
+                request: Request<v1::WatchEventsRequest>,
+            ) -> Answer<Self::WatchEventsStream> {
+                let selector = Selector::of_consistency(request.get_ref().consistency)?;
+                let local = |request| async move {
+                    // Unless the stream may be stale, it starts with all committed events.
+                    self.view(selector).await?;
+                    Ok(self.events.stream(request))
+                };
+                self.router.stream(request, selector, local).await
+            }
+
+            type AwaitStream = Streamed<v1::Progress>;
+
+            async fn r#await(&self, request: Request<v1::AwaitRequest>) -> Answer<Self::AwaitStream> {
+                let local = |request| async move { self.progress.stream(request) };
+                self.router.stream(request, Selector::default(), local).await
+            }
+        }
+    };
+}
+
+methods! {
+    admin;
+    change {
+        write(WriteRequest) => |caller, it| admin.writer.write(caller, it);
+        preview_write(PreviewWriteRequest) => |caller, it| admin.preview(caller, it);
+        apply_configuration(ApplyConfigurationRequest) => |caller, it| admin.configurator.apply(caller, it);
+        rotate_keys(RotateKeysRequest) => |caller, it| admin.writer.rotate_tunnel_keys(caller, it);
+        add_xapi_pool(AddXapiPoolRequest) =>
+            |caller, it| admin.pools.write(caller, it.request_id, admin.pools.addition(it));
+        change_xapi_access(ChangeXapiAccessRequest) =>
+            |caller, it| admin.pools.write(caller, it.request_id, admin.pools.access_change(it));
+        adopt(AdoptRequest) => |caller, it| admin.pools.adoption(caller, it);
+        init_cluster(InitClusterRequest) => async |caller, it| admin.bootstrap.init(&caller, it).await;
+        change_members(ChangeMembersRequest) =>
+            async |caller, it| admin.members.change_membership(&caller, it).await;
+        finalize_upgrade(FinalizeUpgradeRequest) => |caller, _| admin.upgrades.finalize(caller);
+        rotate_secrets(RotateSecretsRequest) => |caller, _| admin.key_rotation.rotate(caller);
+        revoke_certificate(RevokeCertificateRequest) => |caller, it| admin.certificates.revoke(caller, it);
+        issue_token(IssueTokenRequest) => |caller, it| admin.certificates.issue_token(caller, it);
+        accept_data_loss(AcceptDataLossRequest) => |caller, _| admin.losses.accept_loss(caller);
     }
-
-    async fn export_configuration(
-        &self,
-        request: Request<v1::ExportConfigurationRequest>,
-    ) -> Answer<v1::ExportedConfiguration> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, _| convert::exported_configuration(&view.state, view.index))
-            .await
-    }
-
-    async fn apply_configuration(
-        &self,
-        request: Request<v1::ApplyConfigurationRequest>,
-    ) -> Answer<v1::AppliedConfiguration> {
-        self.change(request, |caller, request| self.configurator.apply(caller, request)).await
-    }
-
-    async fn rotate_keys(&self, request: Request<v1::RotateKeysRequest>) -> Answer<v1::Receipt> {
-        self.change(request, |caller, request| self.writer.rotate_tunnel_keys(caller, request)).await
-    }
-
-    async fn init_cluster(
-        &self,
-        request: Request<v1::InitClusterRequest>,
-    ) -> Answer<v1::InitClusterResponse> {
-        self.change(request, |caller, request| async move { self.bootstrap.init(&caller, request).await })
-            .await
-    }
-
-    async fn change_members(
-        &self,
-        request: Request<v1::ChangeMembersRequest>,
-    ) -> Answer<v1::ChangeMembersResponse> {
-        self.change(request, |caller, request| async move {
-            self.members.change_membership(&caller, request).await
-        })
-        .await
-    }
-
-    async fn transfer_leadership(
-        &self,
-        request: Request<v1::TransferLeadershipRequest>,
-    ) -> Answer<v1::TransferLeadershipResponse> {
-        self.call(request, |request| self.members.transfer_leadership(request.to)).await
-    }
-
-    async fn finalize_upgrade(
-        &self,
-        request: Request<v1::FinalizeUpgradeRequest>,
-    ) -> Answer<v1::FinalizeUpgradeResponse> {
-        self.change(request, |caller, _| self.upgrades.finalize(caller)).await
-    }
-
-    async fn rotate_secrets(
-        &self,
-        request: Request<v1::RotateSecretsRequest>,
-    ) -> Answer<v1::RotateSecretsResponse> {
-        self.change(request, |caller, _| self.key_rotation.rotate(caller)).await
-    }
-
-    async fn revoke_certificate(
-        &self,
-        request: Request<v1::RevokeCertificateRequest>,
-    ) -> Answer<v1::RevokeCertificateResponse> {
-        self.change(request, |caller, request| self.certificates.revoke(caller, request)).await
-    }
-
-    async fn extend_certificates(
-        &self,
-        request: Request<v1::ExtendCertificatesRequest>,
-    ) -> Answer<v1::ExtendCertificatesResponse> {
-        let selector = Selector { node: request.get_ref().node, ..Selector::default() };
-        let local = |request: Request<_>| async move { self.certificates.extend(request.get_ref()) };
-        self.router.unary(request, selector, local).await
-    }
-
-    async fn issue_token(&self, request: Request<v1::IssueTokenRequest>) -> Answer<v1::IssueTokenResponse> {
-        self.change(request, |caller, request| self.certificates.issue_token(caller, request)).await
-    }
-
-    async fn accept_data_loss(&self, request: Request<v1::AcceptDataLossRequest>) -> Answer<v1::Receipt> {
-        self.change(request, |caller, _| self.losses.accept_loss(caller)).await
-    }
-
-    async fn add_xapi_pool(&self, request: Request<v1::AddXapiPoolRequest>) -> Answer<v1::XapiReceipt> {
-        self.change(request, |caller, request| {
-            self.pools.write(caller, request.request_id, self.pools.addition(request))
-        })
-        .await
-    }
-
-    async fn change_xapi_access(
-        &self,
-        request: Request<v1::ChangeXapiAccessRequest>,
-    ) -> Answer<v1::XapiReceipt> {
-        self.change(request, |caller, request| {
-            self.pools.write(caller, request.request_id, self.pools.access_change(request))
-        })
-        .await
-    }
-
-    async fn adopt(&self, request: Request<v1::AdoptRequest>) -> Answer<v1::Adoption> {
-        self.change(request, |caller, request| self.pools.adoption(caller, request)).await
-    }
-
-    async fn check_pool(&self, request: Request<v1::CheckPoolRequest>) -> Answer<v1::PoolCheck> {
-        self.call(request, |request| self.pools.preflight(request)).await
-    }
-
-    async fn map_vifs(&self, request: Request<v1::MapVifsRequest>) -> Answer<v1::VifMap> {
-        self.call(request, |request| self.pools.vif_map(request)).await
-    }
-
-    async fn get_cluster_status(
-        &self,
-        request: Request<v1::GetClusterStatusRequest>,
-    ) -> Answer<v1::ClusterStatus> {
-        self.call(request, |request| async move { Ok(self.health.cluster_status(request.local).await) }).await
-    }
-
-    async fn probe(&self, request: Request<v1::ProbeRequest>) -> Answer<v1::ProbeAnswer> {
-        self.call(request, |_| self.health.probe_log()).await
-    }
-
-    async fn get_metrics(&self, request: Request<v1::GetMetricsRequest>) -> Answer<v1::Metrics> {
-        let selector = Selector { node: request.get_ref().node, ..Selector::default() };
-        let local =
-            |_| async { Ok(v1::Metrics { openmetrics: run_blocking(|| self.metrics.sheet().to_text()) }) };
-        self.router.unary(request, selector, local).await
-    }
-
-    async fn report_denied(
-        &self,
-        request: Request<v1::ReportDeniedRequest>,
-    ) -> Answer<v1::ReportDeniedResponse> {
-        self.call(request, |request| async {
-            let (caller, method) = convert::denied_from_proto(request)?;
-            access::report_denied(&self.consensus, caller, method).await?;
+    call {
+        transfer_leadership(TransferLeadershipRequest) => |it| admin.members.transfer_leadership(it.to);
+        check_pool(CheckPoolRequest) => |it| admin.pools.preflight(it);
+        map_vifs(MapVifsRequest) => |it| admin.pools.vif_map(it);
+        get_cluster_status(GetClusterStatusRequest) =>
+            |it| async move { Ok(admin.health.cluster_status(it.local).await) };
+        probe(ProbeRequest) => |_| admin.health.probe_log();
+        report_denied(ReportDeniedRequest) => |it| async {
+            let (caller, method) = convert::denied_from_proto(it)?;
+            access::report_denied(&admin.consensus, caller, method).await?;
             Ok(v1::ReportDeniedResponse {})
-        })
-        .await
-    }
-
-    async fn list_vms(&self, request: Request<v1::ListVmsRequest>) -> Answer<v1::ListVmsResponse> {
-        self.read(request, LINEARIZABLE, |view, request| self.reader.vms(view, request)).await
-    }
-
-    async fn list_vm_events(
-        &self,
-        request: Request<v1::ListVmEventsRequest>,
-    ) -> Answer<v1::ListVmEventsResponse> {
-        self.read(request, LINEARIZABLE, |_, request| self.reader.vm_events(request)).await
-    }
-
-    async fn verify(&self, request: Request<v1::VerifyRequest>) -> Answer<v1::Verification> {
-        self.read(request, LINEARIZABLE, |view, request| self.reader.verification(view, request)).await
-    }
-
-    async fn get_settings(
-        &self,
-        request: Request<v1::GetSettingsRequest>,
-    ) -> Answer<v1::GetSettingsResponse> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, _| Ok(self.reader.settings(view))).await
-    }
-
-    async fn preview_write(&self, request: Request<v1::PreviewWriteRequest>) -> Answer<v1::WritePreview> {
-        self.change(request, |caller, request| self.preview(caller, request)).await
-    }
-
-    async fn get_plan(&self, request: Request<v1::GetPlanRequest>) -> Answer<v1::Plan> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, _| Ok(self.reader.plan(view))).await
-    }
-
-    async fn list_audit(&self, request: Request<v1::ListAuditRequest>) -> Answer<v1::ListAuditResponse> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, request| Ok(self.reader.audit_trail(view, request))).await
-    }
-
-    async fn list_pools(&self, request: Request<v1::ListPoolsRequest>) -> Answer<v1::ListPoolsResponse> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, request| self.reader.pools(view, request)).await
-    }
-
-    async fn list_hosts(&self, request: Request<v1::ListHostsRequest>) -> Answer<v1::ListHostsResponse> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, request| self.reader.hosts(view, request)).await
-    }
-
-    async fn list_networks(
-        &self,
-        request: Request<v1::ListNetworksRequest>,
-    ) -> Answer<v1::ListNetworksResponse> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, request| self.reader.networks(view, request)).await
-    }
-
-    async fn get_topology(
-        &self,
-        request: Request<v1::GetTopologyRequest>,
-    ) -> Answer<v1::GetTopologyResponse> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, request| self.reader.topologies(view, request)).await
-    }
-
-    async fn explain(&self, request: Request<v1::ExplainRequest>) -> Answer<v1::Explanation> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, request| self.reader.explanation(view, request)).await
-    }
-
-    async fn what_if(&self, request: Request<v1::WhatIfRequest>) -> Answer<v1::Forecast> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, request| self.forecaster.forecast(view, request)).await
-    }
-
-    async fn save_snapshot(&self, request: Request<v1::SaveSnapshotRequest>) -> Answer<v1::SnapshotFile> {
-        let consistency = request.get_ref().consistency;
-        self.read(request, consistency, |view, _| self.snapshots.snapshot_file(view)).await
-    }
-
-    async fn restore_snapshot(&self, request: Request<Streaming<v1::SnapshotPiece>>) -> Answer<v1::Receipt> {
-        let request = snapshot::receive(request).await?;
-        self.change(request, |caller, file| self.snapshots.restore(caller, file)).await
-    }
-
-    type WatchEventsStream = Streamed<v1::Event>;
-
-    async fn watch_events(
-        &self,
-        request: Request<v1::WatchEventsRequest>,
-    ) -> Answer<Self::WatchEventsStream> {
-        let selector = Selector::of_consistency(request.get_ref().consistency)?;
-        let local = |request| async move {
-            // Unless the stream may be stale, it starts with all committed events.
-            self.view(selector).await?;
-            Ok(self.events.stream(request))
         };
-        self.router.stream(request, selector, local).await
     }
-
-    type AwaitStream = Streamed<v1::Progress>;
-
-    async fn r#await(&self, request: Request<v1::AwaitRequest>) -> Answer<Self::AwaitStream> {
-        let local = |request| async move { self.progress.stream(request) };
-        self.router.stream(request, Selector::default(), local).await
+    at_node {
+        extend_certificates(ExtendCertificatesRequest.node) => |it| admin.certificates.extend(it);
+        get_metrics(GetMetricsRequest.node) =>
+            |_| Ok(v1::Metrics { openmetrics: admin.metrics.sheet().to_text() });
+    }
+    read_at_leader {
+        list_vms(ListVmsRequest) => |view, it| admin.reader.vms(view, it);
+        list_vm_events(ListVmEventsRequest) => |_, it| admin.reader.vm_events(it);
+        verify(VerifyRequest) => |view, it| admin.reader.verification(view, it);
+    }
+    read {
+        get_settings(GetSettingsRequest.consistency) => |view, _| Ok(admin.reader.settings(view));
+        get_plan(GetPlanRequest.consistency) => |view, _| Ok(admin.reader.plan(view));
+        list_audit(ListAuditRequest.consistency) => |view, it| Ok(admin.reader.audit_trail(view, it));
+        list_pools(ListPoolsRequest.consistency) => |view, it| admin.reader.pools(view, it);
+        list_hosts(ListHostsRequest.consistency) => |view, it| admin.reader.hosts(view, it);
+        list_networks(ListNetworksRequest.consistency) => |view, it| admin.reader.networks(view, it);
+        get_topology(GetTopologyRequest.consistency) => |view, it| admin.reader.topologies(view, it);
+        explain(ExplainRequest.consistency) => |view, it| admin.reader.explanation(view, it);
+        what_if(WhatIfRequest.consistency) => |view, it| admin.forecaster.forecast(view, it);
+        save_snapshot(SaveSnapshotRequest.consistency) => |view, _| admin.snapshots.snapshot_file(view);
+        export_configuration(ExportConfigurationRequest.consistency) =>
+            |view, _| convert::exported_configuration(&view.state, view.index);
     }
 }
 
 impl AdminService {
     /// Routes a call whose handler needs only the message.
-    async fn call<R, F>(&self, request: Request<R>, handler: impl FnOnce(R) -> F) -> Answer<R::Answer>
+    async fn call<R, F>(&self, request: Request<R>, handler: impl FnOnce(R) -> F) -> AnswerTo<R>
     where
         R: Unary,
         F: Future<Output = Result<R::Answer, ApiError>>,
@@ -279,11 +128,7 @@ impl AdminService {
     }
 
     /// Routes a call whose handler needs the caller, for the audit trail.
-    async fn change<R, F>(
-        &self,
-        request: Request<R>,
-        handler: impl FnOnce(Caller, R) -> F,
-    ) -> Answer<R::Answer>
+    async fn change<R, F>(&self, request: Request<R>, handler: impl FnOnce(Caller, R) -> F) -> AnswerTo<R>
     where
         R: Unary,
         F: Future<Output = Result<R::Answer, ApiError>>,
@@ -292,13 +137,32 @@ impl AdminService {
         self.call(request, |message| handler(caller, message)).await
     }
 
+    /// Routes a call that one replica answers about itself.
+    async fn at_node<R: Unary>(
+        &self,
+        node: u64,
+        request: Request<R>,
+        handler: impl FnOnce(&R) -> Result<R::Answer, ApiError>,
+    ) -> AnswerTo<R> {
+        let local = |request: Request<R>| async move { run_blocking(|| handler(request.get_ref())) };
+        self.router.unary(request, Selector { node, ..Selector::default() }, local).await
+    }
+
+    async fn read_at_leader<R: Unary>(
+        &self,
+        request: Request<R>,
+        handler: impl FnOnce(&View, &R) -> Result<R::Answer, ApiError>,
+    ) -> AnswerTo<R> {
+        self.read(v1::Consistency::Linearizable.into(), request, handler).await
+    }
+
     /// Routes a call whose handler needs the state.
     async fn read<R: Unary>(
         &self,
-        request: Request<R>,
         consistency: i32,
+        request: Request<R>,
         handler: impl FnOnce(&View, &R) -> Result<R::Answer, ApiError>,
-    ) -> Answer<R::Answer> {
+    ) -> AnswerTo<R> {
         let selector = Selector::of_consistency(consistency)?;
         let local = |request: Request<R>| async move {
             let view = self.view(selector).await?;

@@ -55,12 +55,12 @@ pub use phase::Phase;
 pub use settings::Settings;
 pub use status::LaneStatus;
 
-use crate::{Tick, scope::Scope};
+use crate::Tick;
 use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};
 use lanes::{Lanes, Stale};
-use observers::Observer;
+use observers::{Seen, Task};
 use outbox::Outbox;
 use planning::Planning;
 use pools::Pools;
@@ -81,7 +81,7 @@ pub struct Reconciler {
     releases: Releases,
     planning: Planning,
     outbox: Outbox,
-    observers: Vec<Box<dyn Observer>>,
+    tasks: Vec<Box<dyn Task>>,
 }
 
 impl Reconciler {
@@ -103,7 +103,7 @@ impl Reconciler {
             releases: Releases::default(),
             planning: Planning::default(),
             outbox: Outbox::default(),
-            observers: observers::all(),
+            tasks: observers::tasks(),
         };
         reconciler.handle(Event::State(state), now);
         reconciler
@@ -147,8 +147,8 @@ impl Reconciler {
             return;
         }
         self.expire(now);
-        for observer in &mut self.observers {
-            observer.step(&self.context, &mut self.lanes, &mut self.outbox, now);
+        for task in &mut self.tasks {
+            task.step(&self.context, &mut self.lanes, &mut self.outbox, now);
         }
         if !self.context.is_held() {
             self.step(now);
@@ -185,7 +185,7 @@ impl Reconciler {
             .chain(self.pools.iter().flat_map(|(_, lane)| lane.deadlines()))
             .chain(self.lanes.values().filter_map(|lane| lane.recall().deadline()))
             .chain(self.lanes.values().filter_map(|lane| lane.suspects().deadline()))
-            .chain(self.observers.iter().filter_map(|observer| observer.deadline(&self.lanes)))
+            .chain(self.tasks.iter().filter_map(|task| task.deadline(&self.lanes)))
             .min()
     }
 
@@ -220,7 +220,7 @@ impl Reconciler {
         pools.match_state(context, outbox, now);
         pools.follow_trust(context, outbox, &before, now);
         let Some(affected) = affected else { return };
-        self.observers.iter_mut().for_each(|observer| observer.follow_state(context, &before, now));
+        self.tasks.iter_mut().for_each(|task| task.follow_state(context, &before, now));
         steering.reconsider_turns(now);
         for (host, scope) in affected {
             if lanes.answers(host) {
@@ -277,45 +277,24 @@ impl Reconciler {
     }
 
     fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
-        let Self { context, lanes, withholding, steering, ipsec, pools, planning, outbox, .. } = self;
+        let Self { context, lanes, .. } = self;
         let picture = suspects::mark(context, lanes, host, picture, now);
         let Some(lane) = lanes.get_mut(host) else { return };
         let (before, has_connected) = (lane.picture().cloned(), !lane.evidence().answers());
-        let is_news = lane.observe(picture, context.leadership, now);
+        let has_new_evidence = lane.observe(picture, context.leadership, now);
         if let Some(picture) = lane.picture() {
-            withholding.observe(picture, &context.state);
             context.losses.observe(&context.state, context.leadership, host, picture);
-            let at = now + context.settings.plan_delay;
-            match before.as_ref().filter(|_| !has_connected) {
-                Some(before) => steering.observe(host, before, picture, at),
-                None => steering.reconsider(context, host, &Scope::All, now),
-            }
         }
-        if is_news || planning.waits_for_links() {
-            planning.schedule(now + context.settings.plan_delay);
-        }
-        if has_connected {
-            withholding.reconsider(lanes);
-        } else if is_news {
-            withholding.reconsider_at(lanes, host);
-        }
-        for observer in &mut self.observers {
-            observer.observe(context, lanes, host, before.as_deref(), now);
-        }
-        ipsec.repairs.observe(lanes, &context.state, host, now);
-        outbox.report_abilities(context, lanes, host, now);
-        pools.follow_host(context, host, now);
+        let seen = Seen { host, before: before.as_deref(), has_connected, has_new_evidence, now };
+        self.notify(|observer, context, lanes| observer.observe(context, lanes, seen));
         self.follow(host, now);
     }
 
     fn lose_session(&mut self, host: HostId, why: String, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
         if lane.lose_session(why, now) {
-            self.planning.schedule(now);
-            self.withholding.reconsider(&mut self.lanes);
-            self.steering.reconsider_turns(now);
+            self.notify(|observer, context, lanes| observer.lose_host(context, lanes, host, now));
             self.lanes.invalidate(Stale::KeptFor(host));
-            self.pools.follow_host(&self.context, host, now);
         }
     }
 

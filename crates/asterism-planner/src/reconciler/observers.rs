@@ -1,10 +1,11 @@
-//! The parts that follow the hosts' pictures, and on which no other part depends.
+//! How the parts of the reconciler learn what happens on hosts.
 //!
-//! A new feature of this kind implements [`Observer`], keeps its own state, and gets a line in [`all`].
+//! A new feature implements [`Task`], keeps its own state, and gets a line in [`tasks`].
 
 use asterism_model::{HostId, NetworkState};
 
 use super::{
+    Reconciler,
     context::Context,
     lanes::Lanes,
     mac_flush::{Gateways, MacFlusher},
@@ -13,19 +14,30 @@ use super::{
 };
 use crate::{Picture, Tick};
 
-pub(super) trait Observer: Send {
+/// A picture that a host's lane has taken.
+#[derive(Clone, Copy)]
+pub(super) struct Seen<'a> {
+    pub host: HostId,
+    /// The previous picture, also of an earlier session.
+    pub before: Option<&'a Picture>,
+    /// Whether it is the first picture of a session.
+    pub has_connected: bool,
+    pub has_new_evidence: bool,
+    pub now: Tick,
+}
+
+/// No observer can read another one, so their order does not matter.
+pub(super) trait Observer {
+    fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>);
+
+    /// A host no longer answers.
+    fn lose_host(&mut self, _context: &Context, _lanes: &mut Lanes, _host: HostId, _now: Tick) {}
+}
+
+/// An observer on which no other part depends.
+pub(super) trait Task: Observer + Send {
     /// The context has a new state.
     fn follow_state(&mut self, _context: &Context, _before: &NetworkState, _now: Tick) {}
-
-    /// A host's lane has taken a new picture.
-    fn observe(
-        &mut self,
-        context: &Context,
-        lanes: &mut Lanes,
-        host: HostId,
-        before: Option<&Picture>,
-        now: Tick,
-    );
 
     /// Runs after each event, before hosts are compared.
     fn step(&mut self, context: &Context, lanes: &mut Lanes, outbox: &mut Outbox, now: Tick);
@@ -39,7 +51,17 @@ pub(super) trait Observer: Send {
     }
 }
 
-/// Their order does not matter.
-pub(super) fn all() -> Vec<Box<dyn Observer>> {
+pub(super) fn tasks() -> Vec<Box<dyn Task>> {
     vec![Box::new(MacFlusher), Box::<Gateways>::default(), Box::<Overload>::default()]
+}
+
+impl Reconciler {
+    pub(super) fn notify(&mut self, call: impl Fn(&mut dyn Observer, &Context, &mut Lanes)) {
+        let Self { context, lanes, withholding, steering, ipsec, pools, planning, outbox, tasks, .. } = self;
+        let parts: [&mut dyn Observer; _] =
+            [withholding, steering, planning, &mut ipsec.repairs, outbox, pools];
+        for observer in parts.into_iter().chain(tasks.iter_mut().map(|task| &mut **task as _)) {
+            call(observer, context, lanes);
+        }
+    }
 }

@@ -8,6 +8,7 @@ use super::{
     Action,
     context::Context,
     lanes::Lanes,
+    observers::{Observer, Seen},
     proposals::{Proposals, Report},
 };
 use crate::Tick;
@@ -17,6 +18,12 @@ pub(super) struct Outbox {
     pub proposals: Proposals,
     actions: VecDeque<Action>,
     is_closed: bool,
+}
+
+impl Observer for Outbox {
+    fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>) {
+        self.report_abilities(context, lanes, seen.host, seen.now);
+    }
 }
 
 impl Outbox {

@@ -10,7 +10,13 @@ use std::{
 
 use asterism_model::{BfdState, Host, HostId, NetworkId, NetworkState, Operation};
 
-use super::{Action, context::Context, lanes::Lanes, observers::Observer, outbox::Outbox};
+use super::{
+    Action,
+    context::Context,
+    lanes::Lanes,
+    observers::{Observer, Seen, Task},
+    outbox::Outbox,
+};
 use crate::{Picture, Tick};
 
 /// The values of [`Host::min_bfd_ms`]. The first one slows only networks with fast detection.
@@ -36,28 +42,7 @@ pub(super) struct Overload {
 }
 
 impl Observer for Overload {
-    /// Its deadlines are minutes away.
-    fn has_pending_steps(&self, _: &Lanes) -> bool {
-        false
-    }
-
-    fn follow_state(&mut self, context: &Context, before: &NetworkState, now: Tick) {
-        let state = &*context.state;
-        // New addresses, keys and shapes interrupt tunnels too, and a new limit needs new evidence.
-        if (before.hosts(), before.networks(), before.tunnel_secret())
-            == (state.hosts(), state.networks(), state.tunnel_secret())
-        {
-            return;
-        }
-        let retry = |host: &Host| {
-            let is_same = before.hosts().get(&host.id).is_some_and(|it| it.min_bfd_ms == host.min_bfd_ms);
-            (host.id, self.retries.get(&host.id).copied().filter(|_| is_same).unwrap_or(now + RETRY))
-        };
-        let retries = state.hosts().values().filter(|host| host.min_bfd_ms > 0).map(retry).collect();
-        *self = Self { retries, ..Self::default() };
-    }
-
-    fn observe(&mut self, _: &Context, lanes: &mut Lanes, host: HostId, before: Option<&Picture>, now: Tick) {
+    fn observe(&mut self, _: &Context, lanes: &mut Lanes, Seen { host, before, now, .. }: Seen<'_>) {
         let (Some(before), Some(picture)) = (before, lanes.picture(host)) else { return };
         let down = self.down.entry(host).or_default();
         down.retain(|_, since| now.since(*since) <= BRIEF);
@@ -80,6 +65,29 @@ impl Observer for Overload {
                 }
             }
         }
+    }
+}
+
+impl Task for Overload {
+    /// Its deadlines are minutes away.
+    fn has_pending_steps(&self, _: &Lanes) -> bool {
+        false
+    }
+
+    fn follow_state(&mut self, context: &Context, before: &NetworkState, now: Tick) {
+        let state = &*context.state;
+        // New addresses, keys and shapes interrupt tunnels too, and a new limit needs new evidence.
+        if (before.hosts(), before.networks(), before.tunnel_secret())
+            == (state.hosts(), state.networks(), state.tunnel_secret())
+        {
+            return;
+        }
+        let retry = |host: &Host| {
+            let is_same = before.hosts().get(&host.id).is_some_and(|it| it.min_bfd_ms == host.min_bfd_ms);
+            (host.id, self.retries.get(&host.id).copied().filter(|_| is_same).unwrap_or(now + RETRY))
+        };
+        let retries = state.hosts().values().filter(|host| host.min_bfd_ms > 0).map(retry).collect();
+        *self = Self { retries, ..Self::default() };
     }
 
     fn step(&mut self, context: &Context, lanes: &mut Lanes, outbox: &mut Outbox, now: Tick) {

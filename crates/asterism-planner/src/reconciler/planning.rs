@@ -4,7 +4,15 @@ use std::collections::BTreeMap;
 
 use asterism_model::{Cause, HostId, NetworkId, NetworkState, Operation};
 
-use super::{Action, Phase, context::Context, lane::Lane, lanes::Lanes, outbox::Outbox, proposals};
+use super::{
+    Action, Phase,
+    context::Context,
+    lane::Lane,
+    lanes::Lanes,
+    observers::{Observer, Seen},
+    outbox::Outbox,
+    proposals,
+};
 use crate::{Evidence, Finding, Plan, Tick, plan::plan, scope::Scope};
 
 #[derive(Default)]
@@ -17,6 +25,18 @@ pub(super) struct Planning {
     has_unplanned_news: bool,
     /// The last plan, for `explain` and `verify`.
     plan: Option<Plan>,
+}
+
+impl Observer for Planning {
+    fn observe(&mut self, context: &Context, _: &mut Lanes, seen: Seen<'_>) {
+        if seen.has_new_evidence || self.waits_for_links() {
+            self.schedule(seen.now + context.settings.plan_delay);
+        }
+    }
+
+    fn lose_host(&mut self, _: &Context, _: &mut Lanes, _: HostId, now: Tick) {
+        self.schedule(now);
+    }
 }
 
 impl Planning {

@@ -114,7 +114,7 @@ impl Reconciler {
     pub fn has_pending_steps(&self) -> bool {
         self.steering.deadline().is_some()
             || self.lanes.values().any(|lane| lane.suspects().deadline().is_some())
-            || self.observers.iter().any(|it| it.has_pending_steps(&self.lanes))
+            || self.tasks.iter().any(|it| it.has_pending_steps(&self.lanes))
     }
 
     /// Whether there is nothing to plan and no lane has anything to do, except lanes without a session. In

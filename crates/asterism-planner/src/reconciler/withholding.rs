@@ -8,11 +8,13 @@ use asterism_model::{
 
 use super::{
     address_history::AddressHistory,
+    context::Context,
     holding::layout,
     lanes::{Lanes, Stale},
+    observers::{Observer, Seen},
 };
 use crate::{
-    Picture,
+    Tick,
     loop_guard::{Layout, Layouts, Ledger, Peers, Want, Within},
     scope::Scope,
 };
@@ -23,6 +25,24 @@ pub(super) struct Withholding {
     address_history: AddressHistory,
     /// Networks in which a link between hosts that answer is withheld because of hosts that do not.
     stalemates: BTreeSet<NetworkId>,
+}
+
+impl Observer for Withholding {
+    fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>) {
+        if let Some(picture) = lanes.picture(seen.host) {
+            self.address_history.look(picture, &context.state);
+        }
+        if seen.has_connected || seen.has_new_evidence && !self.stalemates.is_empty() {
+            self.reconsider(lanes);
+        } else if seen.has_new_evidence {
+            // Tunnels that come up or go down change no other host's priorities.
+            lanes.invalidate(Stale::WithheldAt(seen.host));
+        }
+    }
+
+    fn lose_host(&mut self, _: &Context, lanes: &mut Lanes, _: HostId, _: Tick) {
+        self.reconsider(lanes);
+    }
 }
 
 impl Withholding {
@@ -102,20 +122,10 @@ impl Withholding {
 
     /// The priority of tunnels has changed. Schedules the hosts that wait for others, and those that may have
     /// a port to give up for them.
-    pub fn reconsider(&self, lanes: &mut Lanes) {
+    fn reconsider(&self, lanes: &mut Lanes) {
         lanes.invalidate(Stale::Withheld(&Scope::All));
         for network in &self.stalemates {
             self.invalidate_holders(lanes, *network);
-        }
-    }
-
-    /// The same when only a host's tunnels have come up or gone down, which changes no other host's
-    /// priorities.
-    pub fn reconsider_at(&self, lanes: &mut Lanes, host: HostId) {
-        if self.stalemates.is_empty() {
-            lanes.invalidate(Stale::WithheldAt(host))
-        } else {
-            self.reconsider(lanes)
         }
     }
 
@@ -123,11 +133,6 @@ impl Withholding {
         for holder in self.ledger.holders(network) {
             lanes.invalidate(Stale::Networks(holder, Scope::of(network)));
         }
-    }
-
-    /// Records the addresses that a picture's tunnels lead to.
-    pub fn observe(&mut self, picture: &Picture, state: &NetworkState) {
-        self.address_history.look(picture, state);
     }
 
     /// Records the ports that a transaction may create.

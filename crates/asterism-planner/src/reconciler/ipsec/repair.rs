@@ -7,13 +7,17 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{
-    BfdState, HostId, NetworkId, NetworkState, ObservedHost, ObservedInterface, Tunnel,
+    BfdState, HostId, NetworkId, ObservedHost, ObservedInterface, Tunnel,
     target::{MARK_OPTION, is_carrier_network, tunnel_peer},
 };
 
 use crate::{
     Tick,
-    reconciler::lanes::{Lanes, Stale},
+    reconciler::{
+        context::Context,
+        lanes::{Lanes, Stale},
+        observers::{Observer, Seen},
+    },
 };
 
 /// Longer than daemons need to connect. In the worst case, two libreswan daemons that ask at the same moment
@@ -45,7 +49,7 @@ impl Connection {
 
     pub fn of_tunnel(host: HostId, tunnel: &Tunnel) -> Self {
         let (near, far) = (tunnel.local_ip.to_string(), tunnel.remote_ip.to_string());
-        Self::new(tunnel.kind.as_str(), (host, near), (tunnel.peer, far))
+        Self::new(tunnel.kind.into_str(), (host, near), (tunnel.peer, far))
     }
 
     /// Whether it connects this pair of hosts; the lower id comes first.
@@ -93,11 +97,11 @@ pub struct Repairs {
     outages: BTreeMap<Connection, Outage>,
 }
 
-impl Repairs {
+impl Observer for Repairs {
     /// Records which encrypted connections of a host have failed, and which work.
-    pub fn observe(&mut self, lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick) {
+    fn observe(&mut self, context: &Context, lanes: &mut Lanes, Seen { host, now, .. }: Seen<'_>) {
         let picture = lanes.get(host).and_then(|lane| lane.picture().cloned());
-        let is_any_encrypted = state.networks().values().any(|network| network.is_encrypted);
+        let is_any_encrypted = context.state.networks().values().any(|network| network.is_encrypted);
         let is_concerned = is_any_encrypted || !self.outages.is_empty();
         let Some(picture) = picture.filter(|_| is_concerned) else { return };
         let connections = connections_of(host, &picture);
@@ -115,7 +119,9 @@ impl Repairs {
             self.outages.entry(connection).or_insert_with(|| Outage::since(now));
         }
     }
+}
 
+impl Repairs {
     /// Removes the carriers of failed connections, and restores those that were removed long enough ago.
     pub fn step(&mut self, lanes: &mut Lanes, now: Tick) {
         let due = self.outages.iter().filter(|(_, outage)| outage.next <= now);

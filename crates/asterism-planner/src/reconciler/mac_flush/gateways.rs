@@ -10,10 +10,10 @@ use std::{collections::BTreeMap, time::Duration};
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
 use super::{
-    COUNTED, Context, Lanes, Observer, Outbox, beacons,
+    COUNTED, Context, Lanes, Observer, Outbox, Seen, Task, beacons,
     chores::{Chore, assign},
 };
-use crate::{FlapDamping, Picture, Tick, evidence::View};
+use crate::{FlapDamping, Tick, evidence::View};
 
 /// The pause before each round of a repair. The second corrects what slow switches have learned or missed
 /// during the first. The last starts the beacons.
@@ -39,19 +39,7 @@ struct Repair {
 }
 
 impl Observer for Gateways {
-    fn follow_state(&mut self, context: &Context, _: &NetworkState, _: Tick) {
-        let topologies = context.state.topologies();
-        self.flaps.retain(|id, (revision, _)| topologies.get(id).is_some_and(|it| it.revision == *revision));
-    }
-
-    fn observe(
-        &mut self,
-        context: &Context,
-        lanes: &mut Lanes,
-        host: HostId,
-        before: Option<&Picture>,
-        now: Tick,
-    ) {
+    fn observe(&mut self, context: &Context, lanes: &mut Lanes, Seen { host, before, now, .. }: Seen<'_>) {
         let Some(picture) = lanes.get(host).and_then(|lane| lane.picture().cloned()) else { return };
         let has_gateway =
             |id: &NetworkId| context.state.networks().get(id).is_some_and(|it| it.gateway.is_some());
@@ -78,6 +66,13 @@ impl Observer for Gateways {
                 self.returns.remove(&(network, host));
             }
         }
+    }
+}
+
+impl Task for Gateways {
+    fn follow_state(&mut self, context: &Context, _: &NetworkState, _: Tick) {
+        let topologies = context.state.topologies();
+        self.flaps.retain(|id, (revision, _)| topologies.get(id).is_some_and(|it| it.revision == *revision));
     }
 
     fn step(&mut self, context: &Context, lanes: &mut Lanes, _: &mut Outbox, now: Tick) {

@@ -26,7 +26,7 @@ use asterism_model::{
 use super::{
     context::Context,
     lanes::{Lanes, Stale},
-    observers::Observer,
+    observers::{Observer, Seen, Task},
     outbox::Outbox,
 };
 use crate::{
@@ -49,14 +49,7 @@ const COUNTED: Duration = Duration::from_millis(150);
 pub(super) struct MacFlusher;
 
 impl Observer for MacFlusher {
-    fn observe(
-        &mut self,
-        context: &Context,
-        lanes: &mut Lanes,
-        host: HostId,
-        before: Option<&Picture>,
-        now: Tick,
-    ) {
+    fn observe(&mut self, context: &Context, lanes: &mut Lanes, Seen { host, before, now, .. }: Seen<'_>) {
         follow_outages(lanes, &context.state, host);
         resume(lanes, host);
         conversions::observe(lanes, &context.state, host, now);
@@ -65,7 +58,9 @@ impl Observer for MacFlusher {
             vm_moves::observe(lanes, &context.state, host, before, now);
         }
     }
+}
 
+impl Task for MacFlusher {
     fn step(&mut self, context: &Context, lanes: &mut Lanes, _: &mut Outbox, now: Tick) {
         switchover::follow(lanes, &context.state, now);
         conversions::follow(lanes, now);

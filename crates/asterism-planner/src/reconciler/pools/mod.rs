@@ -13,7 +13,14 @@ use asterism_model::{
     PoolInventory, TunnelStatus,
 };
 
-use super::{Action, ProposalOutcome, Settings, context::Context, lane::Lane, lanes::Lanes, outbox::Outbox};
+use super::{
+    Action, ProposalOutcome, Settings,
+    context::Context,
+    lane::Lane,
+    lanes::Lanes,
+    observers::{Observer, Seen},
+    outbox::Outbox,
+};
 use crate::{
     SessionEvidence, Tick,
     pools::{Obstacle, PoolLane, PoolSession, difference, down, extension, pool_target},
@@ -49,6 +56,16 @@ pub(super) struct Pools {
     pools: BTreeMap<PoolId, PoolLane>,
     /// Pools to compare.
     due: BTreeSet<PoolId>,
+}
+
+impl Observer for Pools {
+    fn observe(&mut self, context: &Context, _: &mut Lanes, seen: Seen<'_>) {
+        self.follow_host(context, seen.host, seen.now);
+    }
+
+    fn lose_host(&mut self, context: &Context, _: &mut Lanes, host: HostId, now: Tick) {
+        self.follow_host(context, host, now);
+    }
 }
 
 impl Pools {
@@ -102,7 +119,7 @@ impl Pools {
     }
 
     /// The tunnels of a host may have changed, which its pool shows in `tunnel.status`.
-    pub fn follow_host(&mut self, context: &Context, host: HostId, now: Tick) {
+    fn follow_host(&mut self, context: &Context, host: HostId, now: Tick) {
         let pool = context.state.hosts().get(&host).map(|host| host.pool);
         if let Some(lane) = pool.and_then(|pool| self.pools.get_mut(&pool)) {
             lane.look_by(now + STATUS_DELAY);

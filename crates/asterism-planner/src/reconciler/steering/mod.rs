@@ -10,11 +10,12 @@ mod turn;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use asterism_model::{HostId, HostTarget, NetworkId, ObservedHost, PortRole, Rank};
+use asterism_model::{HostId, HostTarget, NetworkId, PortRole, Rank};
 
 use super::{
     context::Context,
     lanes::{Lanes, Stale},
+    observers::{Observer, Seen},
 };
 use crate::{FlapDamping, Tick, links::Fabric, loop_guard::Peers, scope::Scope};
 use turn::{Situation, Turn};
@@ -34,6 +35,27 @@ pub(super) struct Steering {
 
 type Turns = BTreeMap<HostId, Turn>;
 
+impl Observer for Steering {
+    fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen @ Seen { host, now, .. }: Seen<'_>) {
+        let Some(after) = lanes.picture(host) else { return };
+        let Some(before) = seen.before.filter(|_| !seen.has_connected) else {
+            return self.reconsider(context, host, &Scope::All, now);
+        };
+        for (uuid, bridge) in &after.bridges {
+            let is_same = before.bridges.get(uuid) == Some(bridge);
+            let Some(network) = bridge.network else { continue };
+            let turns = || self.turns.get(&network).is_some_and(|turns| turns.contains_key(&host));
+            if !is_same || before.lags != after.lags && turns() {
+                self.schedule(network, Some(host), now + context.settings.plan_delay);
+            }
+        }
+    }
+
+    fn lose_host(&mut self, _: &Context, _: &mut Lanes, _: HostId, now: Tick) {
+        self.reconsider_turns(now);
+    }
+}
+
 impl Steering {
     /// The host's uplinks in these networks may have changed.
     pub fn reconsider(&mut self, context: &Context, host: HostId, scope: &Scope, at: Tick) {
@@ -44,18 +66,6 @@ impl Steering {
                 for network in context.state.networks().values().filter(|network| network.spans(its)) {
                     self.schedule(network.id, Some(host), at);
                 }
-            }
-        }
-    }
-
-    /// A host shows other rows or BFD states.
-    pub fn observe(&mut self, host: HostId, before: &ObservedHost, after: &ObservedHost, at: Tick) {
-        for (uuid, bridge) in &after.bridges {
-            let is_same = before.bridges.get(uuid) == Some(bridge);
-            let Some(network) = bridge.network else { continue };
-            let turns = || self.turns.get(&network).is_some_and(|turns| turns.contains_key(&host));
-            if !is_same || before.lags != after.lags && turns() {
-                self.schedule(network, Some(host), at);
             }
         }
     }

@@ -145,7 +145,7 @@ impl World {
                 writeln!(
                     out,
                     "lane {}: {}, withheld {:?}, {:?}, {:?}",
-                    lane.host, lane.phase, lane.withheld, lane.conflicts, lane.last_error
+                    lane.host, lane.phase, lane.postponed.withheld, lane.conflicts, lane.last_error
                 )
                 .unwrap();
             }

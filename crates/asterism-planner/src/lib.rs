@@ -49,7 +49,7 @@ pub use finding::Finding;
 pub use judge::{Verdict, Verdicts, judge};
 pub use picture::Picture;
 pub use plan::{Plan, plan, to_plan};
-pub use reconciler::{Action, Event, LaneStatus, Phase, Reconciler, Settings};
+pub use reconciler::{Action, Event, LaneStatus, Phase, Postponed, Reconciler, Settings};
 pub use target::{Targets, target};
 pub use tick::Tick;
 pub use verify::{Verification, verify};

@@ -129,7 +129,7 @@ impl World {
             .map(|lane| {
                 format!(
                     "{} {} {:?} withheld {:?} {:?}",
-                    lane.host, lane.phase, lane.last_error, lane.withheld, lane.conflicts
+                    lane.host, lane.phase, lane.last_error, lane.postponed.withheld, lane.conflicts
                 )
             })
             .collect();

@@ -5,8 +5,8 @@ use std::{cell::LazyCell, sync::Arc};
 use asterism_model::{NetworkState, PrivateNetwork};
 
 use super::{
-    Action, Phase, Reconciler, bonds::keep_members, holding::layouts, lanes::Stale, leaving::keep_used,
-    open_bonds, readdressing::keep_addresses, removal::Removal,
+    Action, Phase, Postponed, Reconciler, bonds::keep_members, holding::layouts, lanes::Stale,
+    leaving::keep_used, open_bonds, readdressing::keep_addresses, removal::Removal,
 };
 use crate::{Tick, diff::diff_within, scope::Scope};
 
@@ -41,7 +41,8 @@ impl Reconciler {
             // One transaction for all of them.
             let Phase::Ready { fence: stored } = *lane.phase() else { continue };
             lane.flushes_mut().send(&scope, &picture, &mut found);
-            let is_news = lane.note(&scope, [withheld, leaving, readdressing, steered], found.conflicts, now);
+            let postponed = Postponed { withheld, leaving, readdressing, steered };
+            let is_news = lane.note(&scope, postponed, found.conflicts, now);
             if is_news || found.diff.is_empty() && planning.waits_for_links() {
                 planning.schedule(now + context.settings.plan_delay);
             }

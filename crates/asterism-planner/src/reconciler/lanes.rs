@@ -135,7 +135,7 @@ impl Lanes {
     /// The networks in which a lane waits for a host that responds.
     pub fn waits<'a>(&'a self, lane: &'a Lane) -> impl Iterator<Item = NetworkId> {
         let any_responds = |peers: &BTreeSet<HostId>| peers.iter().any(|peer| self.responds(*peer));
-        let waits = lane.withheld().iter().chain(lane.readdressing());
+        let waits = lane.postponed().withheld.iter().chain(&lane.postponed().readdressing);
         waits.filter(move |(_, peers)| any_responds(peers)).map(|(network, _)| *network)
     }
 

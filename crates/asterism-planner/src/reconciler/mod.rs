@@ -51,6 +51,7 @@ use std::sync::Arc;
 use asterism_model::{ClusterId, Fence, HostId, NetworkState, ObservedHost, Outcome};
 
 pub use event::{Action, ClaimOutcome, Event, ProposalOutcome};
+pub use lane::Postponed;
 pub use phase::Phase;
 pub use settings::Settings;
 pub use status::LaneStatus;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use asterism_model::{Cause, HostId, NetworkId, NetworkState, Operation};
 
 use super::{
-    Action, Phase,
+    Action, Phase, Postponed,
     context::Context,
     lane::Lane,
     lanes::Lanes,
@@ -134,7 +134,8 @@ fn unsettled(lanes: &Lanes, lane: &Lane) -> Scope {
         // Nothing will change there.
         Phase::Disconnected | Phase::Blocked { .. } => Scope::none(),
     };
-    scope.extend(Scope::Networks(lane.leaving().keys().chain(lane.steered().keys()).copied().collect()));
+    let Postponed { leaving, steered, .. } = lane.postponed();
+    scope.extend(Scope::Networks(leaving.keys().chain(steered.keys()).copied().collect()));
     scope.extend(Scope::Networks(lanes.waits(lane).collect()));
     scope
 }

@@ -7,11 +7,8 @@ use std::{
 
 use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
 
-use super::{Phase, Reconciler, lane::Lane};
-use crate::{
-    Budget, Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, loop_guard::Peers,
-    pools::PoolLane,
-};
+use super::{Phase, Postponed, Reconciler, lane::Lane};
+use crate::{Budget, Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, pools::PoolLane};
 
 /// The lane of one host, for `host list`, progress and `doctor`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,14 +28,7 @@ pub struct LaneStatus {
     pub settled_at: Option<u64>,
     /// The networks in which it waits for other hosts; `None` while it has something to compare or write.
     pub waits_in: Option<BTreeSet<NetworkId>>,
-    /// Tunnels that wait for other hosts, because they might close a loop.
-    pub withheld: Peers,
-    /// Tunnels that the host should no longer have, and keeps until they are not used any more.
-    pub leaving: Peers,
-    /// Tunnels that keep their addresses until their other ends answer.
-    pub readdressing: Peers,
-    /// The hosts for whose changes of uplink the rows differ from the target now.
-    pub steered: Peers,
+    pub postponed: Postponed,
     pub conflicts: Vec<String>,
     /// Networks whose bridge the pool still has to create on this host, and since when.
     pub awaits_pool: BTreeMap<NetworkId, Tick>,

@@ -100,7 +100,8 @@ impl Withholding {
     pub fn note_stalemates(&mut self, lanes: &mut Lanes, host: HostId, scope: &Scope) {
         let Some(lane) = lanes.get(host) else { return };
         let withheld: BTreeSet<NetworkId> = lane
-            .withheld()
+            .postponed()
+            .withheld
             .iter()
             .filter(|(network, _)| scope.contains(**network) && !is_carrier_network(**network))
             .filter(|(_, peers)| peers.iter().any(|peer| lanes.answers(*peer) && self.ledger.is_known(*peer)))
@@ -216,5 +217,8 @@ fn want(lanes: &Lanes, ledger: Within<'_>, host: HostId, role: PortRole, peer: H
 
 fn is_withheld_anywhere(lanes: &Lanes, network: NetworkId) -> bool {
     let answering = lanes.values().filter(|lane| lane.evidence().answers());
-    answering.filter_map(|lane| lane.withheld().get(&network)).flatten().any(|peer| lanes.responds(*peer))
+    answering
+        .filter_map(|lane| lane.postponed().withheld.get(&network))
+        .flatten()
+        .any(|peer| lanes.responds(*peer))
 }

@@ -323,7 +323,7 @@ impl Inspector<'_> {
     fn is_worked_on(&self, host: HostId) -> bool {
         let is_left = self.lane(host).is_some_and(|lane| {
             let is_done = matches!(lane.phase, Phase::Ready { .. }) && lane.settled_at.is_some();
-            matches!(lane.phase, Phase::Blocked { .. }) || is_done && lane.withheld.is_empty()
+            matches!(lane.phase, Phase::Blocked { .. }) || is_done && lane.postponed.withheld.is_empty()
         });
         !is_left && self.state.settings().mode == Mode::Active
     }

@@ -145,13 +145,13 @@ pub fn assert_sound(stage: &Stage) {
     assert_eq!(check(state), Vec::new());
     for lane in world.leader().reconciler.lanes() {
         let mut wanted = target(state, lane.host);
-        for (network, peers) in &lane.withheld {
+        for (network, peers) in &lane.postponed.withheld {
             let Some(bridge) = wanted.bridges.get_mut(network) else { continue };
             bridge.ports.retain(|_, port| port.tunnels.iter().all(|tunnel| !peers.contains(&tunnel.peer)));
         }
         // Waiting carriers keep their keys, and tunnels to silent hosts keep their addresses.
-        let keeps = lane.withheld.keys().any(|network| is_carrier_network(*network));
-        if lane.settled_at.is_some() && !keeps && lane.readdressing.is_empty() {
+        let keeps = lane.postponed.withheld.keys().any(|network| is_carrier_network(*network));
+        if lane.settled_at.is_some() && !keeps && lane.postponed.readdressing.is_empty() {
             let left = diff(&wanted, &world.hosts[&lane.host].rows).diff;
             assert!(left.is_empty(), "{} is settled, and differs: {left:#?}", stage.labels[&lane.host]);
         }
@@ -384,7 +384,7 @@ fn waits(stage: &Stage) -> Vec<String> {
                 lines.push(format!("waits: {label} is {}{why}", lane.phase));
             }
         }
-        for (network, peers) in &lane.withheld {
+        for (network, peers) in &lane.postponed.withheld {
             for peer in peers {
                 let peer = near(stage, lane.host, *peer);
                 lines.push(match is_carrier_network(*network) {

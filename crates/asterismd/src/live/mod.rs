@@ -124,7 +124,7 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
     let name = |network: &NetworkId| {
         state.networks().get(network).map_or_else(|| network.to_string(), |known| known.name.to_string())
     };
-    for (network, peers) in &lane.withheld {
+    for (network, peers) in &lane.postponed.withheld {
         let peers = labels(peers);
         reasons.push(match is_carrier_network(*network) {
             true => format!("IPsec with {peers}, to restart when both ends can"),
@@ -134,18 +134,20 @@ pub fn waiting_for(state: &NetworkState, lane: &LaneStatus) -> String {
             }
         });
     }
-    for (network, peers) in &lane.leaving {
+    for (network, peers) in &lane.postponed.leaving {
         let (network, peers) = (name(network), labels(peers));
         reasons
             .push(format!("network {network}: the tunnel to {peers} is removed when it is no longer in use"));
     }
-    for (network, peers) in lane.readdressing.iter().filter(|(network, _)| !is_carrier_network(**network)) {
+    for (network, peers) in
+        lane.postponed.readdressing.iter().filter(|(network, _)| !is_carrier_network(**network))
+    {
         let (network, peers) = (name(network), labels(peers));
         reasons.push(format!(
             "network {network}: the tunnel to {peers} keeps its addresses until both ends answer"
         ));
     }
-    for (network, hosts) in &lane.steered {
+    for (network, hosts) in &lane.postponed.steered {
         reasons.push(format!("network {}: a change of uplinks at {}", name(network), labels(hosts)));
     }
     reasons.extend(lane.conflicts.iter().cloned());

@@ -98,7 +98,8 @@ impl Rotation {
         let mut busy: BTreeSet<HostId> = going.keys().flatten().copied().collect();
         let mut next = Vec::new();
         for (host, lane) in lanes.iter().filter(|(_, lane)| lane.evidence().answers()) {
-            let waiting = lane.withheld().iter().filter(|(network, _)| is_carrier_network(**network));
+            let waiting =
+                lane.postponed().withheld.iter().filter(|(network, _)| is_carrier_network(**network));
             for peer in waiting.flat_map(|(_, peers)| peers).filter(|peer| lanes.answers(**peer)) {
                 let pair = pair(*host, *peer);
                 if pair.iter().all(|host| !busy.contains(host)) && !repairs.is_in_progress(&pair) {

@@ -7,7 +7,7 @@ use std::{
 
 use asterism_model::{HostId, NetworkId};
 
-use super::{Holding, Lane, MacFlushes, Recall, Suspects, Twin};
+use super::{Holding, Lane, MacFlushes, Postponed, Recall, Suspects, Twin};
 use crate::{Conflict, HostEvidence, LaneStatus, Phase, Picture, Tick, loop_guard::Peers, scope::Scope};
 
 impl Lane {
@@ -27,24 +27,12 @@ impl Lane {
         self.sent_revision
     }
 
-    pub fn withheld(&self) -> &Peers {
-        &self.withheld
-    }
-
-    pub fn readdressing(&self) -> &Peers {
-        &self.readdressing
+    pub fn postponed(&self) -> &Postponed {
+        &self.postponed
     }
 
     pub fn open(&self) -> &Peers {
         &self.open
-    }
-
-    pub fn leaving(&self) -> &Peers {
-        &self.leaving
-    }
-
-    pub fn steered(&self) -> &Peers {
-        &self.steered
     }
 
     pub fn agenda(&self) -> &Scope {
@@ -101,8 +89,8 @@ impl Lane {
 
     /// `waits` are the networks in which it waits for a host that responds.
     pub fn status(&self, host: HostId, revision: u64, waits: impl Iterator<Item = NetworkId>) -> LaneStatus {
-        let waits: BTreeSet<_> =
-            self.leaving.keys().chain(self.steered.keys()).copied().chain(waits).collect();
+        let Postponed { leaving, steered, .. } = &self.postponed;
+        let waits: BTreeSet<_> = leaving.keys().chain(steered.keys()).copied().chain(waits).collect();
         LaneStatus {
             host,
             phase: self.phase.clone(),
@@ -112,10 +100,7 @@ impl Lane {
             lags_since: self.lags_since,
             settled_at: (self.is_settled() && waits.is_empty()).then_some(revision),
             waits_in: (self.is_ready() && self.agenda.is_empty()).then_some(waits),
-            withheld: self.withheld.clone(),
-            leaving: self.leaving.clone(),
-            readdressing: self.readdressing.clone(),
-            steered: self.steered.clone(),
+            postponed: self.postponed.clone(),
             conflicts: self.conflicts.iter().map(ToString::to_string).collect(),
             awaits_pool: self.awaits_pool.clone(),
             last_error: self.last_error.clone(),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use asterism_model::{HostId, NetworkId};
 
-use super::Lane;
+use super::{Lane, Postponed};
 use crate::{loop_guard::Peers, scope::Scope};
 
 impl Lane {
@@ -14,12 +14,14 @@ impl Lane {
 
     /// Schedules the selected networks in which it has withheld a tunnel.
     pub fn schedule_withheld(&mut self, is_selected: impl Fn(NetworkId) -> bool) {
-        self.withheld.keys().filter(|it| is_selected(**it)).for_each(|network| self.agenda.add(*network));
+        let withheld = self.postponed.withheld.keys();
+        withheld.filter(|it| is_selected(**it)).for_each(|network| self.agenda.add(*network));
     }
 
     /// Schedules networks where it has kept an old tunnel or address, or steered a bond, for such peers.
     pub fn schedule_kept(&mut self, is_selected: impl Fn(&BTreeSet<HostId>) -> bool) {
-        let kept = self.leaving.iter().chain(&self.readdressing).chain(&self.steered);
+        let Postponed { leaving, readdressing, steered, .. } = &self.postponed;
+        let kept = leaving.iter().chain(readdressing).chain(steered);
         kept.filter(|(_, peers)| is_selected(peers)).for_each(|(network, _)| self.agenda.add(*network));
     }
 

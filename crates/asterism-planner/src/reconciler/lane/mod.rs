@@ -7,6 +7,7 @@
 mod access;
 mod accessors;
 mod agenda;
+mod postponed;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,6 +17,7 @@ use std::{
 use asterism_model::{Fence, HostId, NetworkId, ObservedHost, Outcome, StoredFence};
 
 pub(super) use self::access::HostAccess;
+pub use self::postponed::Postponed;
 use super::{
     ClaimOutcome, Phase, Settings,
     context::{Leadership, Superseded},
@@ -56,14 +58,7 @@ pub(super) struct Lane {
     holding: Holding,
     /// The networks to compare when the lane is ready.
     agenda: Scope,
-    /// Tunnels that wait for other hosts.
-    withheld: Peers,
-    /// Tunnels that the host should no longer have, and keeps until they are not used any more.
-    leaving: Peers,
-    /// Tunnels that keep their addresses until their other ends can change too.
-    readdressing: Peers,
-    /// The hosts for whose changes of uplink the rows differ from the target now.
-    steered: Peers,
+    postponed: Postponed,
     /// The uplinks of its bonds that are open or should be, while the leader can close them.
     open: Peers,
     twin: Twin,
@@ -94,10 +89,7 @@ impl Lane {
             sent_revision: 0,
             holding: Holding::default(),
             agenda: Scope::All,
-            withheld: Peers::new(),
-            leaving: Peers::new(),
-            readdressing: Peers::new(),
-            steered: Peers::new(),
+            postponed: Postponed::default(),
             open: Peers::new(),
             twin: Twin::default(),
             flushes: MacFlushes::default(),
@@ -115,7 +107,8 @@ impl Lane {
     /// Whether the lane is ready and the last comparison found nothing to do, except waiting for ports of
     /// other hosts.
     pub fn is_settled(&self) -> bool {
-        self.is_ready() && self.agenda.is_empty() && self.leaving.is_empty() && self.steered.is_empty()
+        let Postponed { leaving, steered, .. } = &self.postponed;
+        self.is_ready() && self.agenda.is_empty() && leaving.is_empty() && steered.is_empty()
     }
 
     /// Whether there was neither a picture nor a failure yet.
@@ -423,19 +416,11 @@ impl Lane {
     pub fn note(
         &mut self,
         scope: &Scope,
-        [withheld, leaving, readdressing, steered]: [Peers; 4],
+        postponed: Postponed,
         conflicts: BTreeSet<Conflict>,
         now: Tick,
     ) -> bool {
-        for (known, found) in [
-            (&mut self.withheld, withheld),
-            (&mut self.leaving, leaving),
-            (&mut self.readdressing, readdressing),
-            (&mut self.steered, steered),
-        ] {
-            known.retain(|network, _| !scope.contains(*network));
-            known.extend(found);
-        }
+        self.postponed.update(scope, postponed);
         self.conflicts.retain(|conflict| !scope.contains(conflict.network()));
         self.conflicts.extend(conflicts);
         let awaited = self.conflicts.iter().filter_map(|conflict| match conflict {

@@ -46,7 +46,7 @@ impl ComparedClocks {
 }
 
 /// The time that goes into a command: that of the machine's clock, unless it is far from what is expected.
-pub fn believed(machine: Timestamp, expected: Timestamp) -> Timestamp {
+pub fn plausible_time(machine: Timestamp, expected: Timestamp) -> Timestamp {
     if machine.0.abs_diff(expected.0) > CLOCK_TOLERANCE_MS { expected } else { machine }
 }
 
@@ -113,9 +113,9 @@ mod tests {
     fn a_clock_that_jumps_is_not_believed() {
         let expected = Timestamp(1_800_000_000_000);
         let near = Timestamp(expected.0 + CLOCK_TOLERANCE_MS);
-        assert_eq!(believed(near, expected), near);
-        assert_eq!(believed(Timestamp(near.0 + 1), expected), expected);
-        assert_eq!(believed(Timestamp(0), expected), expected);
+        assert_eq!(plausible_time(near, expected), near);
+        assert_eq!(plausible_time(Timestamp(near.0 + 1), expected), expected);
+        assert_eq!(plausible_time(Timestamp(0), expected), expected);
         assert!(!runs_ahead(near, expected) && runs_ahead(Timestamp(near.0 + 1), expected));
         assert!(!runs_ahead(Timestamp(0), expected));
     }

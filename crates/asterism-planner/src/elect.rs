@@ -124,7 +124,7 @@ impl Election<'_> {
     /// Why the host can't have the network's bridge.
     pub fn bridge_obstacle(&self, host: HostId) -> Option<&str> {
         let seen = self.evidence.hosts.get(&host)?;
-        seen.blocked.get(&self.network).map(String::as_str)
+        seen.blocked_networks.get(&self.network).map(String::as_str)
     }
 
     /// Why a host of the gateway's pool can't be the gateway, if it shows that.

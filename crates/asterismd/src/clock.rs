@@ -10,7 +10,7 @@ use std::{
 
 use asterism_model::{
     NodeId, Timestamp,
-    clocks::{ComparedClocks, believed},
+    clocks::{ComparedClocks, plausible_time},
 };
 use asterism_planner::Tick;
 use tokio::{
@@ -50,7 +50,7 @@ impl Clock {
         let machine = machine();
         self.agreed().map_or(machine, |agreed| {
             let since = u64::try_from(agreed.at.elapsed().as_millis()).unwrap_or(u64::MAX);
-            believed(machine, Timestamp(agreed.time.0.saturating_add(since)))
+            plausible_time(machine, Timestamp(agreed.time.0.saturating_add(since)))
         })
     }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{
     Command, NodeId, Operation, Timestamp,
-    clocks::{ComparedClocks, believed, runs_ahead},
+    clocks::{ComparedClocks, plausible_time, runs_ahead},
 };
 
 use super::{Time, consensus::Proposer, world::World};
@@ -38,7 +38,7 @@ impl World {
         let machine = self.machine_clock(replica);
         self.replicas[replica].timekeeping.agreed.map_or(machine, |(at, time)| {
             let since = u64::try_from(self.now.since(at).as_millis()).unwrap_or(u64::MAX);
-            believed(machine, Timestamp(time.0.saturating_add(since)))
+            plausible_time(machine, Timestamp(time.0.saturating_add(since)))
         })
     }
 

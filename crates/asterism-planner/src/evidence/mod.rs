@@ -99,9 +99,9 @@ pub struct HostEvidence {
     /// the tunnels whose state proved the death, and an OVSDB session outlives its host by seconds.
     pub given_up: Option<String>,
     /// Why the leader must not change the host although it answers.
-    pub barred: Option<String>,
+    pub blocked: Option<String>,
     /// Networks whose bridge the host can't have, and why: a row of the operator's prevents it.
-    pub blocked: BTreeMap<NetworkId, String>,
+    pub blocked_networks: BTreeMap<NetworkId, String>,
 }
 
 impl HostEvidence {
@@ -113,8 +113,8 @@ impl HostEvidence {
             flaps: FlapDamping::default(),
             is_down_in_pool: false,
             given_up: None,
-            barred: None,
-            blocked: BTreeMap::new(),
+            blocked: None,
+            blocked_networks: BTreeMap::new(),
         }
     }
 

@@ -254,7 +254,7 @@ impl Judge<'_> {
         };
         let given_up = seen.given_up.as_ref().filter(|_| reports.up_since.is_none() && !verdict.is_dead());
         let verdict = given_up.map_or(verdict, |why| Verdict::Dead(why.clone()));
-        match (verdict, &seen.barred) {
+        match (verdict, &seen.blocked) {
             (Verdict::Able { .. }, Some(why)) => Verdict::Doubtful(why.clone()),
             (verdict, _) => verdict,
         }

@@ -301,10 +301,10 @@ impl Reconciler {
 
     fn take_claim(&mut self, host: HostId, fence: Fence, outcome: ClaimOutcome, now: Tick) {
         let Some(lane) = self.lanes.get_mut(host) else { return };
-        let before = lane.evidence().barred.clone();
+        let before = lane.evidence().blocked.clone();
         match lane.take_claim(fence, outcome, &self.context.settings, now) {
             Ok(()) => {
-                if lane.evidence().barred != before {
+                if lane.evidence().blocked != before {
                     self.planning.schedule(now);
                 }
                 self.follow(host, now);

@@ -59,7 +59,7 @@ impl fmt::Display for Phase {
             Self::Disconnected => f.write_str("disconnected"),
             Self::Unclaimed { .. } => f.write_str("unclaimed"),
             Self::Claiming { .. } => f.write_str("claiming"),
-            Self::Blocked { why } => write!(f, "barred: {why}"),
+            Self::Blocked { why } => write!(f, "blocked: {why}"),
             Self::Ready { .. } => f.write_str("ready"),
             Self::InFlight { .. } => f.write_str("in flight"),
             Self::Looking { .. } => f.write_str("looking"),

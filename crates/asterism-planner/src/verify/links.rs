@@ -31,7 +31,8 @@ impl Inspector<'_> {
     pub(super) fn inspect_uplinks(&mut self, network: &PrivateNetwork, host: HostId, uplinks: &[HostId]) {
         self.found.links += uplinks.len();
         let evidence = self.view.evidence;
-        let is_blocked = evidence.hosts.get(&host).is_some_and(|seen| seen.blocked.contains_key(&network.id));
+        let is_blocked =
+            evidence.hosts.get(&host).is_some_and(|seen| seen.blocked_networks.contains_key(&network.id));
         if uplinks.is_empty() || !evidence.answers(host) || is_blocked {
             return;
         }
@@ -79,7 +80,7 @@ impl Inspector<'_> {
         // A failed host is reported once, not for each of its peers.
         let works = |host: HostId| {
             let seen = self.view.evidence.hosts.get(&host).filter(|seen| seen.answers());
-            seen.is_some_and(|seen| !seen.blocked.contains_key(&network.id))
+            seen.is_some_and(|seen| !seen.blocked_networks.contains_key(&network.id))
                 && !self.verdicts.of(host).is_dead()
         };
         if !works(host) || !works(peer) {

@@ -265,10 +265,12 @@ impl Inspector<'_> {
 
     fn inspect_obstacles(&mut self, id: HostId, label: &str) {
         let Some(seen) = self.view.evidence.hosts.get(&id).cloned() else { return };
-        if let Some(why) = &seen.barred {
+        if let Some(why) = &seen.blocked {
             self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));
         }
-        for (network, why) in seen.blocked.iter().filter(|(network, _)| self.scope.contains(**network)) {
+        for (network, why) in
+            seen.blocked_networks.iter().filter(|(network, _)| self.scope.contains(**network))
+        {
             let (place, text) = (Place::host(id).in_network(*network), format!("{label}: {why}"));
             match self.pool_delay(id, *network) {
                 None => self.report(Severity::Broken, Kind::Blocked, place, text),
@@ -312,7 +314,7 @@ impl Inspector<'_> {
     fn inspect_conflicts(&mut self, id: HostId, label: &str, in_scope: &BTreeSet<Conflict>) {
         let Some(lane) = self.lane(id) else { return };
         let mut conflicts = lane.conflicts.clone();
-        conflicts.retain(|why| !lane.evidence.blocked.values().any(|blocked| blocked == why));
+        conflicts.retain(|why| !lane.evidence.blocked_networks.values().any(|blocked| blocked == why));
         conflicts.retain(|why| *self.scope == Scope::All || in_scope.iter().any(|it| it.to_string() == *why));
         for why in conflicts {
             self.report(Severity::Degraded, Kind::Blocked, Place::host(id), format!("{label}: {why}"));

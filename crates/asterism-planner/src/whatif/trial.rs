@@ -171,8 +171,8 @@ impl Scene<'_> {
                 seen.paths.insert(*peer, self.path(host.id, *peer, FAILURE + *noticed));
             }
             if let Some(known) = self.known.and_then(|known| known.hosts.get(&host.id)) {
-                seen.barred.clone_from(&known.barred);
                 seen.blocked.clone_from(&known.blocked);
+                seen.blocked_networks.clone_from(&known.blocked_networks);
             }
             evidence.hosts.insert(host.id, seen);
         }

@@ -86,22 +86,22 @@ fn host_evidence(hosts: Vec<HostId>) -> impl Strategy<Value = HostEvidence> {
     ];
     let peers = proptest::sample::select(if hosts.is_empty() { vec![HostId(1)] } else { hosts });
     let paths = collection::btree_map(peers, path, 0..4);
-    let barred = prop_oneof![9 => Just(None), 1 => Just(Some("barred".to_owned()))];
-    let blocked = prop_oneof![
+    let blocked = prop_oneof![9 => Just(None), 1 => Just(Some("blocked".to_owned()))];
+    let blocked_networks = prop_oneof![
         5 => Just(BTreeMap::new()),
         1 => (1..4_u32).prop_map(|network| BTreeMap::from([(NetworkId(network), "taken".to_owned())])),
     ];
     let agreeing_since = prop_oneof![3 => Just(None), 1 => tick().prop_map(Some)];
-    (session, paths, agreeing_since, any::<bool>(), barred, blocked).prop_map(
-        |(session, paths, agreeing_since, is_down_in_pool, barred, blocked)| HostEvidence {
+    (session, paths, agreeing_since, any::<bool>(), blocked, blocked_networks).prop_map(
+        |(session, paths, agreeing_since, is_down_in_pool, blocked, blocked_networks)| HostEvidence {
             agreeing_since,
             flaps: FlapDamping::default(),
             is_down_in_pool,
             given_up: None,
             session,
             paths,
-            barred,
             blocked,
+            blocked_networks,
         },
     )
 }
@@ -172,7 +172,8 @@ proptest! {
         // A host fails a network too where a foreign row has its bridge's name.
         let has_failed = |host: HostId, network: NetworkId| {
             let seen = evidence.hosts.get(&host);
-            verdicts.of(host).is_dead() || seen.is_some_and(|seen| seen.blocked.contains_key(&network))
+            verdicts.of(host).is_dead()
+                || seen.is_some_and(|seen| seen.blocked_networks.contains_key(&network))
         };
         let works = |host: HostId, network: NetworkId| {
             let is_eligible = before.hosts().get(&host).is_some_and(asterism_model::Host::is_eligible);

@@ -470,7 +470,7 @@ fn a_new_tunnel_is_not_held_against_hosts_of_which_one_does_not_answer() {
 #[test]
 fn a_host_that_may_not_be_written_to_is_not_elected() {
     let mut evidence = evidence(STAR);
-    evidence.hosts.get_mut(&HostId(2)).unwrap().barred = Some("claimed by another cluster".into());
+    evidence.hosts.get_mut(&HostId(2)).unwrap().blocked = Some("claimed by another cluster".into());
     let verdicts = judge(&evidence, &HealthTimeouts::default(), Tick(5000));
     expect![[r#"
         h1 able since t=0.100s

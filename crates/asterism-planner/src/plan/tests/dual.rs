@@ -112,7 +112,7 @@ fn a_hindered_center_is_followed_by_its_standby() {
     let state = state(&dual(""));
     let mut evidence = evidence_of(&state, "");
     let taken = BTreeMap::from([(NetworkId(1), "the bridge name ast1 is taken".to_owned())]);
-    evidence.hosts.get_mut(&HostId(4)).unwrap().blocked = taken;
+    evidence.hosts.get_mut(&HostId(4)).unwrap().blocked_networks = taken;
     let plan = plan(&state, &evidence, &TIMEOUTS, Tick(0));
     expect![[r#"
         n1 vni=1 p1=h1+h2 (first) p2=h5+h6 (cut off) p3=h7+h8 (first) center=p1 (first)

@@ -315,7 +315,7 @@ fn a_host_that_cannot_have_the_bridge_is_not_elected_for_that_network() {
     let state = state(&format!("{NEW}\nnetwork m p1"));
     let mut evidence = evidence_of(&state, "");
     let taken = BTreeMap::from([(NetworkId(1), "the bridge name ast1 is taken".to_owned())]);
-    evidence.hosts.get_mut(&HostId(1)).unwrap().blocked = taken;
+    evidence.hosts.get_mut(&HostId(1)).unwrap().blocked_networks = taken;
     let plan = plan(&state, &evidence, &TIMEOUTS, Tick(0));
     expect![[r#"
         n1 vni=1 p1=h2 (first) p2=h3 (first) center=p1 (first)

@@ -313,7 +313,7 @@ impl Lane {
         }
         match outcome {
             ClaimOutcome::Claimed => {
-                self.evidence.barred = None;
+                self.evidence.blocked = None;
                 self.look(answered, now + settings.look);
             }
             ClaimOutcome::Refused(StoredFence::Present(stored)) if stored.cluster == answered.cluster => {
@@ -340,7 +340,7 @@ impl Lane {
     fn bar(&mut self, why: String) {
         self.open.clear();
         self.last_error = Some(why.clone());
-        self.evidence.barred = Some(why.clone());
+        self.evidence.blocked = Some(why.clone());
         self.phase = Phase::Blocked { why };
     }
 
@@ -451,8 +451,8 @@ impl Lane {
                 | Conflict::EncryptedByOther { .. } => None,
             })
             .collect();
-        let before = std::mem::replace(&mut self.evidence.blocked, blocked);
-        before != self.evidence.blocked
+        let before = std::mem::replace(&mut self.evidence.blocked_networks, blocked);
+        before != self.evidence.blocked_networks
     }
 
     /// The peers with a tunnel that is up.

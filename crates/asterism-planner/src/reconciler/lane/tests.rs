@@ -211,7 +211,7 @@ fn another_clusters_host_is_left_alone_until_its_fence_changes() {
     host.edit(|rows| rows.fence = StoredFence::Absent);
     observe(&mut lane, &host);
     assert!(matches!(lane.phase, Phase::Unclaimed { .. }));
-    assert!(lane.evidence.barred.is_some(), "until it is claimed");
+    assert!(lane.evidence.blocked.is_some(), "until it is claimed");
 }
 
 #[test]

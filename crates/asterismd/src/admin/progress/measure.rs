@@ -67,7 +67,7 @@ impl Moment<'_> {
             progress.is_reached &= self.has_seen(&touched);
             obstacles.extend(touched.hosts.iter().filter_map(|host| {
                 let why =
-                    self.leading.lane(*host).filter(|it| it.evidence.answers())?.evidence.barred.as_ref()?;
+                    self.leading.lane(*host).filter(|it| it.evidence.answers())?.evidence.blocked.as_ref()?;
                 Some(format!("host {} is blocked: {why}", self.view.state.host_label(*host)))
             }));
         }

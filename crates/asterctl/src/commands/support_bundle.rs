@@ -7,10 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use asterism_api::{
-    Client,
-    v1::{self, replica::Status},
-};
+use asterism_api::{Client, client::Unary, v1};
 use asterism_file::{Existing, Readers};
 use clap::Args;
 
@@ -20,7 +17,7 @@ use crate::{
     health::{Check, Facts, examine},
     output::{self, Format, document::Document, table::counted},
     view::{
-        View, cluster::ClusterView, diagnosis::DiagnosisView, event::EventView, explanation::ExplanationView,
+        View, cluster::ClusterView, diagnosis::DiagnosisView, event::EventView, explanation::outline,
         host::HostView, index_of, network::NetworkView, overview::OverviewView, plan::PlanView,
         pool::PoolView, topology::TopologyView, verification::VerificationView,
     },
@@ -132,9 +129,14 @@ impl Bundle {
         self.add(name, &text)
     }
 
-    fn add_list<V: View>(&mut self, name: &str, index: u64, views: &[V]) -> Result<()> {
-        let text = output::series(Format::Json, index, views)?;
-        self.add(name, &text)
+    fn add_list<V: View>(&mut self, name: &str, index: u64, items: &[impl Clone + Into<V>]) -> Result<()> {
+        let views: Vec<V> = items.iter().cloned().map(Into::into).collect();
+        self.add(name, &output::series(Format::Json, index, &views)?)
+    }
+
+    /// `None` if the call has failed, which errors.txt then says.
+    async fn ask<R: Unary>(&mut self, client: &mut Client, what: &str, request: R) -> Option<R::Answer> {
+        client.call(request).await.inspect_err(|failure| self.record_error(what, failure)).ok()
     }
 
     async fn add_facts(&mut self, client: &mut Client, facts: Facts) -> Result<()> {
@@ -148,75 +150,40 @@ impl Bundle {
         let diagnosis = DiagnosisView::of(Check::ALL, examine(&facts));
         self.add("doctor.txt", &diagnosis.text_with_remedies())?;
         self.add_item("cluster.json", None, &ClusterView::from(facts.cluster.clone()))?;
-        self.add_list(
-            "pools.json",
-            index,
-            &facts.pools.iter().cloned().map(PoolView::from).collect::<Vec<_>>(),
-        )?;
-        self.add_list(
-            "hosts.json",
-            index,
-            &facts.hosts.iter().cloned().map(HostView::from).collect::<Vec<_>>(),
-        )?;
-        let networks: Vec<NetworkView> = facts.networks.iter().cloned().map(NetworkView::from).collect();
-        self.add_list("networks.json", index, &networks)?;
-        let topologies: Vec<TopologyView> =
-            facts.topologies.iter().cloned().map(TopologyView::from).collect();
-        self.add_list("topologies.json", index, &topologies)?;
+        self.add_list::<PoolView>("pools.json", index, &facts.pools)?;
+        self.add_list::<HostView>("hosts.json", index, &facts.hosts)?;
+        self.add_list::<NetworkView>("networks.json", index, &facts.networks)?;
+        self.add_list::<TopologyView>("topologies.json", index, &facts.topologies)?;
         if let Ok(seen) = &facts.seen {
             let view = VerificationView::from(seen.verification.clone());
             self.add_item("verify.json", Some(index), &view)?;
         }
         let has_leader = facts.seen.is_ok();
         let consistency = if has_leader { v1::Consistency::Linearizable } else { v1::Consistency::Stale };
-        self.add_plan(client, consistency).await?;
-        for network in &networks {
-            self.add_explanation(client, consistency, &network.name).await?;
+        let consistency = i32::from(consistency);
+        if let Some(plan) = self.ask(client, "the plan", v1::GetPlanRequest { consistency }).await {
+            self.add_item("plan.json", Some(index_of(plan.mark)), &PlanView::from(plan))?;
+        }
+        for v1::Network { name, .. } in &facts.networks {
+            let subject = Some(v1::explain_request::Subject::Network(name.clone()));
+            let what = format!("the explanation of network {name}");
+            if let Some(answer) = self.ask(client, &what, v1::ExplainRequest { consistency, subject }).await {
+                let findings = Vec::from_iter(answer.findings.into_iter().map(Into::into));
+                self.add(&format!("explain/{name}.txt"), &outline(&findings))?;
+            }
         }
         self.add_events(client, consistency).await?;
-        for replica in &facts.cluster.replicas {
-            if replica.reachable().is_some() {
-                self.add_metrics(client, replica.node).await?;
+        for node in facts.cluster.replicas.iter().filter(|it| it.reachable().is_some()).map(|it| it.node) {
+            let what = format!("metrics of controller {node}");
+            if let Some(answer) = self.ask(client, &what, v1::GetMetricsRequest { node }).await {
+                self.add(&format!("metrics/replica{node}.txt"), &answer.openmetrics)?;
             }
         }
         self.add("status.txt", &OverviewView::of(facts, diagnosis.symptoms).text())
     }
 
-    async fn add_plan(&mut self, client: &mut Client, consistency: v1::Consistency) -> Result<()> {
-        match client.call(v1::GetPlanRequest { consistency: consistency.into() }).await {
-            Ok(plan) => {
-                let index = index_of(plan.mark);
-                self.add_item("plan.json", Some(index), &PlanView::from(plan))
-            }
-            Err(failure) => {
-                self.record_error("the plan", &failure);
-                Ok(())
-            }
-        }
-    }
-
-    async fn add_explanation(
-        &mut self,
-        client: &mut Client,
-        consistency: v1::Consistency,
-        network: &str,
-    ) -> Result<()> {
-        let subject = Some(v1::explain_request::Subject::Network(network.to_owned()));
-        match client.call(v1::ExplainRequest { consistency: consistency.into(), subject }).await {
-            Ok(answer) => {
-                let findings = answer.findings.into_iter().map(Into::into).collect();
-                let view = ExplanationView { subject: network.to_owned(), findings };
-                self.add(&format!("explain/{network}.txt"), &view.text())
-            }
-            Err(failure) => {
-                self.record_error(&format!("the explanation of network {network}"), &failure);
-                Ok(())
-            }
-        }
-    }
-
-    async fn add_events(&mut self, client: &mut Client, consistency: v1::Consistency) -> Result<()> {
-        let request = v1::WatchEventsRequest { consistency: consistency.into(), after: 0, follow: false };
+    async fn add_events(&mut self, client: &mut Client, consistency: i32) -> Result<()> {
+        let request = v1::WatchEventsRequest { consistency, after: 0, follow: false };
         let mut text = String::new();
         let reading = async {
             let mut events = client.follow(request).await?;
@@ -229,16 +196,6 @@ impl Bundle {
             self.record_error("events", &failure);
         }
         self.add("events.jsonl", &text)
-    }
-
-    async fn add_metrics(&mut self, client: &mut Client, node: u64) -> Result<()> {
-        match client.call(v1::GetMetricsRequest { node }).await {
-            Ok(answer) => self.add(&format!("metrics/replica{node}.txt"), &answer.openmetrics),
-            Err(failure) => {
-                self.record_error(&format!("metrics of controller {node}"), &failure);
-                Ok(())
-            }
-        }
     }
 
     fn add_tail(&mut self, name: &str, path: &Path) -> Result<()> {

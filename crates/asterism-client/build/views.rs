@@ -116,7 +116,8 @@ pub const VIEWS: &[(Text, Text, &[Rule])] = &[
     ("pool_check", "PoolCheck", &[
         Required("survey"),
         Flattened("survey"),
-        Added { name: "severity", kind: "String", after: "", doc: "That of its worst item, or `ok`." },
+        Added { name: "severity", kind: "String", after: "",
+            doc: "The worst of its items: `ok`, `note`, `warning` or `blocking`." },
     ]),
     ("pool_check", "PoolSurvey", &[]),
     ("pool_check", "SurveyedHost", &[]),

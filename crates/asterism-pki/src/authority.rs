@@ -41,6 +41,7 @@ pub enum Keys {
     Ecdsa,
     Rsa {
         bits: u32,
+        exponent: u32,
     },
 }
 
@@ -283,7 +284,9 @@ fn make_key(keys: Keys) -> Result<PKey<Private>, ErrorStack> {
         Keys::Ecdsa => {
             PKey::from_ec_key(EcKey::generate(&*EcGroup::from_curve_name(Nid::X9_62_PRIME256V1)?)?)
         }
-        Keys::Rsa { bits } => PKey::from_rsa(Rsa::generate(bits)?),
+        Keys::Rsa { bits, exponent } => {
+            PKey::from_rsa(Rsa::generate_with_e(bits, &*BigNum::from_u32(exponent)?)?)
+        }
     }
 }
 

@@ -60,7 +60,9 @@ impl Subject {
     pub(crate) fn keys(&self) -> Keys {
         match self {
             Self::Node { .. } | Self::Caller { .. } => Keys::Ecdsa,
-            Self::Ovsdb | Self::Orchestra | Self::Host { .. } => Keys::Rsa { bits: RSA_BITS },
+            Self::Ovsdb | Self::Orchestra | Self::Host { .. } => {
+                Keys::Rsa { bits: RSA_BITS, exponent: 65537 }
+            }
             Self::Other { keys, .. } => *keys,
         }
     }

@@ -114,6 +114,7 @@ run_scenarios() {
     for file in chaos-tests/lab/scenarios/*.txt; do
         case ${file##*/} in
             drain.txt | detour.txt | move-* | few-hosts.txt | resilience.txt | mesh.txt) section=moves ;;
+            hosts-32.txt) if [ "$(nproc)" -gt 2 ]; then section=scale; else continue; fi ;;
             hosts-* | networks-*) section=scale ;;
             *) section=failures ;;
         esac

@@ -2,22 +2,13 @@
 
 use std::net::IpAddr;
 
+use strum::{Display, EnumString, IntoStaticStr};
+
 use crate::{Datapath, Encapsulation, FeatureLevel};
 
 /// A value of `Interface.type`. It follows from the network's encapsulation, and from what carries the
 /// tunnel.
-#[derive(
-    Debug,
-    Clone,
-    Copy,
-    PartialEq,
-    Eq,
-    PartialOrd,
-    Ord,
-    strum::Display,
-    strum::EnumString,
-    strum::IntoStaticStr,
-)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "lowercase", const_into_str)]
 pub enum TunnelKind {
     Vxlan,

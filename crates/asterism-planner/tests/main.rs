@@ -4,4 +4,5 @@
 
 mod laws;
 mod scenarios;
+mod twins;
 mod verify;

@@ -77,7 +77,7 @@ pub(super) fn find(
     Some(second)
 }
 
-/// Delays the first write to a host that shows the bridges of another.
+/// Delays the first write to a host that shows the bridges or tunnels of another.
 pub(super) fn test(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: Tick) {
     let Some(lane) = lanes.get(host).filter(|lane| lane.is_ready()) else { return };
     let (Twin::No(claims @ ..CLAIMS), Some(shown)) = (lane.twin(), lane.picture()) else { return };
@@ -86,7 +86,11 @@ pub(super) fn test(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: T
             .picture(other)
             .is_some_and(|its| shown.bridges.keys().any(|uuid| its.bridges.contains_key(uuid)))
     };
-    let is_suspect = with_root(lanes, host, shown).any(has_bridge) && !has_tunnels_of(state, host, shown);
+    // A new leader may reach the second entry first.
+    let untried = || lanes.iter().filter(|(_, lane)| lane.is_untried());
+    let is_suspect = !has_tunnels_of(state, host, shown)
+        && (with_root(lanes, host, shown).any(has_bridge)
+            || untried().any(|(other, _)| has_tunnels_of(state, *other, shown)));
     let claims = if is_suspect { claims + 1 } else { CLAIMS };
     let Some(lane) = lanes.get_mut(host) else { return };
     lane.set_twin(Twin::No(claims));

@@ -14,8 +14,6 @@ laboratories=$(($(nproc) + 1))
 computing='^(asterism_)?(model|planner|simulation)$'
 # Shrinking a case that never comes to rest would take hours, in which nothing is reported.
 export PROPTEST_MAX_SHRINK_TIME=60000
-# A switch frees and allocates the same blocks for each packet, and glibc caches only seven of each size.
-export GLIBC_TUNABLES=glibc.malloc.tcache_count=512
 # The directory and the file of each test program, by its name.
 declare -A directory program
 

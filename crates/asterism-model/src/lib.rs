@@ -8,8 +8,6 @@
 //! (how it changes), then [`target`], [`observed`], [`diff`], [`fence`] and [`state_version`] (what is done
 //! with it on a host), [`inventory`] and [`pool_objects`] (the same of a pool).
 
-#![cfg_attr(test, allow(clippy::unwrap_used))]
-
 mod access;
 pub mod address;
 pub mod adoption;

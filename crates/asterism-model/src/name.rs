@@ -108,29 +108,3 @@ fn is_valid(text: &str) -> bool {
         && text.bytes().next().is_some_and(|first| first.is_ascii_alphanumeric())
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn names_are_labels() {
-        for good in ["a", "pool-1", "xcp.rack_2", &"a".repeat(63)] {
-            assert!(good.parse::<Name>().is_ok(), "{good}");
-        }
-        for bad in ["", "-a", "a b", "a/b", "é", &"a".repeat(64)] {
-            assert!(bad.parse::<Name>().is_err(), "{bad}");
-        }
-    }
-
-    #[test]
-    fn ids_are_spelt_like_names() {
-        assert!(is_valid(Name::from(HostId(u32::MAX)).as_str()));
-        assert!(is_valid(Name::from(PoolId(0)).as_str()));
-    }
-
-    #[test]
-    fn a_stored_name_is_checked_too() {
-        assert!(serde_json::from_str::<Name>("\"a b\"").is_err());
-    }
-}

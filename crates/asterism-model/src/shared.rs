@@ -45,18 +45,3 @@ impl<Item, T: FromIterator<Item>> FromIterator<Item> for Shared<T> {
         T::from_iter(items).into()
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn copies_are_one_until_one_changes() {
-        let first = Shared(Arc::new(vec![1]));
-        let mut second = first.clone();
-        assert!(first.is_one_with(&second));
-        second.push(2);
-        assert!(!first.is_one_with(&second));
-        assert_eq!((&*first, &*second), (&vec![1], &vec![1, 2]));
-    }
-}

@@ -148,24 +148,3 @@ impl fmt::Write for Left<'_> {
         Ok(())
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_number_has_one_spelling() {
-        assert!(0_u32.is_written_as("0") && 100_u32.is_written_as("100"));
-        assert!(["0100", "+100", "100 ", "10", ""].iter().all(|text| !100_u32.is_written_as(text)));
-    }
-
-    #[test]
-    fn it_is_stored_as_an_ordered_map_and_no_text_adds_a_pair() {
-        let mut map = TextMap::from_iter([("b", "1"), ("", ""), ("a", "é\0key\0x")]);
-        map.insert("b", "2");
-        assert_eq!((map.get("b"), map.get("key")), (Some("2"), None));
-        let json = serde_json::to_string(&map).unwrap();
-        assert_eq!(json, "{\"\":\"\",\"a\":\"é\u{fffd}key\u{fffd}x\",\"b\":\"2\"}");
-        assert_eq!(serde_json::from_str::<TextMap>(&json).unwrap(), map);
-    }
-}

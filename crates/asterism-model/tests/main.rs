@@ -7,3 +7,4 @@ mod laws;
 mod purity;
 mod stored;
 mod tidy;
+mod values;

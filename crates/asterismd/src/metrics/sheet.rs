@@ -85,7 +85,7 @@ impl Sheet {
         self.registry.register(name, help, metric);
         let definition = Definition { name, kind, labels: labels.to_vec(), help };
         let twice = self.definitions.insert(name, definition);
-        debug_assert!(twice.is_none(), "two metrics are called {name}");
+        assert!(twice.is_none(), "two metrics are called {name}");
     }
 
     /// By name.

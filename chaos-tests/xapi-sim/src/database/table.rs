@@ -2,7 +2,10 @@
 //!
 //! Pure. Which changes are events is decided in `changes`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use crate::{
     datamodel::{Class, Version},
@@ -36,7 +39,8 @@ pub(super) struct Deletion {
 /// The rows of a class.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Table {
-    rows: BTreeMap<String, Row>,
+    /// Copies of a database share their rows until one changes, since tests take a copy for each query.
+    rows: BTreeMap<String, Arc<Row>>,
     deletions: VecDeque<Deletion>,
 }
 
@@ -71,15 +75,15 @@ impl Row {
 
 impl Table {
     pub(super) fn get(&self, reference: &str) -> Option<&Row> {
-        self.rows.get(reference)
+        self.rows.get(reference).map(Arc::as_ref)
     }
 
     pub(super) fn get_mut(&mut self, reference: &str) -> Option<&mut Row> {
-        self.rows.get_mut(reference)
+        self.rows.get_mut(reference).map(Arc::make_mut)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &Row)> {
-        self.rows.iter().map(|(reference, row)| (reference.as_str(), row))
+        self.rows.iter().map(|(reference, row)| (reference.as_str(), row.as_ref()))
     }
 
     pub(super) fn len(&self) -> usize {
@@ -91,7 +95,7 @@ impl Table {
     }
 
     pub(super) fn insert(&mut self, reference: &str, row: Row) {
-        self.rows.insert(reference.to_owned(), row);
+        self.rows.insert(reference.to_owned(), Arc::new(row));
     }
 
     pub(super) fn remove(&mut self, reference: &str, generation: u64) {
@@ -107,7 +111,7 @@ impl Table {
     /// Clears the deletions and marks all rows as created in `generation`.
     pub(super) fn reset(&mut self, generation: u64) {
         self.deletions.clear();
-        for row in self.rows.values_mut() {
+        for row in self.rows.values_mut().map(Arc::make_mut) {
             (row.created, row.modified) = (generation, generation);
         }
     }

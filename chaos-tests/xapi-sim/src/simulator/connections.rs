@@ -4,10 +4,8 @@ use std::{
     collections::BTreeMap,
     io,
     net::{IpAddr, SocketAddr, TcpListener},
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
-
-use openssl::pkey::{PKey, Private};
 
 use super::{
     Simulator,
@@ -16,10 +14,7 @@ use super::{
 use crate::{
     pool::Pool,
     value::Value,
-    wire::{
-        listener::Endpoint,
-        tls::{self, Certificate},
-    },
+    wire::{listener::Endpoint, tls::Certificate},
 };
 
 /// How often another free port is tried when one of the addresses has it taken.
@@ -30,8 +25,6 @@ pub(super) struct Ports {
     http: Option<u16>,
     https: Option<u16>,
     listen: Listen,
-    /// The key of the certificates that hosts sign themselves.
-    key: OnceLock<PKey<Private>>,
 }
 
 /// Opens the ports of all hosts.
@@ -45,7 +38,7 @@ pub(super) fn open(
     let bind = |wanted: Option<u16>| wanted.map(|port| bind_all(&addresses, port, &listen)).transpose();
     let (plain, secure) = (bind(listen.http)?, bind(listen.https)?);
     let port = |bound: &Option<(u16, Vec<TcpListener>)>| bound.as_ref().map(|(port, _)| *port);
-    let ports = Ports { http: port(&plain), https: port(&secure), listen, key: OnceLock::new() };
+    let ports = Ports { http: port(&plain), https: port(&secure), listen };
     let mut plain = plain.into_iter().flat_map(|(_, listeners)| listeners);
     let mut secure = secure.into_iter().flat_map(|(_, listeners)| listeners);
     let mut endpoints = BTreeMap::new();
@@ -89,7 +82,7 @@ impl Ports {
         }
         if let Some(listener) = secure {
             let failed_tls = |source| StartError::Certificate { host: spec.name.clone(), source };
-            let certificate = self.certificate(spec).map_err(failed_tls)?;
+            let certificate = certificate(spec).map_err(failed_tls)?;
             let acceptor = certificate.acceptor().map_err(failed_tls)?;
             let fingerprint = certificate.fingerprint().map_err(failed_tls)?;
             pool.write(|database| {
@@ -103,19 +96,6 @@ impl Ports {
             endpoint.listen(listener, Some(acceptor)).map_err(failed(self.https))?;
         }
         Ok(())
-    }
-
-    fn certificate(&self, spec: &HostSpec) -> Result<Certificate, openssl::error::ErrorStack> {
-        match &spec.identity {
-            Some(identity) => Certificate::from_pem(identity.certificate.as_bytes(), identity.key.as_bytes()),
-            None => {
-                let key = match self.key.get() {
-                    Some(key) => key.clone(),
-                    None => tls::key().map(|key| self.key.get_or_init(|| key).clone())?,
-                };
-                Certificate::self_signed(spec.address, key)
-            }
-        }
     }
 }
 
@@ -184,4 +164,11 @@ fn try_bind_all(
 fn bind(address: IpAddr, port: u16, listen: &Listen) -> Result<TcpListener, StartError> {
     let address = SocketAddr::new(address, port);
     (listen.binder)(address).map_err(|source| StartError::Bind { address, source })
+}
+
+fn certificate(spec: &HostSpec) -> Result<Certificate, openssl::error::ErrorStack> {
+    match &spec.identity {
+        Some(identity) => Certificate::from_pem(identity.certificate.as_bytes(), identity.key.as_bytes()),
+        None => Certificate::self_signed(spec.address),
+    }
 }

@@ -3,7 +3,7 @@
 //!
 //! Owns no socket. A certificate is of version 3 and has an extension, since some clients take no other.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, sync::LazyLock};
 
 use openssl::{
     asn1::Asn1Time,
@@ -24,11 +24,10 @@ use openssl::{
 /// As configured in XCP-ng's stunnel.
 const CIPHERS: &str = "ECDHE-RSA-AES256-GCM-SHA384:ECDHE-RSA-AES128-GCM-SHA256";
 
-/// Generates a key. Hosts of a pool share one, because hundreds take a minute and no client compares keys.
-pub(crate) fn key() -> Result<PKey<Private>, ErrorStack> {
-    // With an exponent below 65537, OpenSSL 3 searches its primes four times as fast.
-    PKey::from_rsa(Rsa::generate_with_e(2048, &*BigNum::from_u32(257)?)?)
-}
+/// All simulated hosts of a process share one key, because hundreds take a minute and no client compares
+/// keys. With an exponent below 65537, OpenSSL 3 searches its primes four times as fast.
+static KEY: LazyLock<Result<PKey<Private>, ErrorStack>> =
+    LazyLock::new(|| PKey::from_rsa(Rsa::generate_with_e(2048, &*BigNum::from_u32(257)?)?));
 
 /// A host's certificate and its key.
 #[derive(Clone)]
@@ -39,7 +38,8 @@ pub(crate) struct Certificate {
 
 impl Certificate {
     /// A fresh certificate for an address, signed by itself, as a host makes at installation.
-    pub(crate) fn self_signed(address: IpAddr, key: PKey<Private>) -> Result<Certificate, ErrorStack> {
+    pub(crate) fn self_signed(address: IpAddr) -> Result<Certificate, ErrorStack> {
+        let key = KEY.clone()?;
         let mut name = X509NameBuilder::new()?;
         name.append_entry_by_text("CN", &address.to_string())?;
         let name = name.build();

@@ -141,15 +141,16 @@ async fn missing_foreign_expired_and_roleless_certificates_are_refused_everywher
         ("not yet valid", Some(&to_come)),
         ("a node's that has ended", Some(&ended_node)),
     ];
+    let other = Subject::Other { name: "x".into(), names: vec!["x.example".into()], keys: Keys::Ecdsa };
+    let roleless = [("hosts'", Subject::Ovsdb), ("without a role", other)]
+        .map(|(what, subject)| (what, authority.issue(&subject, now(), 1).unwrap()));
     for path in [STATUS, WRITE, RAFT, HEALTH, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] {
         for (what, pair) in unauthorised {
             let answer = ask(at, &ca, pair, path, |_| {}).await;
             assert!(answer.is_err() && !was_answered(&answer), "{what} at {path}: {answer:?}");
         }
-        let other = Subject::Other { name: "x".into(), names: vec!["x.example".into()], keys: Keys::Ecdsa };
-        for (what, subject) in [("hosts'", Subject::Ovsdb), ("without a role", other)] {
-            let answer =
-                ask(at, &ca, Some(&authority.issue(&subject, now(), 1).unwrap()), path, |_| {}).await;
+        for (what, pair) in &roleless {
+            let answer = ask(at, &ca, Some(pair), path, |_| {}).await;
             assert!(is_denied(&answer), "{what} at {path}: {answer:?}");
         }
     }

@@ -41,7 +41,9 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
         for (has_controller, (fault, inject, repair)) in
             [true, false].into_iter().flat_map(|it| FAULTS.map(|fault| (it, fault)))
         {
-            let [root, ..] = settle(&lab, &probe)?;
+            let [root, standby, _] = settle(&lab, &probe)?;
+            // The flows of the previous fault would expire only after 10 s, and delay learning (ADR 45).
+            stage::shell(lab.host(standby)?, "ovs-appctl revalidator/purge").run("clearing flows")?;
             if !has_controller {
                 lab.controller_mut(1)?.kill()?;
             }

@@ -1,11 +1,10 @@
-//! Configures and builds a laboratory. Hosts start in parallel, because each waits for its own daemons.
+//! Configures and builds a laboratory.
 
 use std::{
     collections::BTreeMap,
     fs,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
-    thread,
     time::Duration,
 };
 
@@ -18,6 +17,7 @@ use crate::{
     intruder::Intruder,
     lab::{Lab, Listening, introduce_all},
     operator::Operator,
+    parallel,
     pki::{Authority, Identity, Keys, OvsdbTls, XCP_NG_CIPHERS, XCP_NG_PROTOCOLS},
     sandbox,
     xapi::XapiPool,
@@ -25,8 +25,6 @@ use crate::{
 
 /// Directory for the files of a run, on the sandbox's tmpfs.
 pub(crate) const DIR: &str = "/run/asterism-lab";
-/// Number of hosts that start in parallel. Start-up is CPU-bound, so a higher number gains nothing.
-const STARTS_AT_ONCE: usize = 4;
 
 /// Configuration of a laboratory. The default is one pool of two hosts, plain TCP and no controllers.
 #[derive(Clone, Debug)]
@@ -182,24 +180,10 @@ impl LabBuilder {
         let names: Vec<HostName> = (1..=self.pools)
             .flat_map(|pool| (1..=self.hosts).map(move |host| HostName::new(pool, host)))
             .collect();
-        let mut hosts = BTreeMap::new();
-        for batch in names.chunks(STARTS_AT_ONCE) {
-            let built: Vec<Result<Host>> = thread::scope(|scope| {
-                let start = |name: HostName| {
-                    let dir = self.dir.join(name.flat());
-                    scope.spawn(move || Host::build(name, fabric, &dir, listen.of(name)?))
-                };
-                let threads: Vec<_> = batch.iter().copied().map(start).collect();
-                let join = |thread: thread::ScopedJoinHandle<'_, _>| {
-                    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-                };
-                threads.into_iter().map(join).collect()
-            });
-            for host in built {
-                let host = host?;
-                hosts.insert(host.name(), host);
-            }
-        }
+        let start = |&name: &HostName| {
+            Ok((name, Host::build(name, fabric, &self.dir.join(name.flat()), listen.of(name)?)?))
+        };
+        let mut hosts = parallel::map(&names, start).into_iter().collect::<Result<_>>()?;
         introduce_all(&mut hosts)?;
         Ok(hosts)
     }

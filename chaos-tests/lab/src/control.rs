@@ -10,6 +10,7 @@ use crate::{
     error::Result,
     fabric::Fabric,
     host::{BridgeRef, Host, OvsdbListen},
+    parallel,
     probe::Endpoint,
     vm::{Cidr, MTU_DEFAULT, Vm, VmSpec},
 };
@@ -21,25 +22,25 @@ const BRIDGE: &str = "control";
 #[derive(Debug)]
 pub(crate) struct ControlPair {
     /// Their daemons end with them.
-    _hosts: [Host; 2],
-    vms: [Vm; 2],
+    _hosts: Vec<Host>,
+    vms: Vec<Vm>,
 }
 
 impl ControlPair {
     pub(crate) fn build(fabric: &Fabric, dir: &Path) -> Result<Self> {
         let names = [HostName::new(POOL, 1), HostName::new(POOL, 2)];
-        let build = |name: HostName| {
+        let build = |&name: &HostName| {
             let mut host =
                 Host::build(name, fabric, &dir.join(format!("control{}", name.host)), OvsdbListen::Tcp)?;
             host.introduce(names).map(|()| host)
         };
-        let [one, other] = [build(names[0])?, build(names[1])?];
-        let vms = [connect(&one, &other)?, connect(&other, &one)?];
-        Ok(Self { _hosts: [one, other], vms })
+        let hosts = parallel::map(&names, build).into_iter().collect::<Result<Vec<_>>>()?;
+        let vms = parallel::map(&[(0, 1), (1, 0)], |&(own, peer)| connect(&hosts[own], &hosts[peer]));
+        Ok(Self { _hosts: hosts, vms: vms.into_iter().collect::<Result<_>>()? })
     }
 
     pub(crate) fn endpoints(&self) -> [Endpoint; 2] {
-        self.vms.each_ref().map(Endpoint::from)
+        [&self.vms[0], &self.vms[1]].map(Endpoint::from)
     }
 }
 

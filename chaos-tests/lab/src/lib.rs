@@ -26,6 +26,7 @@ mod lab;
 mod netns;
 mod nic;
 mod operator;
+mod parallel;
 mod pki;
 pub mod probe;
 mod process;

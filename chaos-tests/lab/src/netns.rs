@@ -70,7 +70,8 @@ impl Netns {
     /// The message of `ip` for the first line that fails.
     pub fn ip(&self, doing: &str, lines: impl Into<String>) -> Result<()> {
         Tool::new("ip")
-            .args(["-n", &self.name, "-batch", "-"])
+            .args(["-batch", "-"])
+            .inside(self)
             .input(lines)
             .run(format!("{doing} in {}", self.name))
             .map(drop)

@@ -161,7 +161,6 @@ pub(crate) fn describe(command: &Command) -> String {
 /// Waits for a child without blocking past the deadline; `None` when that passed.
 pub(crate) fn wait_for_exit(child: &mut Child, deadline: Duration) -> std::io::Result<Option<ExitStatus>> {
     let start = Instant::now();
-    let mut pause = Duration::from_micros(500);
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
@@ -169,8 +168,7 @@ pub(crate) fn wait_for_exit(child: &mut Child, deadline: Duration) -> std::io::R
         if start.elapsed() >= deadline {
             return Ok(None);
         }
-        thread::sleep(pause);
-        pause = (pause * 2).min(Duration::from_millis(10));
+        thread::sleep((start.elapsed() / 8).clamp(Duration::from_millis(1), Duration::from_millis(10)));
     }
 }
 

@@ -8,6 +8,7 @@ use crate::{
     answers::VifMap,
     error::{LabError, Result},
     host::HostState,
+    parallel,
     vm::{Vm, VmSpec},
 };
 
@@ -30,19 +31,38 @@ impl Lab {
     /// # Errors
     /// When the name, host or bridge is invalid.
     pub fn add_vm(&mut self, spec: VmSpec) -> Result<()> {
-        let name = spec.name.clone();
-        if self.vms.contains_key(&name) {
-            return Err(LabError::Invalid { what: format!("VM {name} already exists") });
+        self.add_vms([spec])
+    }
+
+    /// Like [`Lab::add_vm`], for several VMs at a time.
+    ///
+    /// # Errors
+    /// The first error. The VMs that could be plugged in stay.
+    pub fn add_vms(&mut self, specs: impl IntoIterator<Item = VmSpec>) -> Result<()> {
+        let mut numbered = Vec::new();
+        for spec in specs {
+            if self.vms.contains_key(&spec.name) {
+                return Err(LabError::Invalid { what: format!("VM {} already exists", spec.name) });
+            }
+            self.host(spec.host)?;
+            self.vms_made += 1;
+            numbered.push((spec, self.vms_made));
         }
-        self.host(spec.host)?;
-        self.vms_made += 1;
-        let vm = Vm::build(spec, self.vms_made)?;
-        if let Err(error) = self.plug(&vm) {
-            vm.discard()?;
-            return Err(error);
+        let started = parallel::map(&numbered, |(spec, number)| {
+            let vm = Vm::build(spec.clone(), *number)?;
+            match self.plug(&vm) {
+                Ok(()) => Ok(vm),
+                Err(error) => vm.discard().and(Err(error)),
+            }
+        });
+        let mut outcome = Ok(());
+        for vm in started {
+            match vm {
+                Ok(vm) => drop(self.vms.insert(vm.name().to_owned(), vm)),
+                Err(error) => outcome = outcome.and(Err(error)),
+            }
         }
-        self.vms.insert(name, vm);
-        Ok(())
+        outcome
     }
 
     /// Moves a running VM to a host in any pool: by live migration within a XAPI pool, otherwise by

@@ -132,7 +132,7 @@ impl Run<'_> {
         let probe = &monitors.probe;
         let stays = self.staying(measure, &before.living)?;
         // Let the load from the queries above subside.
-        probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, &stays)?;
+        probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, &stays)?;
         monitors.broadcasters.take_stall();
 
         let hosts = measure.steps.iter().filter_map(|step| self.testbed.meant(&step.verb)).collect();

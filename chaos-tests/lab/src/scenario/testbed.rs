@@ -171,12 +171,9 @@ impl Testbed {
         let networks =
             if in_all { self.networks.as_slice() } else { self.networks.get(..1).unwrap_or_default() };
         for (number, (network, id)) in (1..).zip(networks.to_vec()) {
-            for host in &hosts {
-                let spec = vm(number, &network, id, *host);
-                if self.lab.vm(&spec.name).is_err() {
-                    self.lab.add_vm(spec)?;
-                }
-            }
+            let specs = hosts.iter().map(|host| vm(number, &network, id, *host));
+            let missing: Vec<VmSpec> = specs.filter(|spec| self.lab.vm(&spec.name).is_err()).collect();
+            self.lab.add_vms(missing)?;
         }
         Ok(())
     }

@@ -17,8 +17,9 @@ fn queries_are_correct_after_each_migration_among_200_vms() {
         let mut lab = stage::xapi_cluster(2, 1, 1)?;
         let [p1, p2] = [1, 2].map(|pool| lab.attachment(pool));
         lab.asterctl_ok(&["network", "create", "blue", "--pool", &p1, "--pool", &p2, "--wait", "verified"])?;
-        for number in 1..=VMS {
-            start_vm(&mut lab, number)?;
+        lab.add_vms((1..=VMS).map(vm))?;
+        for VmSpec { name, cidr, .. } in (1..=IN_XAPI).map(vm) {
+            lab.xapi(1)?.simulator().report_addresses(&name, &[("0/ipv4/0", &cidr.address.to_string())]);
         }
         wait_for_inventory(&lab)?;
         wait_for_output(&lab, "vm events", 0, "VM vm-v200 appeared on p2/h1")?;
@@ -56,14 +57,10 @@ fn queries_are_correct_after_each_migration_among_200_vms() {
     });
 }
 
-fn start_vm(lab: &mut Lab, number: u8) -> Result<()> {
+fn vm(number: u8) -> VmSpec {
     let host = HostName::new(if number <= IN_XAPI { 1 } else { 2 }, 1 + number % 2);
     let (name, cidr) = (format!("v{number}"), Cidr::new([192, 168, 7, number].into(), 24));
-    lab.add_vm(VmSpec { name: name.clone(), cidr, ..stage::vm("blue", 1, host) })?;
-    if host.pool == 1 {
-        lab.xapi(1)?.simulator().report_addresses(&name, &[("0/ipv4/0", &cidr.address.to_string())]);
-    }
-    Ok(())
+    VmSpec { name, cidr, ..stage::vm("blue", 1, host) }
 }
 
 /// Waits until `vm list` shows exactly the laboratory's VMs.

@@ -132,7 +132,7 @@ pub(crate) fn create(lab: &Lab, name: &str, pools: &[u8], options: &[&str]) -> R
 /// Plugs a VM of the network, `NETWORK-pPhH`, into each of these hosts.
 pub(crate) fn add_vms(lab: &mut Lab, network: &str, hosts: &[HostName]) -> Result<()> {
     let id = lab.network(network)?.id;
-    hosts.iter().try_for_each(|host| lab.add_vm(vm(network, id, *host)))
+    lab.add_vms(hosts.iter().map(|host| vm(network, id, *host)))
 }
 
 /// The VM of a network on a host; its address follows from the host alone, so that networks share addresses.

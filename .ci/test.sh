@@ -58,7 +58,10 @@ compute() {
 
 laboratory() {
     tests lab --test-threads "$(nproc)" exclusive_
+    # A switch that a packet wakes then lets the sender finish, and forwards several packets at once.
+    chrt --batch --pid 0 $$
     tests lab --test-threads $laboratories --skip exclusive_ --skip external_
+    chrt --other --pid 0 $$
     # This waits for the build in the background.
     build --tests
     tests chaos --test-threads $laboratories process::
@@ -71,9 +74,10 @@ components() {
         tests daemon --test-threads 3 --skip external_
         # Each of these starts three replicas several times.
         tests cli --test-threads 2 recovery:: --skip external_
+        tests raft --test-threads 4 --skip external_
     } &
     for name in "${!program[@]}"; do
-        [[ $name =~ $computing|^(lab|chaos|daemon|cli)$ ]] || tests "$name" --test-threads 4 --skip external_
+        [[ $name =~ $computing|^(lab|chaos|daemon|cli|raft)$ ]] || tests "$name" --test-threads 4 --skip external_
     done
     tests cli --test-threads 4 --skip recovery:: --skip external_
 }
@@ -115,7 +119,8 @@ check() {
         echo "== in the background: $title"$'\n'"$(<"$log")"
     fi
     echo "== $title took $((SECONDS - start)) s"
-    grep '^test result:' "$log" >>"$logs/results" || true
+    # The output of a failed laboratory test contains a result line of its own.
+    grep '^test result:' "$log" | tail -n 1 >>"$logs/results" || true
     if [ $status -ne 0 ]; then
         echo "== FAILED: $title"
         grep -A 1 --no-group-separator ' panicked at ' "$log" | cut -c -300 || true

@@ -9,7 +9,7 @@ packages=(
     # to build
     g++ pkg-config libssl-dev libclang-dev python3
     # to run the tests
-    curl jq
+    curl jq mount
     # to run hosts in the laboratory
     openvswitch-switch openssl iproute2 nftables iputils-ping ethtool uidmap procps util-linux
     "$@"

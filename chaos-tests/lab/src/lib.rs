@@ -41,7 +41,7 @@ mod xapi;
 
 pub use address::{
     CONTROLLER_PORT, HOSTS_MAX, HostName, INTRUDER, OPERATOR, OVSDB_PORT, POOLS_MAX,
-    controller as controller_address,
+    controller as controller_address, mac_of,
 };
 pub use answers::{
     ClusterStatus, Fence, Holder, HostStatus, LinkStatus, NetworkStatus, ReplicaState, ReplicaStatus,

@@ -4,7 +4,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use asterism_lab::{HostName, Lab, Result, TRANSPORT, Tool};
+use asterism_lab::{HostName, Lab, Result, TRANSPORT, Tool, mac_of};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
 
@@ -68,18 +68,10 @@ fn a_host_behind_nat_is_reached_at_its_outside_address() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
         let hosts = stage::hosts(&lab);
-        let (inside, outside) = (hosts[0].transport(), moved(hosts[0]));
+        let outside = moved(hosts[0]);
         // This gives the peers a neighbour entry. No packet arrives with this address.
         lab.add_address(hosts[0], outside)?;
-        let rules = format!(
-            "table bridge nat {{ chain forward {{ type filter hook forward priority 0
-                ip daddr {inside} drop
-                ip saddr {outside} drop
-                ip daddr {outside} ip daddr set {inside}
-                ip saddr {inside} ip saddr set {outside}
-            }}; }}\n"
-        );
-        Tool::new("nft").args(["-f", "-"]).inside(lab.fabric().netns()).input(rules).run("starting NAT")?;
+        start_nat(&lab, hosts[0], outside, hosts[1])?;
         update(&lab, hosts[0], &["--transport", &format!("{TRANSPORT},outside={outside}")])?;
         stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, NETWORK, &hosts)?;
@@ -87,6 +79,37 @@ fn a_host_behind_nat_is_reached_at_its_outside_address() {
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, stage::living(&lab))?;
         Ok(())
     });
+}
+
+/// Makes the fabric a NAT router between two hosts. Its bridge cannot translate: in a user namespace, newer
+/// kernels refuse rules that set header fields.
+fn start_nat(lab: &Lab, host: HostName, outside: Ipv4Addr, peer: HostName) -> Result<()> {
+    let (router, inside) = (lab.fabric().netns(), host.transport());
+    for (near, far) in [(host, peer), (peer, host)] {
+        let (port, address) = (format!("{}t", near.flat()), near.transport());
+        // The port takes the MAC that the host has in its neighbour cache.
+        let lines = format!(
+            "link set {port} nomaster address {}\nroute add {address} dev {port}\n\
+             neigh add {address} lladdr {} dev {port}\n",
+            mac_of(far.transport()),
+            mac_of(address),
+        );
+        router.ip("routing to a host", lines)?;
+    }
+    Tool::new("sysctl").args(["net.ipv4.ip_forward=1"]).inside(router).run("enabling forwarding")?;
+    let rules = format!(
+        "table ip nat {{
+            chain before {{ type nat hook prerouting priority dstnat
+                ip daddr {inside} drop
+                ip saddr {outside} drop
+                ip daddr {outside} dnat to {inside}
+            }}
+            chain after {{ type nat hook postrouting priority srcnat
+                ip saddr {inside} snat to {outside}
+            }}
+        }}\n"
+    );
+    Tool::new("nft").args(["-f", "-"]).inside(router).input(rules).run("starting NAT").map(drop)
 }
 
 fn update(lab: &Lab, host: HostName, options: &[&str]) -> Result<String> {

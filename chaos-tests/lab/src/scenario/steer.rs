@@ -6,6 +6,7 @@ use serde_json::json;
 use super::{roles::Roles, testbed::TIMEOUT};
 use crate::{
     address::HostName,
+    answers::NetworkStatus,
     error::Result,
     host::{Host, HostState},
     lab::Lab,
@@ -48,6 +49,15 @@ impl Lab {
             }
             Ok(())
         })
+    }
+
+    /// Does [`Self::wait_until_steered`] for each network.
+    ///
+    /// # Errors
+    /// As there, and when the controllers do not answer.
+    pub fn wait_until_all_steered(&self) -> Result<()> {
+        let networks: Vec<NetworkStatus> = self.ask_json_list(&["network", "list"])?;
+        networks.iter().try_for_each(|network| self.wait_until_steered(&network.name))
     }
 }
 

@@ -182,8 +182,9 @@ pub(crate) struct Before {
 
 impl Before {
     /// Waits until the leader has stopped writing. It makes switches clear addresses shortly after the last
-    /// tunnel of a network has come up.
+    /// tunnel of a network has come up, and it ends a detour after a pause that is longer than [`CALM`].
     pub(crate) fn look(lab: &Lab) -> Result<Self> {
+        lab.wait_until_all_steered()?;
         let look = || -> Result<_> {
             let before = Self { journals: lab.journals()?, rows: lab.rows()?, fences: lab.fences()? };
             std::thread::sleep(CALM);

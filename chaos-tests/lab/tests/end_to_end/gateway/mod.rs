@@ -47,7 +47,6 @@ fn plan(lab: &Lab) -> ProbePlan {
 fn settle(lab: &Lab, probe: &Probe) -> Result<[HostName; 3]> {
     stage::wait_for_output(lab, "verify", 0, "")?;
     stage::wait_for_output(lab, "network show blue", 0, " standby")?;
-    lab.wait_until_steered(BLUE)?;
     stage::Before::look(lab)?;
     probe.wait_until_calm(probe.mark(), CALM / 2, PATIENCE, |_| true)?;
     let (root, leaf) = (lab.star_centers(BLUE)?["p1"], lab.leaves(BLUE)?[0]);

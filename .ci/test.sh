@@ -39,7 +39,8 @@ main() {
 # Always selects the whole workspace: cargo would compile some dependencies again for a part of it.
 build() {
     local name manifest file messages=$logs/build-$BASHPID
-    cargo build --workspace --bins "$@" --locked --message-format json-render-diagnostics >"$messages"
+    RUSTC_WRAPPER=${RUSTC_WRAPPER-$PWD/.ci/rustc-wrapper.sh} \
+        cargo build --workspace --bins "$@" --locked --message-format json-render-diagnostics >"$messages"
     while IFS=$'\t' read -r name manifest file; do
         directory[$name]=${manifest%/*} program[$name]=$file
     done < <(jq -r 'select(.profile.test) | [.target.name, .manifest_path, .executable] | @tsv' "$messages")

@@ -75,7 +75,7 @@ components() {
         tests daemon --test-threads 3 --skip external_
         # Each of these starts three replicas several times.
         tests cli --test-threads 2 recovery:: --skip external_
-        tests raft --test-threads 4 --skip external_
+        tests raft --test-threads 6 --skip external_
     } &
     for name in "${!program[@]}"; do
         [[ $name =~ $computing|^(lab|chaos|daemon|cli|raft)$ ]] || tests "$name" --test-threads 4 --skip external_

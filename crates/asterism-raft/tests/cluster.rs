@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use crate::support::{
     TIMEOUT,
-    cluster::{Cluster, DEADLINE, Settings, add_pool, has_pool, is_applied, propose},
+    cluster::{Cluster, DEADLINE, Settings, UNTIL_ELECTION, add_pool, has_pool, is_applied, propose},
     eventually,
 };
 use asterism_model::{
     Effect, Encapsulation, FeatureLevel, NetworkSpec, NodeId, Operation, PoolAttachmentSpec, Reply,
     RequestId, Resilience, SessionId, Timestamp,
 };
-use asterism_raft::{ProposeError, ReadError, Role, TransferError};
-use futures::future::join_all;
+use asterism_raft::{ProposeError, ReadError, Role, Timing, TransferError};
+use futures::future::{join_all, try_join_all};
 
 #[tokio::test]
 async fn a_linearizable_read_on_any_node_sees_committed_entries() {
@@ -93,8 +93,12 @@ async fn a_follower_behind_the_dropped_log_catches_up_by_a_snapshot() {
     .await;
     cluster.start(follower).await;
     cluster.agree(index).await;
-    let status = cluster.replica(follower).status();
-    assert!(status.snapshot >= Some(purged), "{status:#?}");
+    // The status is published after the state.
+    let status = eventually("the snapshot to be reported", async || {
+        let status = cluster.replica(follower).status();
+        if status.snapshot >= Some(purged) { Ok(status) } else { Err(format!("{status:#?}")) }
+    })
+    .await;
 
     let snapshots = std::fs::read_dir(cluster.data_dir(follower).join("snapshots")).unwrap();
     let sizes: Vec<u64> = snapshots.map(|file| file.unwrap().metadata().unwrap().len()).collect();
@@ -205,7 +209,7 @@ async fn a_node_cut_off_for_long_does_not_depose_the_leader_when_it_is_back() {
     eventually("the node to miss its leader", async || {
         let status = cluster.replica(leader).status();
         let member = status.members.iter().find(|member| member.peer.node == NodeId(away)).unwrap();
-        let missed = member.last_heard.is_some_and(|age| age > Duration::from_secs(3));
+        let missed = member.last_heard.is_some_and(|age| age > UNTIL_ELECTION);
         if missed { Ok(()) } else { Err(format!("{member:?}")) }
     })
     .await;
@@ -291,7 +295,7 @@ async fn leadership_is_not_handed_to_a_node_that_cannot_take_it() {
 /// A message that was given up for its size and sent again would never arrive, and nothing behind it either.
 #[tokio::test]
 async fn a_large_command_is_committed_over_a_slow_line_and_so_is_what_follows() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::with(3, Settings { timing: Timing::default(), ..Settings::default() }).await;
     let leader = cluster.leader().await;
     let (away, _) = cluster.running().find(|(node, _)| *node != leader).unwrap();
     cluster.kill(away);
@@ -343,13 +347,20 @@ fn long_command(names: usize) -> Operation {
     Operation::UpdateNetwork { network: "n".parse().unwrap(), change }
 }
 
-/// Fills the state with networks. Returns the last index.
+/// Fills the state with networks, in batches that leave time for heartbeats. Returns the last index.
 async fn make_large(cluster: &Cluster) -> u64 {
     cluster.commit(add_pool("p")).await;
-    let leader = cluster.replica(cluster.leader().await);
-    let proposals = (0..1200).map(|number| propose(leader, create_network(&format!("network-{number}"))));
-    let proposed = join_all(proposals).await;
-    proposed.into_iter().map(|proposed| proposed.unwrap().index).max().unwrap()
+    let mut index = 0;
+    for batch in 0..12 {
+        let committed = eventually("a batch to be committed", async || {
+            let leader = cluster.replica(cluster.leader().await);
+            let networks = (0..100).map(|number| create_network(&format!("network-{batch}-{number}")));
+            try_join_all(networks.map(|network| propose(leader, network))).await.map_err(|it| it.to_string())
+        })
+        .await;
+        index = committed.iter().map(|committed| committed.index).max().unwrap();
+    }
+    index
 }
 
 fn create_network(name: &str) -> Operation {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::support::{
     TIMEOUT,
-    cluster::{Cluster, Settings, add_pool, has_pool, propose},
+    cluster::{Cluster, Settings, UNTIL_ELECTION, add_pool, has_pool, propose},
     eventually,
 };
 use asterism_model::{
@@ -120,7 +120,7 @@ async fn a_removed_node_that_keeps_running_is_refused_and_disturbs_no_member() {
     assert!(error.to_string().contains("its id can't be used again"), "{error}");
     // The node contacts its former leader, and gets the refusal.
     let removed = cluster.replica(gone);
-    let read = removed.read_linearizable(std::time::Duration::from_secs(2)).await;
+    let read = removed.read_linearizable(UNTIL_ELECTION).await;
     assert!(read.is_err(), "{read:?}");
     let term = leading.status().term;
     cluster.commit(add_pool("p")).await;

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     path::PathBuf,
     sync::{Arc, Mutex},
     thread,
@@ -11,9 +11,10 @@ use std::{
 
 use asterism_model::{ClusterId, Name, NodeId, Operation, Reply, Timestamp, stored};
 use asterism_raft::{
-    ConnectError, PeerConnector, ProposeError, Proposed, Replica, ReplicaConfig, StartError, TlsPeers,
-    WINDOW_BYTES,
+    ConnectError, PeerConnector, ProposeError, Proposed, Replica, ReplicaConfig, StartError, Timing,
+    TlsPeers, WINDOW_BYTES,
 };
+use asterism_rig::ports;
 use tempfile::TempDir;
 use tokio::{
     net::TcpListener,
@@ -31,6 +32,16 @@ use super::{
 };
 
 pub const DEADLINE: Duration = Duration::from_secs(10);
+
+/// Tests expect a leader to stay. With the default timeouts, a busy disk or CPU would depose it.
+const TIMING: Timing = Timing {
+    heartbeat: Duration::from_millis(100),
+    election_min: Duration::from_millis(750),
+    election_max: Duration::from_millis(1500),
+};
+
+/// After this time without a leader, a node has certainly stood for election.
+pub const UNTIL_ELECTION: Duration = TIMING.election_max.saturating_mul(3);
 
 pub struct Cluster {
     pub pki: Pki,
@@ -51,6 +62,7 @@ type Aliases = Arc<Mutex<BTreeMap<u64, u64>>>;
 pub struct Settings {
     pub cluster: String,
     pub snapshot_every: u64,
+    pub timing: Timing,
     /// A node doesn't look at its own certificate at the start.
     pub lies: bool,
 }
@@ -89,23 +101,15 @@ impl PeerConnector for Wired {
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { cluster: "test".to_owned(), snapshot_every: 5000, lies: false }
+        Self { cluster: "test".to_owned(), snapshot_every: 5000, timing: TIMING, lies: false }
     }
 }
 
 impl Cluster {
     /// `nodes` replicas, started and not yet a cluster.
     pub async fn started(nodes: u64, settings: Settings) -> Self {
-        // Bound again when the nodes start. An address of the test's own: on 127.0.0.1, a connection of
-        // someone else may have taken a port meanwhile. All are held until the last is known, or one port
-        // could be given twice.
-        let mut held = BTreeMap::new();
-        for node in 1..=nodes {
-            held.insert(node, TcpListener::bind((own_ip(), 0)).await.unwrap());
-        }
         let addresses: BTreeMap<u64, SocketAddr> =
-            held.iter().map(|(node, listener)| (*node, listener.local_addr().unwrap())).collect();
-        drop(held);
+            (1..).zip(ports::free(nodes.try_into().unwrap())).collect();
         let mut links = BTreeMap::new();
         for from in 1..=nodes {
             for to in (1..=nodes).filter(|to| *to != from) {
@@ -138,7 +142,8 @@ impl Cluster {
         let cluster = Self::started(nodes, settings).await;
         cluster.replica(1).initialise(cluster.members(), TIMEOUT).await.unwrap();
         let name: Name = cluster.settings.cluster.parse().unwrap();
-        cluster.commit(Operation::InitCluster { cluster: ClusterId(1), name }).await;
+        let founded = cluster.commit(Operation::InitCluster { cluster: ClusterId(1), name }).await;
+        cluster.agree(founded.index).await;
         cluster
     }
 
@@ -163,6 +168,7 @@ impl Cluster {
         let address = self.addresses[&node].to_string();
         let mut config = ReplicaConfig::new(NodeId(node), cluster, self.data_dir(node), address);
         config.snapshot_every = self.settings.snapshot_every;
+        config.timing = self.settings.timing;
         config
     }
 
@@ -256,8 +262,8 @@ impl Cluster {
     pub async fn leader_among(&self, nodes: &[u64]) -> u64 {
         eventually("a leader", async || {
             let leads = |node: &&u64| self.replica(**node).watch_leadership().borrow().is_leader;
-            let seen: Vec<_> = nodes.iter().map(|node| self.replica(*node).status()).collect();
-            nodes.iter().find(leads).copied().ok_or_else(|| format!("{seen:#?}"))
+            let seen = || nodes.iter().map(|node| self.replica(*node).status()).collect::<Vec<_>>();
+            nodes.iter().find(leads).copied().ok_or_else(|| format!("{:#?}", seen()))
         })
         .await
     }
@@ -267,10 +273,7 @@ impl Cluster {
     pub async fn commit(&self, operation: Operation) -> Proposed {
         eventually("a commit", async || {
             let leader = self.leader().await;
-            match propose(self.replica(leader), operation.clone()).await {
-                Ok(proposed) => Ok(proposed),
-                Err(error) => Err(error.to_string()),
-            }
+            propose(self.replica(leader), operation.clone()).await.map_err(|error| error.to_string())
         })
         .await
     }
@@ -310,12 +313,6 @@ impl Drop for Cluster {
         let nodes: Vec<u64> = self.running.keys().copied().collect();
         nodes.into_iter().for_each(|node| self.kill(node));
     }
-}
-
-/// A loopback address by process, as each test is one.
-fn own_ip() -> Ipv4Addr {
-    let [_, _, high, low] = std::process::id().to_be_bytes();
-    Ipv4Addr::new(127, 1, high, low)
 }
 
 /// Returns when no task of the runtime runs any more; waiting isn't allowed on a thread that runs tasks.

@@ -23,7 +23,7 @@ impl World {
 
     /// Applies a command; panics if the state is not valid after it, or if a refusal changed it.
     pub fn apply(&mut self, command: &Command) -> Reply {
-        let before = encode_state(&self.state);
+        let before = self.state.clone();
         let revision = self.state.revision();
         let reply = self.state.apply(command);
         assert_eq!(self.state.violations(), Vec::<String>::new(), "after {command:?}");
@@ -31,7 +31,7 @@ impl World {
             Reply::Refused(refusal) => {
                 assert_eq!(
                     essence(&self.state),
-                    essence_of(&before),
+                    essence(&before),
                     "changed by a refusal of {command:?}: {refusal}"
                 );
             }
@@ -80,11 +80,7 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
 /// All of a state that a refusal must leave alone: everything but time, the sessions, which age, and the
 /// audit trail.
 pub fn essence(state: &NetworkState) -> serde_json::Value {
-    essence_of(&encode_state(state))
-}
-
-fn essence_of(bytes: &[u8]) -> serde_json::Value {
-    let mut stored: serde_json::Value = serde_json::from_slice(bytes).unwrap();
+    let mut stored: serde_json::Value = serde_json::from_slice(&encode_state(state)).unwrap();
     let fields = stored["value"].as_object_mut().unwrap();
     assert!(fields.remove("clock").is_some() && fields.remove("sessions").is_some());
     fields.remove("audit");

@@ -169,20 +169,15 @@ impl<'a> Comparison<'a> {
     }
 
     /// Which of our events an event of theirs can be.
-    fn fitting(&self, theirs: &Json, ours: &[Json]) -> Vec<usize> {
-        let known = self.names.ours(theirs["ref"].as_str().unwrap());
-        let fits = |event: &Json| {
+    fn fitting(&mut self, theirs: &Json, ours: &[Json]) -> Vec<usize> {
+        let known = self.names.ours(theirs["ref"].as_str().unwrap()).cloned();
+        let mut fits = |event: &Json| {
             if event["class"] != theirs["class"] || event["operation"] != theirs["operation"] {
                 return false;
             }
-            match known {
+            match &known {
                 Some(known) => event["ref"] == known.as_str(),
-                None => {
-                    let mut names = self.names.clone();
-                    let mut trial = Comparison { is_of_26: self.is_of_26, ..Comparison::new(&mut names) };
-                    trial.event(theirs, event);
-                    trial.differences.is_empty()
-                }
+                None => self.agrees(|trial| trial.event(theirs, event)),
             }
         };
         (0..ours.len()).filter(|index| fits(&ours[*index])).collect()
@@ -281,11 +276,17 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    fn fits(&self, place: &str, theirs: &Json, ours: &Json) -> bool {
-        let mut names = self.names.clone();
-        let mut trial = Comparison { is_of_26: self.is_of_26, ..Comparison::new(&mut names) };
-        trial.values(place, theirs, ours);
-        trial.differences.is_empty()
+    fn fits(&mut self, place: &str, theirs: &Json, ours: &Json) -> bool {
+        self.agrees(|trial| trial.values(place, theirs, ours))
+    }
+
+    /// Whether `compare` finds no difference. Nothing is learned or reported.
+    fn agrees(&mut self, compare: impl FnOnce(&mut Comparison<'_>)) -> bool {
+        self.names.tentatively(|names| {
+            let mut trial = Comparison { is_of_26: self.is_of_26, ..Comparison::new(names) };
+            compare(&mut trial);
+            trial.differences.is_empty()
+        })
     }
 
     /// Sets of references are compared as sets; all else in order.

@@ -16,10 +16,12 @@ pub(super) enum Kind {
 }
 
 /// The names that are known so far, the recording's first.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(super) struct Names {
     ours: BTreeMap<String, String>,
     theirs: BTreeMap<String, String>,
+    /// For each learned pair, its key and the earlier value in `ours` and in `theirs`.
+    journal: Vec<[(String, Option<String>); 2]>,
 }
 
 impl Names {
@@ -78,9 +80,26 @@ impl Names {
         if kind(theirs) != Kind::Token && (known_ours.is_some() || known_theirs.is_some()) {
             return known_ours.is_some_and(|known| known == ours);
         }
-        self.ours.insert(theirs.to_owned(), ours.to_owned());
-        self.theirs.insert(ours.to_owned(), theirs.to_owned());
+        self.journal.push([
+            (theirs.to_owned(), self.ours.insert(theirs.to_owned(), ours.to_owned())),
+            (ours.to_owned(), self.theirs.insert(ours.to_owned(), theirs.to_owned())),
+        ]);
         true
+    }
+
+    /// Runs `trial`, and forgets the names that it learned.
+    pub(super) fn tentatively<T>(&mut self, trial: impl FnOnce(&mut Names) -> T) -> T {
+        let start = self.journal.len();
+        let result = trial(self);
+        for entry in self.journal.drain(start..).rev() {
+            for (map, (key, earlier)) in [&mut self.ours, &mut self.theirs].into_iter().zip(entry) {
+                match earlier {
+                    Some(earlier) => map.insert(key, earlier),
+                    None => map.remove(&key),
+                };
+            }
+        }
+        result
     }
 
     pub(super) fn ours(&self, theirs: &str) -> Option<&String> {

@@ -17,10 +17,6 @@ use crate::error::{LabError, Result};
 pub const XCP_NG_CIPHERS: &str = "AES256-SHA256:AES256-SHA:AES128-GCM-SHA256:AES128-SHA256:AES128-SHA";
 /// The only protocol that XCP-ng 8.3 offers.
 pub const XCP_NG_PROTOCOLS: &str = "TLSv1.2";
-/// Size of the hosts' RSA keys, as XCP-ng makes them.
-const RSA_BITS: u32 = 2048;
-/// With an exponent below 65537, OpenSSL 3 searches its primes four times as fast.
-const RSA_EXPONENT: u32 = 257;
 
 /// Files of one identity, PEM.
 #[derive(Clone, Debug)]
@@ -136,7 +132,7 @@ impl Keys {
     fn kind(self) -> asterism_pki::Keys {
         match self {
             Self::Ecdsa => asterism_pki::Keys::Ecdsa,
-            Self::Rsa => asterism_pki::Keys::Rsa { bits: RSA_BITS, exponent: RSA_EXPONENT },
+            Self::Rsa => asterism_pki::Keys::RSA_FOR_TESTS,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use asterism_pki::{Keys, Subject};
 
-const KEYS: Keys = Keys::Rsa { bits: 2048, exponent: 65537 };
+const KEYS: Keys = Keys::RSA_FOR_TESTS;
 
 pub struct Authority(asterism_pki::Authority);
 

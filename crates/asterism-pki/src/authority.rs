@@ -45,6 +45,12 @@ pub enum Keys {
     },
 }
 
+impl Keys {
+    /// The size of XCP-ng's keys. With an exponent below 65537, OpenSSL 3 searches its primes four times as
+    /// fast.
+    pub const RSA_FOR_TESTS: Self = Self::Rsa { bits: 2048, exponent: 257 };
+}
+
 /// An authority's certificate and key.
 pub struct Authority {
     certificate: X509,

@@ -101,8 +101,8 @@ fn rehearsal(config: &Config) -> anyhow::Result<()> {
 mod tests {
     use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt as _, path::Path};
 
-    use asterism_model::NodeId;
-    use asterism_pki::{Authority, Certificate, DAY, InitialPki, Issued, Keys, PrivateKey, Subject, files};
+    use asterism_model::{AccessRole, NodeId};
+    use asterism_pki::{Authority, Certificate, DAY, Issued, Keys, PrivateKey, Subject, files};
     use openssl::{
         asn1::Asn1Time,
         ec::{EcGroup, EcKey},
@@ -138,10 +138,13 @@ mod tests {
 
     fn files() -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();
-        let nodes = vec![node(1), node(2)];
-        InitialPki { nodes, admin: "admin".parse().unwrap(), days: 365 }.make(dir.path(), NOW).unwrap();
-        let short = files::open_authority(dir.path()).unwrap().issue(&node(1), NOW, 90).unwrap();
-        files::replace_pair(dir.path(), "node1", &short).unwrap();
+        let authority = Authority::create("Asterism authority", Keys::Ecdsa, NOW, 365).unwrap();
+        files::write_authority(dir.path(), &authority).unwrap();
+        let admin = Subject::Caller { name: "admin".parse().unwrap(), role: AccessRole::Admin };
+        for (subject, days) in [(node(1), 90), (node(2), 365), (admin, 365)] {
+            let issued = authority.issue(&subject, NOW, days).unwrap();
+            files::write_pair(dir.path(), &subject.common_name(), &issued).unwrap();
+        }
         dir
     }
 

@@ -6,16 +6,13 @@ use std::{
 };
 
 use asterism_model::{PoolId, chain};
+use asterism_pki::{Authority, Keys, Subject};
 use asterism_xapi::{PoolSession, Secret, Trust, XapiConfig, XapiError, fingerprint_of_pem, survey};
 use asterism_xapi_sim::{Identity, Listen, Simulator};
 use openssl::{
-    asn1::Asn1Time,
-    bn::BigNum,
-    hash::MessageDigest,
     pkey::PKey,
-    rsa::Rsa,
     ssl::{SslAcceptor, SslMethod, SslVersion},
-    x509::{X509, X509NameBuilder, extension::BasicConstraints},
+    x509::X509,
 };
 
 use super::support::{address, config, connected, connected_where, host, open, spec, start_on};
@@ -62,14 +59,17 @@ async fn a_master_with_an_unknown_fingerprint_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_certificates_signed_by_the_ca_are_trusted() {
-    let (signed, other) = (identity(), identity());
+    let authority = authority();
+    let subject = Subject::Other { name: "h1".into(), names: vec!["h1".into()], keys: Keys::RSA_FOR_TESTS };
+    let signed = authority.issue_timeless(&subject).unwrap();
     let mut spec = spec(1);
-    spec.hosts = vec![host(1).with_identity(signed.clone())];
+    spec.hosts =
+        vec![host(1).with_identity(Identity { certificate: signed.certificate_pem, key: signed.key_pem })];
     let simulator = start_on(spec, Listen::https(0));
     let mut config = config(&simulator, &["h1"]);
-    config.trust = Trust::Authority(signed.certificate);
+    config.trust = Trust::Authority(authority.certificate_pem().into());
     assert!(survey(&config).await.is_ok());
-    config.trust = Trust::Authority(other.certificate);
+    config.trust = Trust::Authority(identity().certificate);
     let error = survey(&config).await.unwrap_err();
     assert!(matches!(error, XapiError::Untrusted { .. }), "{error:?}");
 }
@@ -113,25 +113,12 @@ async fn a_session_requires_a_pool_uuid_and_trust_settings() {
     assert!(refused(config).contains("expected a CA or a fingerprint"));
 }
 
+fn authority() -> Authority {
+    Authority::create_timeless("an authority", Keys::RSA_FOR_TESTS).unwrap()
+}
+
 /// A self-signed CA certificate.
 pub fn identity() -> Identity {
-    let key = PKey::from_rsa(Rsa::generate(2048).unwrap()).unwrap();
-    let mut name = X509NameBuilder::new().unwrap();
-    name.append_entry_by_text("CN", "an authority").unwrap();
-    let name = name.build();
-    let mut builder = X509::builder().unwrap();
-    builder.set_version(2).unwrap();
-    builder.set_serial_number(&BigNum::from_u32(1).unwrap().to_asn1_integer().unwrap()).unwrap();
-    builder.set_subject_name(&name).unwrap();
-    builder.set_issuer_name(&name).unwrap();
-    builder.set_not_before(&Asn1Time::days_from_now(0).unwrap()).unwrap();
-    builder.set_not_after(&Asn1Time::days_from_now(2).unwrap()).unwrap();
-    builder.set_pubkey(&key).unwrap();
-    builder.append_extension(BasicConstraints::new().critical().ca().build().unwrap()).unwrap();
-    builder.sign(&key, MessageDigest::sha256()).unwrap();
-    let text = |pem: Vec<u8>| String::from_utf8(pem).unwrap();
-    Identity {
-        certificate: text(builder.build().to_pem().unwrap()),
-        key: text(key.private_key_to_pem_pkcs8().unwrap()),
-    }
+    let authority = authority();
+    Identity { certificate: authority.certificate_pem().into(), key: authority.key_pem().into() }
 }

@@ -24,7 +24,7 @@ fn fingerprint_in(path: &Path) -> CertificateFingerprint {
 }
 
 fn new_authority() -> Authority {
-    Authority::create_timeless("another", Keys::Rsa { bits: 2048, exponent: 65537 }).unwrap()
+    Authority::create_timeless("another", Keys::RSA_FOR_TESTS).unwrap()
 }
 
 /// What Xen Orchestra's plugin does when it starts with `override-certs`.

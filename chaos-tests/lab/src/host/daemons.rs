@@ -139,6 +139,11 @@ impl Host {
         unixctl::ask(&self.switch_control(), &commands).map(drop)
     }
 
+    /// Waits until the cached flows reflect all earlier changes. The first pass may have begun before them.
+    pub(crate) fn wait_for_revalidation(&self) -> Result<()> {
+        unixctl::ask(&self.switch_control(), &vec![("revalidator/wait", Vec::new()); 2]).map(drop)
+    }
+
     /// Whether this version of the switch has the `ovs-appctl` command.
     fn switch_knows(&self, command: &str) -> Result<bool> {
         let all = unixctl::ask(&self.switch_control(), &[("list-commands", Vec::new())])?;

@@ -12,6 +12,7 @@ use crate::{
     control::ControlPair,
     error::Result,
     host::HostState,
+    parallel,
     probe::{Endpoint, Probe, ProbePlan},
     rows::{Journal, JournalEntry, RowDiff, RowSnapshot},
     wait::until,
@@ -56,8 +57,11 @@ impl Lab {
     /// Starts counting broadcasts in the named VMs.
     ///
     /// # Errors
-    /// When there is no such VM.
+    /// When there is no such VM, or a running switch does not answer.
     pub fn broadcast_probe(&self, vms: &[&str]) -> Result<BroadcastProbe> {
+        // A broadcast is sent only once, so it must not fall into the `DEVICE_CHANGE_GAP` of a new VM.
+        let running: Vec<_> = self.hosts().filter(|host| host.state() == HostState::Running).collect();
+        parallel::map(&running, |host| host.wait_for_revalidation()).into_iter().collect::<Result<()>>()?;
         BroadcastProbe::open(vms.iter().map(|name| self.vm(name)).collect::<Result<Vec<_>>>()?)
     }
 

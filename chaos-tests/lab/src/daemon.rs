@@ -98,7 +98,7 @@ impl Daemon {
     }
 }
 
-pub(crate) fn tail(file: &Path, lines: usize) -> String {
+fn tail(file: &Path, lines: usize) -> String {
     let text = std::fs::read_to_string(file).unwrap_or_default();
     let all: Vec<_> = text.lines().collect();
     all[all.len().saturating_sub(lines)..].join("\n")

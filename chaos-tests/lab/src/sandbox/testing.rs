@@ -38,7 +38,7 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
     if require().is_ok() {
         let hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
-            print_controllers_logs();
+            print_logs();
             hook(panic);
         }));
         return Isolation::RunBodyNow;
@@ -78,11 +78,15 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
     Isolation::CannotRunHere
 }
 
-/// The logs vanish with the sandbox.
-fn print_controllers_logs() {
+/// The logs vanish with the sandbox. A switch's log shows its real BFD states, which its database may lack.
+fn print_logs() {
     let dirs = std::fs::read_dir(crate::builder::DIR).into_iter().flatten().flatten();
-    for log in dirs.map(|dir| dir.path().join("asterismd.log")).filter(|log| log.exists()) {
-        eprintln!("== {}\n{}", log.display(), crate::daemon::tail(&log, 30));
+    let logs = dirs.flat_map(|dir| ["asterismd.log", "ovs-vswitchd.log"].map(|name| dir.path().join(name)));
+    for log in logs.filter(|log| log.exists()) {
+        let text = std::fs::read_to_string(&log).unwrap_or_default();
+        // Each change of a BFD state is followed by a page of indented details.
+        let lines: Vec<_> = text.lines().filter(|line| !line.is_empty() && !line.starts_with(' ')).collect();
+        eprintln!("== {}\n{}", log.display(), lines[lines.len().saturating_sub(30)..].join("\n"));
     }
 }
 

@@ -83,6 +83,7 @@ async fn check(mut setup: Setup, way: Way) {
     setup.start_ovsdb();
     setup.ok("network create blue --pool p1:storage --pool p2:storage");
     setup.ok("network create solo --pool p2:storage");
+    keep_hosts_alive(&setup);
     for (host, bridge, port) in [(2, "ast1", "web"), (3, "ast1", "db"), (3, "ast2", "mail")] {
         setup.attach(host, bridge, port).await;
     }
@@ -109,6 +110,16 @@ async fn check(mut setup: Setup, way: Way) {
     }
     expect_file!["ways.txt"]
         .assert_eq(&transcript.replace(&setup.hosts[4].endpoint().to_string(), "$OVSDB5"));
+}
+
+/// Adds a network whose tunnels are up. A host without such a tunnel is judged dead after ten seconds.
+fn keep_hosts_alive(setup: &Setup) {
+    setup.ok("network create alive --pool p1:storage,prefer=b --pool p2:storage --resilience single");
+    for host in &setup.hosts[..4] {
+        for tunnel in host.vsctl(&["list-ifaces", "ast3"]).lines() {
+            host.vsctl(&["set", "Interface", tunnel, "bfd_status:state=up", "bfd_status:forwarding=true"]);
+        }
+    }
 }
 
 fn run(setup: &Setup, words: &str, options: &[(&str, &str)]) -> Option<(Value, String)> {

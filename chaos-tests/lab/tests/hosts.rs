@@ -66,6 +66,33 @@ fn pings_cross_until_a_cable_is_pulled_and_management_is_another_cable() {
     );
 }
 
+/// See `SEPARATE_TUNNELS`. The broadcast makes a switch search its wide flows first.
+#[test]
+fn a_tunnel_returns_after_other_traffic_between_its_hosts() {
+    in_sandbox!(
+        || {
+            let mut lab = Lab::builder().pools(1).hosts(2).build()?;
+            for (name, host, peer) in [("va", A, B), ("vb", B, A)] {
+                let line = format!("-b -c 1 -W 0.01 -I {TRANSPORT_BRIDGE} 255.255.255.255");
+                let ping = Tool::new("ping").args(line.split(' ')).inside(lab.host(peer)?.netns());
+                ping.output("sending a broadcast")?;
+                join(&lab, host, peer, "vxlan")?;
+                lab.add_vm(vm(name, host, host.host))?;
+            }
+            lab.wait_for_ping("va", "vb", SOON)?;
+            for (host, peer) in [(A, B), (B, A)] {
+                lab.host(host)?.vsctl().run(&format!("del-port t-{}", peer.flat()))?;
+            }
+            assert!(!pings(&lab)?);
+            assert!(lab.host(A)?.netns().ping(B.transport().into())?);
+            join(&lab, A, B, "vxlan")?;
+            join(&lab, B, A, "vxlan")?;
+            lab.wait_for_ping("va", "vb", SOON)
+        },
+        LAB
+    );
+}
+
 #[test]
 fn gre_and_geneve_carry_frames_too() {
     in_sandbox!(

@@ -2,7 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
-use asterism_lab::{Host, LabError, Result, Tool};
+use asterism_lab::{Host, LabError, Result};
 use serde::{Deserialize, Serialize};
 
 use super::{disk::Behavior, setup, world::World};
@@ -94,10 +94,7 @@ impl Breakage {
                 let copies = format!(",output:{}", number.trim()).repeat(6);
                 let flow = format!("priority=9,dl_dst=ff:ff:ff:ff:ff:ff,actions=NORMAL{copies}");
                 let bridge = bridge(world, host, setup::MAIN)?;
-                let tool = Tool::new("ovs-ofctl").args(["add-flow", &bridge, &flow]);
-                let tool =
-                    host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value));
-                tool.run("having frames delivered twice").map(drop)
+                host.ofctl("add-flow", &bridge, &flow).map(drop)
             }
             Self::NetworksJoined => {
                 let (one, other) = (bridge(world, host, setup::MAIN)?, bridge(world, host, setup::OTHER)?);

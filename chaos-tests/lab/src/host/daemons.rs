@@ -19,6 +19,10 @@ const START_DEADLINE: Duration = Duration::from_secs(30);
 /// this value for every host.
 const REVALIDATOR_MS: u32 = 100;
 
+/// Forwards as the default rule does, but keeps the cached flows of tunnels apart from all others.
+/// Where they overlap, a userspace switch before 3.1.3 can update the wrong one, and tunnels stay down.
+const SEPARATE_TUNNELS: &str = "udp,tp_dst=4789,actions=normal";
+
 impl Host {
     /// Writes a database with the transport bridge and nothing else, as a host's installation would.
     pub(super) fn install(&self) -> Result<()> {
@@ -86,6 +90,7 @@ impl Host {
         drop(std::os::unix::fs::symlink("ovs-vswitchd.ctl", link));
         self.vswitchd = Some(daemon);
         self.wait_for_switch(counter)?;
+        self.ofctl("add-flow", TRANSPORT_BRIDGE, SEPARATE_TUNNELS)?;
         // The bridge's internal port is a tap device. It survives a restart of the switch, with its address.
         let add = |address| format!("addr replace {address}/{PREFIX} dev {TRANSPORT_BRIDGE}\n");
         let addresses: String = self.addresses.iter().map(add).collect();
@@ -162,6 +167,15 @@ impl Host {
         // `active member mac: 0a:00:00:00:00:01(at1-2)`; before Open vSwitch 2.15 with another noun.
         let active = shown.lines().filter(|line| line.starts_with("active ") && line.contains(" mac: "));
         Ok(active.filter_map(|line| Some(line.split_once('(')?.1.strip_suffix(')')?.to_owned())).collect())
+    }
+
+    /// Runs a command of `ovs-ofctl` on one of its bridges.
+    ///
+    /// # Errors
+    /// When the switch refuses it, or has no such bridge.
+    pub fn ofctl(&self, command: &str, bridge: &str, flow: &str) -> Result<String> {
+        let bridge = format!("unix:{}/{bridge}.mgmt", self.dir.display());
+        Tool::new("ovs-ofctl").args([command, &bridge, flow]).run(format!("ovs-ofctl on {}", self.name))
     }
 
     /// Where `ovs-appctl` reaches its switch.

@@ -10,7 +10,6 @@ use crate::{
     address::{HostName, POOLS_MAX},
     error::{LabError, Result},
     host::{BridgeRef, Host, OvsdbListen, SITE_BRIDGE, SITE_NIC},
-    tool::Tool,
     vm::{Cidr, MTU_DEFAULT, Vm, VmSpec},
     xapi::label,
 };
@@ -52,7 +51,7 @@ impl Lab {
             format!("priority=2,dl_vlan={TAG},actions=normal"),
             "priority=1,cookie=1,actions=drop".to_owned(),
         ] {
-            ofctl(&switch, "add-flow", &format!("in_port={SITE_NIC},{flow}"))?;
+            switch.ofctl("add-flow", SITE_BRIDGE, &format!("in_port={SITE_NIC},{flow}"))?;
         }
         self.vlan = Some(Vlan { switch, machine });
         for host in self.hosts.values().filter(|host| host.name().pool == pool) {
@@ -87,13 +86,8 @@ impl Lab {
     /// When its switch does not answer.
     pub fn stray_frames(&self) -> Result<u64> {
         let Some(vlan) = &self.vlan else { return Ok(0) };
-        let text = ofctl(&vlan.switch, "dump-aggregate", "cookie=1/-1")?;
+        let text = vlan.switch.ofctl("dump-aggregate", SITE_BRIDGE, "cookie=1/-1")?;
         let count = text.split_whitespace().find_map(|word| word.strip_prefix("packet_count=")?.parse().ok());
         count.ok_or(LabError::Unreadable { what: "ovs-ofctl dump-aggregate".into(), problem: text })
     }
-}
-
-fn ofctl(switch: &Host, command: &str, flow: &str) -> Result<String> {
-    let bridge = format!("unix:{}/{SITE_BRIDGE}.mgmt", switch.dir().display());
-    Tool::new("ovs-ofctl").args([command, &bridge, flow]).run("asking the switch of the site")
 }

@@ -117,9 +117,7 @@ fn add_bridge_with_flows(host: &Host, peer: HostName) -> Result<()> {
         "priority=1,in_port=1,actions=drop",
         "priority=0,actions=set_field:2->tun_id,normal",
     ] {
-        let tool = Tool::new("ovs-ofctl").args(["add-flow", "flows", flow]);
-        let tool = host.environment().into_iter().fold(tool, |tool, (key, value)| tool.env(key, value));
-        tool.run("adding a flow")?;
+        host.ofctl("add-flow", "flows", flow)?;
     }
     Ok(())
 }

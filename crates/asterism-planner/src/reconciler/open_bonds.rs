@@ -3,8 +3,11 @@
 //! Bridges forward link-local frames, so that guests can run spanning tree. An open bond runs passive LACP:
 //! it would take a guest for its partner, and stop all traffic. So the hosts above stop forwarding such
 //! frames before a bond opens, and resume when it has closed. Spanning tree tolerates a gap of some seconds.
+//!
+//! Each step waits for the switch, not only for its database. A switch without a live tunnel may be stopped,
+//! and is not waited for.
 
-use asterism_model::{BondMode, BridgeOwner, HostId, HostTarget, ObservedBridge};
+use asterism_model::{BondMode, BridgeOwner, HostId, HostTarget};
 
 use super::lanes::Lanes;
 use crate::{Picture, evidence::View, loop_guard::Peers};
@@ -20,26 +23,32 @@ pub(super) fn protect(
     let (host, mut open) = (target.host, Peers::new());
     for bridge in target.bridges.values_mut() {
         let network = bridge.network;
-        let shown = || View { picture, network }.peers();
+        let its = View { picture, network };
         let is_open_below = |peer: &HostId| {
             let uplinks = lanes.get(*peer).and_then(|lane| lane.open().get(&network));
             uplinks.is_some_and(|uplinks| uplinks.contains(&host))
         };
         let mut waits_for: Vec<HostId> =
-            shown().filter(|it| bridge.forwards_bpdus && is_open_below(it)).collect();
+            its.peers().filter(|it| bridge.forwards_bpdus && is_open_below(it)).collect();
         bridge.forwards_bpdus &= waits_for.is_empty();
 
         let mut modes = picture.ports_of(network).filter_map(|(_, port)| port.mode);
         let runs_lacp = modes.any(|mode| matches!(mode, BondMode::Ready | BondMode::Open));
+        let was_open = || lanes.get(host).is_some_and(|lane| lane.open().contains_key(&network));
+        let is_closing = picture.lags && was_open() && its.peers().any(|peer| its.lives(peer));
         let bond = bridge.ports.values_mut().find(|port| port.tunnels.len() > 1);
-        if let Some(bond) = bond.filter(|bond| bond.is_open || runs_lacp) {
+        if let Some(bond) = bond.filter(|bond| bond.is_open || runs_lacp || is_closing) {
             let uplinks = bond.tunnels.iter().map(|tunnel| tunnel.peer);
             let forwards = |peer: &HostId| {
                 let above = lanes.view(network, *peer).filter(|above| above.link(host).is_some());
-                above.and_then(View::bridge).is_some_and(forwards_bpdus) && lanes.accepts_changes(*peer)
+                let lags = above.is_some_and(|above| above.picture.lags) && its.lives(*peer);
+                let bridge = above.and_then(View::bridge).filter(|it| it.owner != BridgeOwner::Adopted);
+                bridge.is_some_and(|it| lags || it.settings.forwards_bpdus == Some(true))
+                    && lanes.accepts_changes(*peer)
             };
             let forwarding: Vec<HostId> = uplinks.clone().filter(|it| !runs_lacp && forwards(it)).collect();
             open.insert(network, uplinks.collect());
+            waits_for.extend((!bond.is_open && !runs_lacp).then_some(host));
             bond.is_open &= forwarding.is_empty();
             waits_for.extend(forwarding);
         }
@@ -48,9 +57,4 @@ pub(super) fn protect(
         }
     }
     open
-}
-
-/// Whether the bridge forwards link-local frames because Asterism has set it so.
-fn forwards_bpdus(bridge: &ObservedBridge) -> bool {
-    bridge.owner != BridgeOwner::Adopted && bridge.settings.forwards_bpdus == Some(true)
 }

@@ -146,6 +146,10 @@ pub const PRIMARY_KEY: &str = "bond-primary";
 /// has no meaning on our ports, but a change makes the switch flush the port's learned addresses.
 pub const FORGETTING_KEY: &str = "qinq-ethtype";
 
+/// An entry of `Interface.options` that is added or removed to make the switch check all its ports again.
+/// The default TTL is 64. Pictures omit the entry, so that no comparison undoes the change.
+pub(crate) const RECHECK_OPTION: (&str, &str) = ("ttl", "65");
+
 /// How long a member of a bond with LACP must be down before the bond leaves it, in milliseconds. A switch
 /// that enables LACP briefly marks all members as down (up to 10 ms on Open vSwitch 3.1). Without the delay,
 /// the bond would switch to an arbitrary member.
@@ -357,7 +361,7 @@ fn observe_interface(row: &Row) -> ObservedInterface {
     ObservedInterface {
         name: known_name(row).into(),
         kind: row.text("type").into(),
-        options: without_secret(row.pairs("options")).collect(),
+        options: without_secret(row.pairs("options")).filter(|option| *option != RECHECK_OPTION).collect(),
         bfd: row.pairs("bfd").collect(),
         bfd_state: bfd_state(row),
         error: Some(row.text("error")).filter(|error| !error.is_empty()).map(str::to_owned),

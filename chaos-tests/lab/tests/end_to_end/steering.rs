@@ -1,8 +1,8 @@
 //! Traffic follows the elected stars: in new networks, and after a failure has healed.
 
-use asterism_lab::{HostName, Lab, Result, Tool};
+use asterism_lab::{HostName, Lab, Result, Tool, probe::ProbePlan};
 
-use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
+use super::stage::{self, CALM, PATIENCE, TICK, end_to_end, wait_for_output};
 
 #[test]
 fn new_networks_start_without_detours() {
@@ -45,6 +45,30 @@ fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
             stage::assert_no_outage(&probe, mark, |_| true)?;
         }
         wait_for_output(&lab, "verify", 0, "all is well: ").map(drop)
+    });
+}
+
+/// The frames reach an open bond if the leader can't write to the host above it.
+#[test]
+fn a_bond_that_a_guests_lacp_has_stopped_works_again_when_it_is_closed() {
+    end_to_end!(|| {
+        let mut lab = stage::cluster(1, 3)?;
+        let id = stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        let [center, leaf] = [1, 3].map(|host| HostName::new(1, host));
+        stage::add_vms(&mut lab, "blue", &[center, leaf])?;
+        speak_lacp(&lab, "blue-p1h1")?;
+        let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), TICK))?;
+
+        // The second repair starts from the rows that the first one has left.
+        for _ in 0..2 {
+            lab.controller_mut(1)?.kill()?;
+            let host = lab.host(leaf)?;
+            host.vsctl().run(&format!("set Port au{id} lacp=passive bond_downdelay=100"))?;
+            host.vsctl().run(&format!(r#"wait-until Port au{id} bond_active_slave="00:00:00:00:00:00""#))?;
+            lab.controller_mut(1)?.start()?;
+            probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
+        }
+        stage::wait_until_verified(&lab)
     });
 }
 

@@ -13,8 +13,8 @@ use crate::{
     fencing::this,
     forwarding::SNOOPING_KEYS,
     observe::{
-        BLOCKING_VLAN, BOND_COLUMNS, DOWNDELAY_MS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, carried,
-        has_done_with_primary, ipsec_daemon, is_ours,
+        BLOCKING_VLAN, BOND_COLUMNS, DOWNDELAY_MS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, RECHECK_OPTION,
+        carried, has_done_with_primary, ipsec_daemon, is_ours,
     },
     plugin::known_name,
     row::Row,
@@ -88,6 +88,9 @@ impl Builder<'_> {
             self.reset(change.port, &members, &what);
         }
         self.change_port_columns(change, &what)?;
+        if change.mode == Some(BondMode::Backup) {
+            self.revive(change.port, &members, &what);
+        }
         self.keep_active(change, &members, &what);
         self.change_members(change, &what)
     }
@@ -187,6 +190,23 @@ impl Builder<'_> {
         Ok(())
     }
 
+    /// Makes a bond use its members again after a guest's LACP has disabled them all. The end of LACP is not
+    /// enough: the switch checks them only when an interface or a BFD state changes.
+    fn revive(&mut self, port: RowUuid, members: &[RowUuid], what: &str) {
+        let is_stopped = |port: &Row| port.text("bond_active_slave") == NO_MEMBER;
+        if !self.replica.row(Table::Port, port).is_some_and(is_stopped) {
+            return;
+        }
+        let mut rows = members.iter().filter_map(|it| Some((*it, self.replica.row(Table::Interface, *it)?)));
+        let Some((member, row)) = rows.find(|(_, row)| forwards(row) && row.text("type") != "patch") else {
+            return;
+        };
+        let (key, value) = RECHECK_OPTION;
+        let mutator = if row.get("options", key) == Some(value) { "delete" } else { "insert" };
+        let mutations = json!([["options", mutator, map_json([RECHECK_OPTION])]]);
+        self.write(format!("reviving {what}"), mutate(Table::Interface, this(member), mutations));
+    }
+
     /// Selects a working member when a plain port becomes a bond, or a bond loses its active member. The
     /// switch would pick any member, even a new one whose BFD is not up, and announce that to the other
     /// switches. After the switch has chosen, the picture requests the removal of this setting.
@@ -203,7 +223,7 @@ impl Builder<'_> {
         if staying.len() > 1 && staying.iter().any(|row| active == Some(row.text("mac_in_use"))) {
             return;
         }
-        let works = staying.iter().find(|row| row.get("bfd_status", "forwarding") == Some("true"));
+        let works = staying.iter().find(|row| forwards(row));
         if let Some(row) = works.or(staying.first()) {
             let name = row.text("name").to_owned();
             let what = format!("keeping a member of {what} that works");
@@ -339,6 +359,14 @@ impl Builder<'_> {
         daemon.is_some_and(|daemon| daemon.is_strongswan())
     }
 }
+
+/// Whether BFD lets the interface carry traffic.
+fn forwards(interface: &Row) -> bool {
+    interface.get("bfd_status", "forwarding") == Some("true")
+}
+
+/// `Port.bond_active_slave` of a bond whose members are all disabled.
+const NO_MEMBER: &str = "00:00:00:00:00:00";
 
 /// The mode of a bond that sends and receives on one member (schema: `Port.bond_mode`).
 pub(super) const BACKUP: &str = "active-backup";

@@ -62,6 +62,9 @@ fn a_bond_that_a_guests_lacp_has_stopped_works_again_when_it_is_closed() {
         // The second repair starts from the rows that the first one has left.
         for _ in 0..2 {
             lab.controller_mut(1)?.kill()?;
+            // The leader may have died while it steered a bond.
+            let above = lab.host(center)?;
+            above.vsctl().run(&format!("set Bridge ast{id} other_config:forward-bpdu=true"))?;
             let host = lab.host(leaf)?;
             host.vsctl().run(&format!("set Port au{id} lacp=passive bond_downdelay=100"))?;
             host.vsctl().run(&format!(r#"wait-until Port au{id} bond_active_slave="00:00:00:00:00:00""#))?;

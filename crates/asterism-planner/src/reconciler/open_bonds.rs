@@ -48,6 +48,7 @@ pub(super) fn protect(
             };
             let forwarding: Vec<HostId> = uplinks.clone().filter(|it| !runs_lacp && forwards(it)).collect();
             open.insert(network, uplinks.collect());
+            // A bond that is closing waits for its own switch.
             waits_for.extend((!bond.is_open && !runs_lacp).then_some(host));
             bond.is_open &= forwarding.is_empty();
             waits_for.extend(forwarding);

@@ -6,7 +6,7 @@ use asterism_lab::{Cidr, OFFICE, probe::ProbePlan};
 use super::{
     centers::{HEALED_WITHIN, root},
     report::StepResult,
-    testbed::{BLUE, CALM, TICK, TIMEOUT, Testbed, announce},
+    testbed::{BLUE, TICK, Testbed, announce},
 };
 
 /// Joins the network to a VLAN of the root's pool, and kills the root. The VMs only answer the machine.
@@ -19,16 +19,15 @@ pub(super) fn kill_gateway(testbed: &mut Testbed) -> Result<StepResult> {
         testbed.lab.ctl(&command)?;
     }
     let host = root(testbed)?;
-    let lab = &mut testbed.lab;
+    let lab = &testbed.lab;
     announce(lab.asterctl_ok(&["topology", BLUE])?.trim_end());
     let vms = lab.vms().filter(|vm| vm.spec().network == BLUE && vm.host() != host);
-    let probe =
-        lab.probe(&vms.fold(ProbePlan::new().with_control(), |plan, vm| plan.pair(OFFICE, vm.name(), TICK)))?;
-    probe.wait_until_calm(probe.mark(), 2 * CALM, TIMEOUT, |_| true)?;
-    let mark = probe.mark();
-    lab.kill_host(host)?;
-    probe.wait_until_calm(mark, CALM, TIMEOUT, |_| true)?;
-    let probes = probe.report(mark);
+    testbed.probe_only(vms.fold(ProbePlan::new(), |plan, vm| plan.pair(OFFICE, vm.name(), TICK)))?;
+    let before = testbed.before()?;
+    testbed.lab.kill_host(host)?;
+    testbed.wait_until_calm(&before)?;
+    let probes = testbed.probes_since(&before)?;
+    let lab = &mut testbed.lab;
     lab.revive_host(host)?;
     lab.replug_vms(host)?;
     let strays = lab.stray_frames()?;

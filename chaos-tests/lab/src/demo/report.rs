@@ -6,6 +6,8 @@ use std::{fmt::Write as _, time::Duration};
 
 use asterism_lab::probe::{NOT_MEASURED, ProbeReport, ProbeTotals};
 
+use super::testbed::TICK;
+
 /// Number of pairs with packet loss to list.
 const WORST_SHOWN: usize = 3;
 
@@ -199,7 +201,7 @@ impl Report {
     pub(super) fn print(&self, steps: usize, took: Duration) {
         println!("\n{}", self.table());
         println!(
-            "LOST/SENT: probes between VMs, one per pair every 10 ms.\nROWS: expected + unexpected OVSDB \
+            "LOST/SENT: probes between VMs, one per pair every {TICK:?}.\nROWS: expected + unexpected OVSDB \
              row changes, excluding fences."
         );
         for (title, step) in &self.steps {

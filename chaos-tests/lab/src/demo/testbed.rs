@@ -17,8 +17,8 @@ pub(super) const BLUE: &str = "blue";
 pub(super) const GREEN: &str = "green";
 /// The pool of the pool-wide network.
 pub(super) const GREEN_POOL: u8 = 2;
-/// Time between two probes of a pair.
-pub(super) const TICK: Duration = Duration::from_millis(10);
+/// Time between two probes of a pair. With 10 ms, the switches alone would fill two slow cores.
+pub(super) const TICK: Duration = Duration::from_millis(25);
 /// Loss-free time after which a network counts as recovered. Far longer than BFD and OVSDB delays.
 pub(super) const CALM: Duration = Duration::from_secs(1);
 /// Timeout of every wait.
@@ -85,7 +85,12 @@ impl Testbed {
 
     /// Starts probing all current VM pairs of all networks, and waits until they answer.
     pub(super) fn probe_all(&mut self) -> Result<()> {
-        self.probe = self.lab.probe(&ProbePlan::new().with_control().all_pairs(self.lab.vms(), TICK))?;
+        self.probe_only(ProbePlan::new().all_pairs(self.lab.vms(), TICK))
+    }
+
+    /// Replaces all probes by these, and waits until they are answered.
+    pub(super) fn probe_only(&mut self, plan: ProbePlan) -> Result<()> {
+        self.probe = self.lab.probe(&plan.batched().with_control())?;
         self.wait_until_calm_since(self.probe.mark()).map(drop)
     }
 
@@ -151,11 +156,11 @@ impl Testbed {
         Ok(())
     }
 
-    /// Selects pairs whose VMs are both on running hosts.
+    /// Selects pairs without a VM on a stopped host.
     fn living(&self) -> impl Fn(&Flow) -> bool + use<> {
         let runs = |name: HostName| self.lab.host(name).is_ok_and(|host| host.state() == HostState::Running);
-        let alive: std::collections::BTreeSet<String> =
-            self.lab.vms().filter(|vm| runs(vm.host())).map(|vm| vm.name().to_owned()).collect();
-        move |flow| alive.contains(&flow.from) && alive.contains(&flow.to)
+        let dead: std::collections::BTreeSet<String> =
+            self.lab.vms().filter(|vm| !runs(vm.host())).map(|vm| vm.name().to_owned()).collect();
+        move |flow| !dead.contains(&flow.from) && !dead.contains(&flow.to)
     }
 }

@@ -58,10 +58,14 @@ compute() {
 }
 
 laboratory() {
+    local heavy=$(((laboratories + 1) / 3))
     tests lab --test-threads "$(nproc)" exclusive_
     # A switch that a packet wakes then lets the sender finish, and forwards several packets at once.
     chrt --batch --pid 0 $$
-    tests lab --test-threads $laboratories --skip exclusive_ --skip external_
+    # Scenarios are the heaviest tests. In the order of their names, they would all run together.
+    tests lab --test-threads $heavy --skip end_to_end:: --skip exclusive_ --skip external_ &
+    tests lab --test-threads $((laboratories - heavy)) end_to_end:: --skip exclusive_ --skip external_
+    wait $!
     chrt --other --pid 0 $$
     # This waits for the build in the background.
     build --tests

@@ -71,7 +71,7 @@ impl Cluster {
             data_dir = "data{process}"
             listen = "{address}"
             advertise = "{address}"
-            tls = {{ ca = "ca.pem", cert = "node{node}.pem", key = "node{node}.key", reload_interval = "100ms" }}
+            tls = {{ ca = "ca.pem", cert = "node{node}.pem", key = "node{node}.key", reload_interval = "500ms" }}
             secrets.key = "cluster.key"
             alarms.disk_free_min_mib = 1
             {}

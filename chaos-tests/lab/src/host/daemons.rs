@@ -1,6 +1,9 @@
 //! Starts a host's two daemons and prepares the namespace for the userspace datapath.
 
-use std::{fs, net::Ipv4Addr, os::unix::net::UnixStream, path::PathBuf, process::Command, time::Duration};
+use std::{
+    fs, net::Ipv4Addr, os::unix::net::UnixStream, path::PathBuf, process::Command, sync::OnceLock,
+    time::Duration,
+};
 
 use super::{Host, OvsdbListen, TRANSPORT_BRIDGE, unixctl};
 use crate::{
@@ -199,10 +202,14 @@ pub(super) fn leave_to_the_switch(netns: &Netns, nic: &str) -> Result<()> {
 }
 
 /// The version that `ovs-ctl` writes into the root row of a host when it starts the switch.
-fn switch_version() -> Result<String> {
+fn switch_version() -> Result<&'static str> {
+    static KNOWN: OnceLock<String> = OnceLock::new();
+    if let Some(version) = KNOWN.get() {
+        return Ok(version);
+    }
     let text = Tool::new("ovs-vswitchd").arg("--version").run("asking for the version of ovs-vswitchd")?;
     let version = text.lines().next().and_then(|line| line.rsplit(' ').next());
-    version.map(str::to_owned).ok_or_else(|| LabError::Unreadable {
+    version.map(|it| KNOWN.get_or_init(|| it.to_owned()).as_str()).ok_or_else(|| LabError::Unreadable {
         what: "ovs-vswitchd --version".into(),
         problem: "no output".into(),
     })

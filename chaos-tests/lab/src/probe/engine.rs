@@ -8,7 +8,6 @@ use std::{
     collections::BinaryHeap,
     io,
     net::{SocketAddr, UdpSocket},
-    os::fd::AsFd,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -16,12 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use nix::{
-    poll::{PollFd, PollFlags, ppoll},
-    sys::time::TimeSpec,
-};
-
-use super::flow_log::FlowLog;
+use super::{flow_log::FlowLog, readable};
 
 /// Longest sleep: how soon the thread notices that it should end.
 const TICK: Duration = Duration::from_millis(50);
@@ -78,8 +72,7 @@ impl Engine {
     pub(super) fn run(mut self) {
         while !self.ending.load(Ordering::SeqCst) {
             self.send_due();
-            self.sleep();
-            self.receive();
+            self.receive(&readable(&self.sockets, self.time_to_sleep()));
         }
     }
 
@@ -105,18 +98,15 @@ impl Engine {
         }
     }
 
-    fn sleep(&self) {
+    fn time_to_sleep(&self) -> Duration {
         let next = self.due.peek().map_or(TICK, |Reverse((due, _))| due.saturating_sub(self.start.elapsed()));
-        let mut ready: Vec<PollFd<'_>> =
-            self.sockets.iter().map(|socket| PollFd::new(socket.as_fd(), PollFlags::POLLIN)).collect();
-        // An interruption is harmless: the loop checks all sockets anyway.
-        let _ = ppoll(&mut ready, Some(TimeSpec::from_duration(next.min(TICK))), None);
+        next.min(TICK)
     }
 
-    fn receive(&self) {
+    fn receive(&self, ready: &[usize]) {
         let mut buffer = [0; 64];
         let mut answers = Vec::new();
-        for socket in &self.sockets {
+        for socket in ready.iter().map(|position| &self.sockets[*position]) {
             for _ in 0..BURST {
                 let (length, from) = match socket.recv_from(&mut buffer) {
                     Ok(received) => received,

@@ -10,9 +10,10 @@
 mod engine;
 mod flow_log;
 mod report;
+mod sockets;
 
 use std::{
-    net::{Ipv4Addr, UdpSocket},
+    net::Ipv4Addr,
     panic::{self, AssertUnwindSafe},
     sync::{
         Arc, Mutex, PoisonError,
@@ -32,6 +33,7 @@ use crate::{
 use engine::{Engine, EngineFlow};
 use flow_log::FlowLog;
 pub use report::{DEVICE_CHANGE_GAP, FlowReport, OUTAGE, ProbeReport, ProbeTotals};
+pub(crate) use sockets::{open, readable};
 
 /// Number of flows in a batch. Their probes must fit into a socket's default buffer several times.
 const BATCH: usize = 40;
@@ -324,17 +326,4 @@ impl Drop for Probe {
         self.ending.store(true, Ordering::SeqCst);
         drop(self.thread.take().map(JoinHandle::join));
     }
-}
-
-/// A non-blocking UDP socket inside a VM, open to broadcasts.
-pub(crate) fn open(endpoint: &Endpoint, port: u16) -> Result<UdpSocket> {
-    let opened = endpoint.netns.enter(|| {
-        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port))?;
-        socket.set_nonblocking(true)?;
-        socket.set_broadcast(true)?;
-        Ok(socket)
-    });
-    opened
-        .and_then(|socket| socket)
-        .map_err(|source| LabError::io(format!("opening UDP port {port} in VM {}", endpoint.name), source))
 }

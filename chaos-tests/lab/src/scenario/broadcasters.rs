@@ -6,7 +6,6 @@
 
 use std::{
     net::{SocketAddr, UdpSocket},
-    os::fd::AsFd,
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -15,12 +14,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-
 use super::tally::Tally;
 use crate::{
     error::{LabError, Result},
-    probe::{Endpoint, open},
+    probe::{Endpoint, open, readable},
     vm::Vm,
 };
 
@@ -110,16 +107,12 @@ fn run(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
             }
             number += 1;
         }
-        let mut ready: Vec<PollFd<'_>> = sockets
-            .iter()
-            .map(|broadcaster| PollFd::new(broadcaster.socket.as_fd(), PollFlags::POLLIN))
-            .collect();
-        let _ = poll(&mut ready, PollTimeout::try_from(TURN).unwrap_or(PollTimeout::ZERO)); // all is read anyway
+        let ready = readable(sockets.iter().map(|broadcaster| &broadcaster.socket), TURN);
         let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
         if is_due {
             shared.tally.record_sent();
         }
-        receive(sockets, &mut shared.tally);
+        receive(sockets, &ready, &mut shared.tally);
         shared.stall = shared.stall.max(last.elapsed().saturating_sub(TURN));
         last = Instant::now();
     }
@@ -131,10 +124,10 @@ fn period(vms: usize) -> Duration {
     PERIOD.max(Duration::from_secs(1) * copies / COPIES_PER_SECOND)
 }
 
-fn receive(sockets: &[Broadcaster], tally: &mut Tally) {
+fn receive(sockets: &[Broadcaster], ready: &[usize], tally: &mut Tally) {
     let mut buffer = [0; 64];
-    for (listener, broadcaster) in sockets.iter().enumerate() {
-        while let Ok((length, _)) = broadcaster.socket.recv_from(&mut buffer) {
+    for &listener in ready {
+        while let Ok((length, _)) = sockets[listener].socket.recv_from(&mut buffer) {
             if let Some((sender, number)) = decode(&buffer[..length]) {
                 tally.record(listener, sender, number);
             }

@@ -17,7 +17,7 @@ pub(crate) const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// Loss-free time after which a network counts as recovered.
 pub(crate) const CALM: Duration = Duration::from_secs(1);
-/// Time between two probes of a pair.
+/// Time between two probes of a pair whose gaps are measured exactly.
 pub(crate) const TICK: Duration = Duration::from_millis(10);
 /// Longest pause in a planned move for a VM that only answers, and so may have to wait for a flush.
 pub(crate) const SILENT_MOVE_GAP: Duration = Duration::from_millis(500);
@@ -156,12 +156,16 @@ fn is_exclusive() -> bool {
     std::env::args().nth(1).is_some_and(|test| test.contains("exclusive_"))
 }
 
-/// Probes all pairs, and waits until all answer. Tests that share the machine judge only outages, which fewer
-/// probes show too.
+/// Time between two probes of a pair. Tests that share the machine judge only outages, whose limits are
+/// multiples of this time. Probes cause most of the switches' load.
+pub(crate) fn interval() -> Duration {
+    if is_exclusive() { TICK } else { OUTAGE / 5 }
+}
+
+/// Probes all pairs, and waits until all answer.
 pub(crate) fn probe(lab: &Lab) -> Result<Probe> {
-    let (plan, interval) =
-        if is_exclusive() { (ProbePlan::new(), TICK) } else { (ProbePlan::new().batched(), 2 * TICK) };
-    let probe = lab.probe(&plan.with_control().all_pairs(lab.vms(), interval))?;
+    let plan = if is_exclusive() { ProbePlan::new() } else { ProbePlan::new().batched() };
+    let probe = lab.probe(&plan.with_control().all_pairs(lab.vms(), interval()))?;
     probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
     Ok(probe)
 }

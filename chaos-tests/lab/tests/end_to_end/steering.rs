@@ -2,7 +2,7 @@
 
 use asterism_lab::{HostName, Lab, Result, Tool, probe::ProbePlan};
 
-use super::stage::{self, CALM, PATIENCE, TICK, end_to_end, wait_for_output};
+use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
 
 #[test]
 fn new_networks_start_without_detours() {
@@ -57,7 +57,7 @@ fn a_bond_that_a_guests_lacp_has_stopped_works_again_when_it_is_closed() {
         let [center, leaf] = [1, 3].map(|host| HostName::new(1, host));
         stage::add_vms(&mut lab, "blue", &[center, leaf])?;
         speak_lacp(&lab, "blue-p1h1")?;
-        let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), TICK))?;
+        let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), stage::interval()))?;
 
         // The second repair starts from the rows that the first one has left.
         for _ in 0..2 {

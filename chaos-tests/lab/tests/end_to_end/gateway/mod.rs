@@ -9,7 +9,7 @@ use asterism_lab::{
     probe::{Probe, ProbePlan},
 };
 
-use super::stage::{self, CALM, PATIENCE, TICK};
+use super::stage::{self, CALM, PATIENCE};
 
 const BLUE: &str = "blue";
 /// The host of the other pool.
@@ -40,7 +40,7 @@ fn vm_on(host: HostName) -> String {
 /// Probes from the VLAN to each VM.
 fn plan(lab: &Lab) -> ProbePlan {
     let plan = ProbePlan::new().batched().with_control();
-    stage::hosts(lab).into_iter().fold(plan, |plan, host| plan.pair(OFFICE, &vm_on(host), TICK))
+    stage::hosts(lab).into_iter().fold(plan, |plan, host| plan.pair(OFFICE, &vm_on(host), stage::interval()))
 }
 
 /// Waits until the standby could take over, and all VMs answer. Returns the root, the standby and the leaf.

@@ -90,6 +90,7 @@ impl Rows {
                     needs_reset: false,
                     mode,
                     active: None,
+                    is_stopped: false,
                     interfaces,
                     announcer: None,
                     has_beacon: false,

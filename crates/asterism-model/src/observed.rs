@@ -226,6 +226,9 @@ pub struct ObservedPort {
     /// The interface that a bond forwards over, by name: that whose `Interface.mac_in_use` is
     /// `Port.bond_active_slave`. `None` for a plain port, and where the switch does not say.
     pub active: Option<CompactString>,
+    /// Whether it is a bond that uses no member, although one of its tunnels works.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stopped: bool,
     /// Without the patch and the announcer.
     pub interfaces: Shared<BTreeMap<RowUuid, ObservedInterface>>,
     /// A correct patch to a [gateway](crate::gateway)'s VLAN.

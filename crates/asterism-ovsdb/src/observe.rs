@@ -276,6 +276,8 @@ impl View<'_> {
             needs_reset: needs_reset(self.replica, bridge, row),
             mode: self.knows_modes.then(|| bond_mode(self.replica, row)),
             active: self.active(row).map(Into::into),
+            is_stopped: uses_no_member(row)
+                && self.interfaces(row).any(|(_, it)| bfd_state(it) == BfdState::Up),
             interfaces: self
                 .interfaces(row)
                 .filter(|(uuid, _)| ![patch, announcer].contains(&Some(*uuid)))
@@ -355,6 +357,11 @@ impl View<'_> {
     fn interfaces<'r>(&'r self, port: &'r Row) -> impl Iterator<Item = (RowUuid, &'r Row)> {
         self.replica.referred(port, "interfaces", Table::Interface)
     }
+}
+
+/// Whether the port is a bond whose members are all disabled. A former bond keeps the column.
+pub(crate) fn uses_no_member(port: &Row) -> bool {
+    port.uuids("interfaces").nth(1).is_some() && port.text("bond_active_slave") == "00:00:00:00:00:00"
 }
 
 fn observe_interface(row: &Row) -> ObservedInterface {

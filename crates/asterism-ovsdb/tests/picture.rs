@@ -65,6 +65,7 @@ fn expected(server: &Server, number: u64) -> ObservedHost {
             is_protected: Some(false),
             mode: Some(BondMode::Backup),
             active: None,
+            is_stopped: false,
             interfaces: interfaces.into(),
             announcer: None,
             has_beacon: false,

@@ -1,6 +1,6 @@
 //! Traffic follows the elected stars: in new networks, and after a failure has healed.
 
-use asterism_lab::{HostName, Lab, Result, Tool, probe::ProbePlan};
+use asterism_lab::{HostName, Lab, Result, Tool, probe::ProbePlan, wait};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end, wait_for_output};
 
@@ -50,7 +50,7 @@ fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
 
 /// The frames reach an open bond if the leader can't write to the host above it.
 #[test]
-fn a_bond_that_a_guests_lacp_has_stopped_works_again_when_it_is_closed() {
+fn a_bond_that_a_guests_lacp_has_stopped_is_revived_or_reported() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         let id = stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
@@ -59,18 +59,43 @@ fn a_bond_that_a_guests_lacp_has_stopped_works_again_when_it_is_closed() {
         speak_lacp(&lab, "blue-p1h1")?;
         let probe = lab.probe(&ProbePlan::new().all_pairs(lab.vms(), stage::interval()))?;
 
-        // The second repair starts from the rows that the first one has left.
-        for _ in 0..2 {
-            lab.controller_mut(1)?.kill()?;
+        let stop_bond = |lab: &Lab| {
             // The leader may have died while it steered a bond.
             let above = lab.host(center)?;
             above.vsctl().run(&format!("set Bridge ast{id} other_config:forward-bpdu=true"))?;
             let host = lab.host(leaf)?;
             host.vsctl().run(&format!("set Port au{id} lacp=passive bond_downdelay=100"))?;
-            host.vsctl().run(&format!(r#"wait-until Port au{id} bond_active_slave="00:00:00:00:00:00""#))?;
+            host.vsctl().run(&format!(r#"wait-until Port au{id} bond_active_slave="00:00:00:00:00:00""#))
+        };
+
+        // The second repair starts from the rows that the first one has left.
+        for _ in 0..2 {
+            lab.controller_mut(1)?.kill()?;
+            stop_bond(&lab)?;
             lab.controller_mut(1)?.start()?;
             probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         }
+
+        // This bond is already closed when the leader sees it.
+        stage::Before::look(&lab)?;
+        lab.controller_mut(1)?.kill()?;
+        let stop_and_close = || {
+            stop_bond(&lab)?;
+            lab.host(leaf)?.vsctl().run(&format!("set Port au{id} lacp=[] bond_downdelay=0"))?;
+            wait::pause(CALM);
+            lab.host(leaf)?.active_members()
+        };
+        // LACP makes the members flap. A bond that closes while one is up recovers by itself.
+        wait::until("the closed bond stays stopped", PATIENCE, || match stop_and_close() {
+            Ok(active) if active.iter().all(|member| member == "none") => Ok(()),
+            other => Err(format!("{other:?}")),
+        })?;
+        lab.controller_mut(1)?.start()?;
+        let remedy = format!("set Port au{id} bond_downdelay=1000");
+        let found = wait_for_output(&lab, "verify", 9, &remedy)?;
+        assert!(found.contains("p1/h3 has no path to the root"), "{found}");
+        lab.host(leaf)?.vsctl().run(&remedy)?;
+        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         stage::wait_until_verified(&lab)
     });
 }

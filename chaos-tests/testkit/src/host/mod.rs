@@ -422,6 +422,7 @@ fn new_port(network: NetworkId, port: &TargetPort, last_row: &mut u128) -> (RowU
             needs_reset: false,
             mode: Some(BondMode::Backup),
             active: None,
+            is_stopped: false,
             interfaces,
             patch: port.has_patch.then(|| next_row(last_row)),
             announcer: None,

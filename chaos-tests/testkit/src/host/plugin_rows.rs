@@ -44,6 +44,7 @@ pub fn apply_claims(rows: &mut ObservedHost, diff: &HostDiff) -> Result<(), Stri
             needs_reset: false,
             mode: Some(BondMode::Backup),
             active: None,
+            is_stopped: false,
             interfaces: Shared::from_iter([(
                 seen.interface,
                 ObservedInterface { options: seen.options, ..new_interface(&claim.tunnel) },

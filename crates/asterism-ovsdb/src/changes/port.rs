@@ -14,7 +14,7 @@ use crate::{
     forwarding::SNOOPING_KEYS,
     observe::{
         BLOCKING_VLAN, BOND_COLUMNS, DOWNDELAY_MS, FALLBACK_KEY, FORGETTING_KEY, PRIMARY_KEY, RECHECK_OPTION,
-        carried, has_done_with_primary, ipsec_daemon, is_ours,
+        carried, has_done_with_primary, ipsec_daemon, is_ours, uses_no_member,
     },
     plugin::known_name,
     row::Row,
@@ -193,8 +193,7 @@ impl Builder<'_> {
     /// Makes a bond use its members again after a guest's LACP has disabled them all. The end of LACP is not
     /// enough: the switch checks them only when an interface or a BFD state changes.
     fn revive(&mut self, port: RowUuid, members: &[RowUuid], what: &str) {
-        let is_stopped = |port: &Row| port.text("bond_active_slave") == NO_MEMBER;
-        if !self.replica.row(Table::Port, port).is_some_and(is_stopped) {
+        if !self.replica.row(Table::Port, port).is_some_and(uses_no_member) {
             return;
         }
         let mut rows = members.iter().filter_map(|it| Some((*it, self.replica.row(Table::Interface, *it)?)));
@@ -364,9 +363,6 @@ impl Builder<'_> {
 fn forwards(interface: &Row) -> bool {
     interface.get("bfd_status", "forwarding") == Some("true")
 }
-
-/// `Port.bond_active_slave` of a bond whose members are all disabled.
-const NO_MEMBER: &str = "00:00:00:00:00:00";
 
 /// The mode of a bond that sends and receives on one member (schema: `Port.bond_mode`).
 pub(super) const BACKUP: &str = "active-backup";

@@ -65,6 +65,11 @@ impl<'a> View<'a> {
         self.ports().any(|port| port.interfaces.len() > 1 && is_closed(port))
     }
 
+    /// Its uplink port, if that is [stopped](ObservedPort::is_stopped).
+    pub fn stopped_bond(self) -> Option<&'a ObservedPort> {
+        self.ports().find(|port| port.is_stopped)
+    }
+
     /// Its uplink port, if that has a gateway's patch.
     pub fn patch_port(self) -> Option<&'a ObservedPort> {
         self.ports().find(|port| port.patch.is_some())

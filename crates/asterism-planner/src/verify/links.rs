@@ -3,7 +3,7 @@
 use asterism_model::{BfdState, HostId, PrivateNetwork};
 
 use super::{Inspector, Kind, Place, Severity};
-use crate::{SessionEvidence, Tick};
+use crate::{SessionEvidence, Tick, evidence::View};
 
 /// What one end of a tunnel reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +43,8 @@ impl Inspector<'_> {
         let may_carry = |(uplink, link): &(HostId, Link)| {
             *link == Link::ComingUp || self.end(network, host, *uplink) == End::Up
         };
-        let has_vlan = evidence.view(network.id, host).is_some_and(|view| view.patch_port().is_some());
+        let view = evidence.view(network.id, host);
+        let has_vlan = view.and_then(View::patch_port).is_some();
         let is_cut_off = !has_vlan && !links.iter().any(may_carry);
         if is_cut_off {
             let all: Vec<String> = uplinks.iter().map(|uplink| self.label(*uplink)).collect();
@@ -53,6 +54,15 @@ impl Inspector<'_> {
                 all.join(", ")
             );
             self.report(Severity::Broken, Kind::CutOff, place, text);
+        } else if let Some(bond) = view.and_then(View::stopped_bond) {
+            let (name, bond) = (&network.name, &bond.name);
+            let text = format!("network {name}: {label} has no path to the root: its bond uses no tunnel");
+            // Deleting the port may not help: the leader can restore it before the switch notices.
+            let remedy = format!(
+                "if this lasts, run `ovs-vsctl set Port {bond} bond_downdelay=1000` there; the leader \
+                then resets the bond"
+            );
+            self.report_with(Severity::Broken, Kind::CutOff, place, text, remedy);
         }
         for (uplink, link) in links {
             match link {

@@ -201,8 +201,9 @@ impl Report {
     pub(super) fn print(&self, steps: usize, took: Duration) {
         println!("\n{}", self.table());
         println!(
-            "LOST/SENT: probes between VMs, one per pair every {TICK:?}.\nROWS: expected + unexpected OVSDB \
-             row changes, excluding fences."
+            "LOST/SENT: probes between VMs, one per pair every {} ms.\nROWS: expected + unexpected OVSDB \
+             row changes, excluding fences.",
+            TICK.as_millis()
         );
         for (title, step) in &self.steps {
             step.findings().iter().for_each(|finding| println!("{title}: {finding}"));

@@ -57,19 +57,45 @@ compute() {
     tests chaos --skip process:: --skip external_
 }
 
+# Each lane runs one laboratory at a time. Scenarios are the heaviest tests, so only the first lane starts with them.
 laboratory() {
-    local heavy=$(((laboratories + 1) / 3))
+    local lane lanes=() scenarios others
     tests lab --test-threads "$(nproc)" exclusive_
+    scenarios=$(list_shared_tests scenarios::)
+    others=$(list_shared_tests --skip scenarios::)
     # A switch that a packet wakes then lets the sender finish, and forwards several packets at once.
     chrt --batch --pid 0 $$
-    # Scenarios are the heaviest tests. In the order of their names, they would all run together.
-    tests lab --test-threads $heavy --skip end_to_end:: --skip exclusive_ --skip external_ &
-    tests lab --test-threads $((laboratories - heavy)) end_to_end:: --skip exclusive_ --skip external_
-    wait $!
+    {
+        run_unclaimed "$scenarios"
+        # This waits for the build in the background.
+        build --tests
+        tests chaos --test-threads 1 process::
+        run_unclaimed "$others"
+    } &
+    lanes+=($!)
+    for ((lane = 1; lane < laboratories; lane++)); do
+        run_unclaimed "$others $scenarios" &
+        lanes+=($!)
+    done
+    for lane in "${lanes[@]}"; do
+        wait "$lane"
+    done
     chrt --other --pid 0 $$
-    # This waits for the build in the background.
     build --tests
-    tests chaos --test-threads $laboratories process::
+}
+
+list_shared_tests() {
+    "${program[lab]}" --list --skip exclusive_ --skip external_ "$@" | sed -n 's/: test$//p'
+}
+
+# Runs those of the named laboratory tests that no other lane has started.
+run_unclaimed() {
+    local name
+    for name in $1; do
+        if mkdir "$logs/$name" 2>/dev/null; then
+            tests lab --exact "$name"
+        fi
+    done
 }
 
 # These tests wait most of the time, so they run in two sequences of about equal length.
@@ -121,7 +147,7 @@ check() {
         timeout --foreground 1h "$@" 2>&1 | tee "$log" || status=$?
     else
         timeout --foreground 1h "$@" >"$log" 2>&1 || status=$?
-        echo "== in the background: $title"$'\n'"$(<"$log")"
+        [[ $status -eq 0 && $title = *--exact* ]] || echo "== in the background: $title"$'\n'"$(<"$log")"
     fi
     echo "== $title took $((SECONDS - start)) s"
     # The output of a failed laboratory test contains a result line of its own.

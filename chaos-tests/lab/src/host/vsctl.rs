@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::{
     error::Result,
     host::Host,
-    rows::{FENCE_KEY, of_network},
+    rows::{self, of_network},
     tool::Tool,
     wait::until,
 };
@@ -106,12 +106,9 @@ impl<'a> Vsctl<'a> {
     /// The fence in the root row; `None` if no leader has claimed the host.
     ///
     /// # Errors
-    /// As [`Vsctl::run`].
+    /// When the database does not answer.
     pub fn fence(&self) -> Result<Option<String>> {
-        let text =
-            self.run_without_switch(&format!("--if-exists get Open_vSwitch . external_ids:{FENCE_KEY}"))?;
-        let text = text.trim().trim_matches('"');
-        Ok((!text.is_empty()).then(|| text.to_owned()))
+        rows::fence(&self.host.database_socket())
     }
 
     /// Names of all bridges.

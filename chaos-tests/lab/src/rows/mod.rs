@@ -144,14 +144,22 @@ pub(crate) fn snapshot(host: HostName, socket: &Path) -> Result<RowSnapshot> {
 }
 
 pub(crate) fn names(socket: &Path, table: &str, conditions: Value) -> Result<BTreeMap<String, String>> {
-    let select = json!({"op": "select", "table": table, "where": conditions, "columns": ["_uuid", "name"]});
+    let entry = |row: &Row| (text_of(&row["_uuid"]), row["name"].as_str().unwrap_or_default().to_owned());
+    Ok(select(socket, table, conditions, &["_uuid", "name"])?.iter().map(entry).collect())
+}
+
+pub(crate) fn fence(socket: &Path) -> Result<Option<String>> {
+    let roots = select(socket, "Open_vSwitch", json!([]), &["external_ids"])?;
+    Ok(roots.first().and_then(|root| pair(root, "external_ids", FENCE_KEY)).map(str::to_owned))
+}
+
+fn select(socket: &Path, table: &str, conditions: Value, columns: &[&str]) -> Result<Vec<Row>> {
+    let select = json!({"op": "select", "table": table, "where": conditions, "columns": columns});
     let result = unixctl::call(socket, &[("transact", json!(["Open_vSwitch", select]))])?.remove(0);
-    let rows = result[0]["rows"].as_array().ok_or_else(|| LabError::Unreadable {
+    Vec::deserialize(&result[0]["rows"]).map_err(|_| LabError::Unreadable {
         what: format!("table {table} at {}", socket.display()),
         problem: result.to_string(),
-    })?;
-    let entry = |row: &Value| (text_of(&row["_uuid"]), row["name"].as_str().unwrap_or_default().to_owned());
-    Ok(rows.iter().map(entry).collect())
+    })
 }
 
 /// The condition for the rows that the controllers made for a network.

@@ -94,6 +94,9 @@ run_unclaimed() {
     for name in $1; do
         if mkdir "$logs/$name" 2>/dev/null; then
             tests lab --exact "$name"
+        elif [ ! -d "$logs/$name" ]; then
+            echo "test.sh: can't create $logs/$name" >&2
+            exit 1
         fi
     done
 }

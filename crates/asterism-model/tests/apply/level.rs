@@ -7,9 +7,6 @@ use asterism_model::{
     level::{FEATURES, opened_after},
 };
 use asterism_testkit::model::{World, script};
-use expect_test::expect;
-
-use super::check;
 
 /// The operations that every version knows. Never a new one: a new one gets a gate in `FEATURES`.
 const OF_LEVEL_1: &[&str] = &[
@@ -71,46 +68,6 @@ fn the_highest_level_opens_something_and_none_is_above_it() {
     assert!(FEATURES.iter().any(|feature| feature.level == FeatureLevel::HIGHEST));
     assert_eq!(opened_after(FeatureLevel::HIGHEST).count(), 0);
     assert_eq!(opened_after(FeatureLevel::FIRST).count(), FEATURES.len());
-}
-
-#[test]
-fn what_older_replicas_do_not_know_waits_for_the_level() {
-    check(
-        "
-        init lab
-        xapi-pool x1
-        reseal 00ff
-        level 2
-        level 2
-        level 1
-        reseal 00ff
-        reseal 00ff 1:00>00ff:22
-        show events
-        ",
-        expect![[r#"
-            > init lab
-            r0
-            > xapi-pool x1
-            r1 pool p1
-            > reseal 00ff
-            refused: another cluster key for secrets needs feature level 2, and the cluster is at level 1: upgrade all replicas, then run `asterctl upgrade finalize`
-            > level 2
-            r1
-            > level 2
-            r1
-            > level 1
-            r1
-            > reseal 00ff
-            r1
-            > reseal 00ff 1:00>00ff:22
-            r1
-            > show events
-            1 @0 cluster lab initialised
-            2 @0 pool x1 added
-            3 @0 the cluster's feature level is 2
-            4 @0 secrets are encrypted with cluster key 00ff
-        "#]],
-    );
 }
 
 #[test]

@@ -306,8 +306,11 @@ fn cases() -> Vec<(String, Refusal)> {
     cases.extend(super::undo::refusals());
     let mut leaving = World::of(&format!("{LAB}\nremove p1/a")).state;
     cases.push(("(leaving) enable p1/a".to_owned(), refuse(&mut leaving, "enable p1/a")));
-    let mut twin = World::of(&format!("{LAB}\nhost p3/a lan=10.0.2.1 wan=10.0.0.1")).state;
-    cases.push(("(twin) network n3 p1 p3:wan".to_owned(), refuse(&mut twin, "network n3 p1 p3:wan")));
+    let mut shared = World::of(&format!("{LAB}\nhost p3/a lan=10.0.2.1 wan=10.0.0.1")).state;
+    cases.push((
+        "(same address) network n3 p1 p3:wan".to_owned(),
+        refuse(&mut shared, "network n3 p1 p3:wan"),
+    ));
     let mut disabled = World::of(&format!("{LAB}\ndisable p1/b")).state;
     cases.push(("(disabled) move n1 p1/b".to_owned(), refuse(&mut disabled, "move n1 p1/b")));
     let mut preferring = World::of(&format!("{LAB}\nupdate n1 prefer=p1")).state;

@@ -37,6 +37,8 @@ pub struct Failure {
     pub leader: Option<String>,
     /// The replica refused a value of the request as invalid, not as a conflict with the state.
     pub is_invalid: bool,
+    /// The gRPC library refused an oversized message, before any handler could give a reason.
+    pub is_too_large: bool,
 }
 
 impl Failure {
@@ -49,6 +51,7 @@ impl Failure {
             message: message.to_string(),
             leader: None,
             is_invalid: false,
+            is_too_large: false,
         }
     }
 
@@ -75,7 +78,8 @@ impl Failure {
         let ErrorDetail { reason, field, leader } = detail.unwrap_or_default();
         let leader = leader.map(|leader| leader.address);
         let is_invalid = status.code() == Code::InvalidArgument;
-        Self { class, reason, field, message: status.message().to_owned(), leader, is_invalid }
+        let is_too_large = status.code() == Code::OutOfRange && reason.is_empty();
+        Self { class, reason, field, message: status.message().to_owned(), leader, is_invalid, is_too_large }
     }
 }
 

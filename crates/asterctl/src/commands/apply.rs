@@ -136,8 +136,7 @@ fn explain(error: anyhow::Error, files: &Files) -> anyhow::Error {
     if failure.is(Reason::MassRemoval) {
         return failure.with_hint("check the files, or add --allow-mass-removal").into();
     }
-    // The gRPC library refuses an oversized request before any handler can give a reason.
-    if failure.reason.is_empty() && failure.message.contains("too large") {
+    if failure.is_too_large {
         return failure.with_hint("raise `[limits] request_bytes` on the controllers").into();
     }
     let Some((Ok(resource), field)) = failure.field.split_once(':').map(|(it, field)| (it.parse(), field))

@@ -266,7 +266,10 @@ async fn requests_beyond_the_limits_are_refused_with_the_reason() {
     let cluster = Cluster::start(1, limits).await;
     let mut admin = cluster.client.clone();
     let large = admin.call(add_pool(&"x".repeat(70_000))).await.unwrap_err();
-    assert!(large.message.contains("too large") && large.class == Class::Refused, "{large:?}");
+    assert!(
+        large.message.contains("too large") && large.is_too_large && large.class == Class::Refused,
+        "{large:?}"
+    );
 
     let mut refused = Vec::new();
     for number in 0..50 {

@@ -3,7 +3,7 @@
 //! The simulator only maintains records. A [`HostAgent`] applies them to real hosts, such as the
 //! laboratory's. Its methods run on the XAPI call's thread without a lock, so they may block.
 
-use std::{fmt, sync::Mutex};
+use std::{collections::BTreeMap, sync::Mutex};
 
 use crate::failure::Failure;
 
@@ -184,32 +184,12 @@ pub trait HostAgent: Send + Sync + 'static {
 
 /// An agent that only records its calls and always succeeds.
 #[derive(Debug, Default)]
-pub struct RecordingAgent(Mutex<Vec<AgentCall>>);
-
-/// A recorded call to an agent.
-#[derive(Clone, PartialEq, Eq)]
-pub struct AgentCall {
-    /// The name of the host.
-    pub host: String,
-    /// The operation and its arguments: `bridge up xapi0`.
-    pub what: String,
-}
-
-impl fmt::Debug for AgentCall {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}: {}", self.host, self.what)
-    }
-}
+pub struct RecordingAgent(Mutex<BTreeMap<String, Vec<String>>>);
 
 impl RecordingAgent {
-    /// All calls, in order.
-    pub fn calls(&self) -> Vec<AgentCall> {
-        self.0.lock().expect("no thread panics while recording").clone()
-    }
-
-    /// The calls for one host, in order.
+    /// The calls for one host, in order, such as `bridge up xapi0`.
     pub fn calls_to(&self, host: &str) -> Vec<String> {
-        self.calls().into_iter().filter(|call| call.host == host).map(|call| call.what).collect()
+        self.0.lock().expect("no thread panics while recording").get(host).cloned().unwrap_or_default()
     }
 
     /// Clears the recorded calls.
@@ -218,8 +198,8 @@ impl RecordingAgent {
     }
 
     fn note(&self, host: &AgentHost, what: String) {
-        let call = AgentCall { host: host.name.clone(), what };
-        self.0.lock().expect("no thread panics while recording").push(call);
+        let mut calls = self.0.lock().expect("no thread panics while recording");
+        calls.entry(host.name.clone()).or_default().push(what);
     }
 }
 

@@ -11,7 +11,6 @@ use crate::failure::Failure;
 #[derive(Clone, Debug)]
 pub struct Fault {
     method: Option<String>,
-    host: Option<String>,
     times: Option<u32>,
     effect: Effect,
 }
@@ -27,8 +26,6 @@ pub enum Effect {
     Cut,
     /// The call executes, and the connection closes without an answer.
     LoseAnswer,
-    /// The call does not execute; the connection closes without an answer.
-    LoseCall,
     /// The call does not execute; HTTP answers with this status.
     Status(u16),
     /// The call does not execute; XAPI answers with this failure.
@@ -38,7 +35,7 @@ pub enum Effect {
 impl Fault {
     /// A fault of every call.
     pub fn new(effect: Effect) -> Fault {
-        Fault { method: None, host: None, times: None, effect }
+        Fault { method: None, times: None, effect }
     }
 
     /// Restricts the fault to this method.
@@ -47,28 +44,20 @@ impl Fault {
         Fault { method: Some(method.to_owned()), ..self }
     }
 
-    /// Restricts the fault to calls to the named host.
-    #[must_use]
-    pub fn at_host(self, host: &str) -> Fault {
-        Fault { host: Some(host.to_owned()), ..self }
-    }
-
     /// Limits the number of affected calls.
     #[must_use]
     pub fn times(self, times: u32) -> Fault {
         Fault { times: Some(times), ..self }
     }
 
-    fn hits(&self, host: &str, method: &str) -> bool {
-        self.times != Some(0)
-            && self.method.as_ref().is_none_or(|name| name == method)
-            && self.host.as_ref().is_none_or(|name| name == host)
+    fn hits(&self, method: &str) -> bool {
+        self.times != Some(0) && self.method.as_ref().is_none_or(|name| name == method)
     }
 }
 
 /// The first effect that hits a call, counted as used.
-pub(crate) fn take(faults: &mut [Fault], host: &str, method: &str) -> Option<Effect> {
-    let fault = faults.iter_mut().find(|fault| fault.hits(host, method))?;
+pub(crate) fn take(faults: &mut [Fault], method: &str) -> Option<Effect> {
+    let fault = faults.iter_mut().find(|fault| fault.hits(method))?;
     fault.times = fault.times.map(|times| times.saturating_sub(1));
     Some(fault.effect.clone())
 }
@@ -79,10 +68,9 @@ mod tests {
 
     #[test]
     fn a_fault_hits_what_it_names_and_as_often_as_it_says() {
-        let mut faults = [Fault::new(Effect::Hang).of_method("event.from").at_host("h1").times(1)];
-        assert_eq!(take(&mut faults, "h1", "pool.get_all"), None);
-        assert_eq!(take(&mut faults, "h2", "event.from"), None);
-        assert_eq!(take(&mut faults, "h1", "event.from"), Some(Effect::Hang));
-        assert_eq!(take(&mut faults, "h1", "event.from"), None);
+        let mut faults = [Fault::new(Effect::Hang).of_method("event.from").times(1)];
+        assert_eq!(take(&mut faults, "pool.get_all"), None);
+        assert_eq!(take(&mut faults, "event.from"), Some(Effect::Hang));
+        assert_eq!(take(&mut faults, "event.from"), None);
     }
 }

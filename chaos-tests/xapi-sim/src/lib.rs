@@ -27,8 +27,7 @@ mod value;
 mod wire;
 
 pub use agent::{
-    AgentCall, AgentError, AgentHost, Bridge, BridgeKind, HostAgent, RecordingAgent, SdnController, SdnMode,
-    VifPort,
+    AgentError, AgentHost, Bridge, BridgeKind, HostAgent, RecordingAgent, SdnController, SdnMode, VifPort,
 };
 pub use database::Database;
 pub use datamodel::Version;

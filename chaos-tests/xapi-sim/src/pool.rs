@@ -17,7 +17,6 @@ use crate::{
     failure::Failure,
     fault::Fault,
     journal::Journal,
-    value::Value,
 };
 
 /// A pool, shared by all threads.
@@ -159,17 +158,6 @@ impl Pool {
             Some(false) => Err(Failure::host_offline(host)),
             None => Err(Failure::cannot_contact_host(host)),
         }
-    }
-
-    /// The master's certificate's fingerprint, if a request asks for that one and the version can tell.
-    pub(crate) fn thumbprint(&self, wanted: &str) -> Option<String> {
-        let state = self.lock();
-        if wanted != "sha-256:master" || state.database.version() < Version::V26_1 {
-            return None;
-        }
-        let master = Value::text(state.database.master());
-        let certificate = state.database.find("Certificate", "host", &master)?;
-        Some(state.database.text("Certificate", &certificate, "fingerprint").to_owned())
     }
 
     /// A host as agents know it, whatever its condition.

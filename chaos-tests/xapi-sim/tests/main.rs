@@ -2,5 +2,5 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod faults;
 mod replay;
-mod trouble;

@@ -1,11 +1,9 @@
-//! Calls about the whole pool: certificates, the deprecated way to an SDN controller, VLANs on all hosts,
-//! mastership.
+//! Calls about the whole pool: certificates, the deprecated way to an SDN controller, VLANs on all hosts.
 
 use super::{Call, certificate, sdn_controller, vlan, void};
 use crate::{
     failure::{Answer, Failure},
     pool::Pool,
-    simulator::mastership,
     value::Value,
 };
 
@@ -22,20 +20,6 @@ pub(super) fn perform(call: &Call<'_>, name: &str) -> Option<Answer> {
             call.pool.change(|state| state.backup = Some(state.database.clone()));
             void()
         }
-        "designate_new_master" => call.object("host", 0).and_then(|host| {
-            call.pool.host(&host)?;
-            mastership::hand_over(call.pool, &host);
-            void()
-        }),
-        "emergency_transition_to_master" => {
-            mastership::seize(call.pool, call.host);
-            void()
-        }
-        "emergency_reset_master" => {
-            mastership::point_to(call.pool, call.host, call.text(0));
-            void()
-        }
-        "recover_slaves" => Ok(Value::texts(mastership::recover_slaves(call.pool))),
         _ => return None,
     })
 }

@@ -36,7 +36,7 @@ pub(super) fn check(pool: &Arc<Pool>, host: &str, method: &str, session: &Value)
         (state.database.has("session", &session), is_local, state.machines.get(host).cloned())
     };
     if let Some(machine) = machine.filter(|machine| machine.slave_of.is_some()) {
-        if is_local && (method == "session.local_logout" || method.starts_with("pool.emergency_")) {
+        if is_local && method == "session.local_logout" {
             return Ok(session);
         }
         if !is_local && !machine.reaches_master {
@@ -56,13 +56,8 @@ pub(super) fn check(pool: &Arc<Pool>, host: &str, method: &str, session: &Value)
 
 /// Rejects nearly all calls to a host in emergency mode.
 pub(super) fn check_emergency(pool: &Arc<Pool>, host: &str, method: &str) -> Result<(), Failure> {
-    const ANSWERED: &[&str] = &[
-        "session.slave_local_login_with_password",
-        "session.local_logout",
-        "pool.emergency_transition_to_master",
-        "pool.emergency_reset_master",
-        "system.listMethods",
-    ];
+    const ANSWERED: &[&str] =
+        &["session.slave_local_login_with_password", "session.local_logout", "system.listMethods"];
     let code = pool.lock().machines.get(host).and_then(|machine| machine.emergency.clone());
     match code {
         Some(code) if !ANSWERED.contains(&method) => Err(Failure::bare(&code)),

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    io,
     net::{IpAddr, SocketAddr, TcpListener},
     sync::Arc,
 };
@@ -20,70 +19,46 @@ use crate::{
 /// How often another free port is tried when one of the addresses has it taken.
 const TRIES: usize = 50;
 
-/// The ports that all hosts of the pool listen on.
-pub(super) struct Ports {
-    http: Option<u16>,
-    https: Option<u16>,
-    listen: Listen,
-}
-
-/// Opens the ports of all hosts.
+/// Opens the ports of all hosts. The returned [`Listen`] has the actual port.
 pub(super) fn open(
     pool: &Arc<Pool>,
     spec: &PoolSpec,
     hosts: &[String],
     listen: Listen,
-) -> Result<(Ports, BTreeMap<String, Arc<Endpoint>>), StartError> {
+) -> Result<(Listen, BTreeMap<String, Arc<Endpoint>>), StartError> {
     let addresses: Vec<IpAddr> = spec.hosts.iter().map(|host| host.address).collect();
-    let bind = |wanted: Option<u16>| wanted.map(|port| bind_all(&addresses, port, &listen)).transpose();
-    let (plain, secure) = (bind(listen.http)?, bind(listen.https)?);
-    let port = |bound: &Option<(u16, Vec<TcpListener>)>| bound.as_ref().map(|(port, _)| *port);
-    let ports = Ports { http: port(&plain), https: port(&secure), listen };
-    let mut plain = plain.into_iter().flat_map(|(_, listeners)| listeners);
-    let mut secure = secure.into_iter().flat_map(|(_, listeners)| listeners);
+    let (port, listeners) = bind_all(&addresses, listen.port, &listen)?;
+    let listen = Listen { port, ..listen };
     let mut endpoints = BTreeMap::new();
-    for (host, spec) in hosts.iter().zip(&spec.hosts) {
-        let endpoint = Endpoint::new(spec.address, Arc::clone(pool), host.clone());
-        ports.serve(pool, &endpoint, host, spec, plain.next(), secure.next())?;
-        endpoints.insert(spec.name.clone(), endpoint);
+    for ((host, spec), listener) in hosts.iter().zip(&spec.hosts).zip(listeners) {
+        endpoints.insert(spec.name.clone(), listen.serve(pool, host, spec, listener)?);
     }
-    Ok((ports, endpoints))
+    Ok((listen, endpoints))
 }
 
-impl Ports {
-    /// Opens the ports of one more host.
+impl Listen {
+    /// Opens the port of one more host.
     pub(super) fn open_one(
         &self,
         pool: &Arc<Pool>,
         host: &str,
         spec: &HostSpec,
     ) -> Result<Arc<Endpoint>, StartError> {
-        let bind = |port: Option<u16>| port.map(|port| bind(spec.address, port, &self.listen)).transpose();
-        let endpoint = Endpoint::new(spec.address, Arc::clone(pool), host.to_owned());
-        self.serve(pool, &endpoint, host, spec, bind(self.http)?, bind(self.https)?)?;
-        Ok(endpoint)
+        self.serve(pool, host, spec, bind(spec.address, self.port, self)?)
     }
 
     fn serve(
         &self,
-        pool: &Pool,
-        endpoint: &Arc<Endpoint>,
+        pool: &Arc<Pool>,
         host: &str,
         spec: &HostSpec,
-        plain: Option<TcpListener>,
-        secure: Option<TcpListener>,
-    ) -> Result<(), StartError> {
-        let failed = |port: Option<u16>| {
-            let address = SocketAddr::new(spec.address, port.unwrap_or(0));
-            move |source: io::Error| StartError::Bind { address, source }
-        };
-        if let Some(listener) = plain {
-            endpoint.listen(listener, None).map_err(failed(self.http))?;
-        }
-        if let Some(listener) = secure {
+        listener: TcpListener,
+    ) -> Result<Arc<Endpoint>, StartError> {
+        let mut acceptor = None;
+        if self.is_https {
             let failed_tls = |source| StartError::Certificate { host: spec.name.clone(), source };
             let certificate = certificate(spec).map_err(failed_tls)?;
-            let acceptor = certificate.acceptor().map_err(failed_tls)?;
+            acceptor = Some(certificate.acceptor().map_err(failed_tls)?);
             let fingerprint = certificate.fingerprint().map_err(failed_tls)?;
             pool.write(|database| {
                 let fields = [
@@ -93,33 +68,29 @@ impl Ports {
                 ];
                 database.create("Certificate", fields)
             });
-            endpoint.listen(listener, Some(acceptor)).map_err(failed(self.https))?;
         }
-        Ok(())
+        let endpoint = Endpoint::new(spec.address, Arc::clone(pool), host.to_owned());
+        let address = SocketAddr::new(spec.address, self.port);
+        endpoint.listen(listener, acceptor).map_err(|source| StartError::Bind { address, source })?;
+        Ok(endpoint)
     }
 }
 
 impl Simulator {
-    /// The URL of a host's XAPI, without a path: HTTPS where it is served, else HTTP.
+    /// The URL of a host's XAPI, without a path.
     ///
     /// # Panics
     /// If the pool never had a host of that name.
     pub fn url(&self, host: &str) -> String {
         let address = self.endpoints().get(host).map(|endpoint| endpoint.address);
-        let address = match address.unwrap_or_else(|| panic!("the pool never had a host {host}")) {
-            IpAddr::V4(address) => address.to_string(),
-            IpAddr::V6(address) => format!("[{address}]"),
-        };
-        match (self.0.ports.https, self.0.ports.http) {
-            (Some(port), _) => format!("https://{address}:{port}"),
-            (None, Some(port)) => format!("http://{address}:{port}"),
-            (None, None) => format!("http://{address}"),
-        }
+        let address = address.unwrap_or_else(|| panic!("the pool never had a host {host}"));
+        let scheme = if self.0.listen.is_https { "https" } else { "http" };
+        format!("{scheme}://{}", SocketAddr::new(address, self.port()))
     }
 
-    /// The port of HTTPS where it is served, else of HTTP.
+    /// The port that all hosts listen on.
     pub fn port(&self) -> u16 {
-        self.0.ports.https.or(self.0.ports.http).unwrap_or(0)
+        self.0.listen.port
     }
 
     /// The SHA-256 of a host's certificate, `AB:CD:..`, if HTTPS is served.

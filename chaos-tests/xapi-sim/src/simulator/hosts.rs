@@ -53,7 +53,7 @@ impl Simulator {
             state.machines.insert(host.clone(), machine(spec, address));
             host
         });
-        let endpoint = self.0.ports.open_one(pool, &host, spec)?;
+        let endpoint = self.0.listen.open_one(pool, &host, spec)?;
         self.endpoints().insert(spec.name.clone(), endpoint);
         self.edit(|database| rows::report_software(database, &host));
         self.edit(|database| {

@@ -3,7 +3,7 @@
 use super::Simulator;
 use crate::{
     database::Database,
-    pool::{Machine, Pool, State},
+    pool::{Machine, State},
     value::Value,
 };
 
@@ -19,7 +19,11 @@ impl Simulator {
     pub fn hand_over_mastership(&self, name: &str) {
         let host = self.host(name);
         let old = self.0.pool.read(Database::master);
-        hand_over(&self.0.pool, &host);
+        self.0.pool.change(|state| {
+            set_master(&mut state.database, &host);
+            state.database.clear_volatile_state();
+            notify_all_hosts(state, &host);
+        });
         self.cut_connections(&old);
         self.cut_connections(&host);
     }
@@ -28,7 +32,20 @@ impl Simulator {
     /// slaves go on pointing at the old master until [`recover_slaves`](Self::recover_slaves).
     pub fn seize_mastership(&self, name: &str) {
         let host = self.host(name);
-        seize(&self.0.pool, &host);
+        self.0.pool.change(|state| {
+            let present = state.database.clone();
+            let mut database = state.backup.clone().unwrap_or_else(|| present.clone());
+            // References of lost objects must not be reused.
+            database.continue_ids(&present);
+            set_master(&mut database, &host);
+            database.clear_volatile_state();
+            state.database = database;
+            state.bridges = 0;
+            if let Some(machine) = state.machines.get_mut(&host) {
+                machine.slave_of = None;
+                machine.emergency = None;
+            }
+        });
         self.cut_connections(&host);
     }
 
@@ -66,12 +83,15 @@ impl Simulator {
 
     /// The master tells all hosts that it is master.
     pub fn recover_slaves(&self) {
-        recover_slaves(&self.0.pool);
+        self.0.pool.change(|state| notify_all_hosts(state, &state.database.master()));
     }
 
     /// Has a slave name another address as its master's.
     pub fn set_master_hint(&self, name: &str, address: &str) {
-        point_to(&self.0.pool, &self.host(name), address);
+        self.machine(&self.host(name), |machine| {
+            machine.slave_of = Some(address.to_owned());
+            clear_emergency(machine);
+        });
     }
 
     /// Partitions a slave from its master: a session's call to it waits 14 s, then the connection closes.
@@ -85,52 +105,6 @@ impl Simulator {
         let host = self.host(name);
         self.machine(&host, |machine| machine.emergency = code.map(ToOwned::to_owned));
     }
-}
-
-/// Makes another host master, with the database as it is. Sessions die.
-pub(crate) fn hand_over(pool: &Pool, host: &str) {
-    pool.change(|state| {
-        set_master(&mut state.database, host);
-        state.database.clear_volatile_state();
-        notify_all_hosts(state, host);
-    });
-}
-
-/// Forces a slave to become master with the last backup. The other slaves are not notified.
-pub(crate) fn seize(pool: &Pool, host: &str) {
-    pool.change(|state| {
-        let present = state.database.clone();
-        let mut database = state.backup.clone().unwrap_or_else(|| present.clone());
-        // References of lost objects must not be reused.
-        database.continue_ids(&present);
-        set_master(&mut database, host);
-        database.clear_volatile_state();
-        state.database = database;
-        state.bridges = 0;
-        if let Some(machine) = state.machines.get_mut(host) {
-            machine.slave_of = None;
-            machine.emergency = None;
-        }
-    });
-}
-
-/// Points a host to the master at this address.
-pub(crate) fn point_to(pool: &Pool, host: &str, address: &str) {
-    pool.change(|state| {
-        if let Some(machine) = state.machines.get_mut(host) {
-            machine.slave_of = Some(address.to_owned());
-            clear_emergency(machine);
-        }
-    });
-}
-
-/// Tells all hosts that run who is master. Returns their references.
-pub(crate) fn recover_slaves(pool: &Pool) -> Vec<String> {
-    pool.change(|state| {
-        let master = state.database.master();
-        notify_all_hosts(state, &master);
-        state.database.refs("host").into_iter().filter(|host| *host != master).collect()
-    })
 }
 
 /// A host that starts finds out who is master: an old one that was replaced while it was away is a slave.

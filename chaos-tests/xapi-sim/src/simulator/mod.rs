@@ -8,7 +8,7 @@ mod admin_calls;
 mod connections;
 mod exports;
 mod hosts;
-pub(crate) mod mastership;
+mod mastership;
 mod migration;
 mod networks;
 mod periodic;
@@ -22,7 +22,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use connections::Ports;
 pub use exports::{ExportedVm, ImportOptions};
 pub use spec::{Binder, HostSpec, Identity, InterfaceSpec, Listen, PoolSpec, StartError};
 
@@ -44,7 +43,7 @@ pub struct Simulator(Arc<Inner>);
 struct Inner {
     pool: Arc<Pool>,
     spec: PoolSpec,
-    ports: Ports,
+    listen: Listen,
     /// By the names of hosts, also of those that left.
     endpoints: Mutex<BTreeMap<String, Arc<Endpoint>>>,
     /// The pools that ejected hosts became.
@@ -64,12 +63,12 @@ impl Simulator {
         let (database, hosts) = rows::pool(&spec, &clock.date());
         let state = state(&spec, database, &hosts);
         let pool = Arc::new(Pool::new(agent, clock, spec.version, state));
-        let (ports, endpoints) = connections::open(&pool, &spec, &hosts, listen)?;
+        let (listen, endpoints) = connections::open(&pool, &spec, &hosts, listen)?;
         periodic::start(&pool);
         let simulator = Simulator(Arc::new(Inner {
             pool,
             spec,
-            ports,
+            listen,
             endpoints: Mutex::new(endpoints),
             others: Mutex::default(),
         }));

@@ -56,8 +56,8 @@ pub struct InterfaceSpec {
 /// Where the hosts of a pool listen: each on its own address, all on the same ports.
 #[derive(Clone)]
 pub struct Listen {
-    pub(crate) http: Option<u16>,
-    pub(crate) https: Option<u16>,
+    pub(crate) port: u16,
+    pub(crate) is_https: bool,
     pub(crate) binder: Arc<Binder>,
 }
 
@@ -145,18 +145,12 @@ impl HostSpec {
 impl Listen {
     /// Plain HTTP on this port; 0 takes one that is free.
     pub fn http(port: u16) -> Listen {
-        Listen { http: Some(port), https: None, binder: Arc::new(TcpListener::bind) }
+        Listen { port, is_https: false, binder: Arc::new(TcpListener::bind) }
     }
 
     /// HTTPS on this port; 0 takes one that is free. Hosts have certificates that they signed themselves.
     pub fn https(port: u16) -> Listen {
-        Listen { http: None, https: Some(port), ..Listen::http(0) }
-    }
-
-    /// Plain HTTP as well.
-    #[must_use]
-    pub fn and_http(self, port: u16) -> Listen {
-        Listen { http: Some(port), ..self }
+        Listen { is_https: true, ..Listen::http(port) }
     }
 
     /// Another way to make listeners.
@@ -173,8 +167,8 @@ impl fmt::Debug for Listen {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
             .debug_struct("Listen")
-            .field("http", &self.http)
-            .field("https", &self.https)
+            .field("port", &self.port)
+            .field("is_https", &self.is_https)
             .finish_non_exhaustive()
     }
 }

@@ -144,7 +144,7 @@ fn respond(backend: &Backend, head: &Head, body: &[u8]) -> Next {
         let name = state.machines.get(&backend.host).map(|machine| machine.name.clone()).unwrap_or_default();
         let session = request.parameters.first().map_or("", Value::as_text);
         let originator = state.database.text("session", session, "originator").to_owned();
-        let effect = fault::take(&mut state.faults, &name, &request.method);
+        let effect = fault::take(&mut state.faults, &request.method);
         (name, originator, effect)
     };
     let (next, outcome) = answer(backend, head, &request, effect);
@@ -164,7 +164,6 @@ fn answer(backend: &Backend, head: &Head, request: &Request, effect: Option<Effe
     let nothing = || (Next::Finish(Vec::new()), Outcome::NoAnswer);
     let pool = &backend.pool;
     match &effect {
-        Some(Effect::LoseCall) => return nothing(),
         Some(Effect::Status(status)) => {
             return (Next::Finish(http::page(*status, "as a test ordered")), Outcome::NoAnswer);
         }
@@ -189,8 +188,7 @@ fn answer(backend: &Backend, head: &Head, request: &Request, effect: Option<Effe
         pool.sleep(delay);
     }
     let Some(body) = request.answer(served) else { return nothing() };
-    let thumbprint = head.thumbprint_wanted.as_deref().and_then(|wanted| pool.thumbprint(wanted));
-    let mut bytes = http::answer(&body, head.keep_alive, thumbprint.as_deref());
+    let mut bytes = http::answer(&body, head.keep_alive);
     match effect {
         Some(Effect::LoseAnswer) => nothing(),
         Some(Effect::Cut) => {

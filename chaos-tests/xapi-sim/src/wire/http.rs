@@ -19,8 +19,6 @@ pub(crate) struct Head {
     /// How many bytes the body has.
     pub body_bytes: usize,
     pub keep_alive: bool,
-    /// Whose certificate's fingerprint is wanted: the header `x-xenapi-request-host-certificate-thumbprint`.
-    pub thumbprint_wanted: Option<String>,
 }
 
 /// A request that is not served.
@@ -66,21 +64,17 @@ pub(crate) fn head(bytes: &[u8]) -> Result<Option<Head>, Rejection> {
     let connection = header("connection").unwrap_or_default().to_ascii_lowercase();
     let keep_alive =
         if request.version == Some(1) { connection != "close" } else { connection == "keep-alive" };
-    let thumbprint_wanted = header("x-xenapi-request-host-certificate-thumbprint").map(ToOwned::to_owned);
-    Ok(Some(Head { path: path.to_owned(), bytes: size, body_bytes, keep_alive, thumbprint_wanted }))
+    Ok(Some(Head { path: path.to_owned(), bytes: size, body_bytes, keep_alive }))
 }
 
 /// The bytes of an answer to a call.
-pub(crate) fn answer(body: &super::Body, keep_alive: bool, thumbprint: Option<&str>) -> Vec<u8> {
+pub(crate) fn answer(body: &super::Body, keep_alive: bool) -> Vec<u8> {
     let connection = if keep_alive { "keep-alive" } else { "close" };
     let mut text = format!(
         "HTTP/1.1 200 OK\r\ncontent-length: {}\r\nconnection:{connection}\r\ncache-control:no-cache, no-store\r\n\
          content-type:application/json\r\n",
         body.text.len(),
     );
-    if let Some(thumbprint) = thumbprint {
-        text.push_str(&format!("x-xenapi-response-host-certificate-thumbprint: {thumbprint}\r\n"));
-    }
     if body.is_open {
         text.push_str("Access-Control-Allow-Origin:*\r\nAccess-Control-Allow-Headers:X-Requested-With\r\n");
     }

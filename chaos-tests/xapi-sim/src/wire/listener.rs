@@ -115,12 +115,12 @@ impl Endpoint {
     }
 
     fn serve(self: &Arc<Endpoint>, stream: TcpStream, tls: Option<Arc<SslAcceptor>>) {
-        let Ok(twin) = stream.try_clone() else { return };
+        let Ok(handle) = stream.try_clone() else { return };
         let number = {
             let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
             open.next += 1;
             let number = open.next;
-            open.streams.insert(number, twin);
+            open.streams.insert(number, handle);
             number
         };
         let endpoint = Arc::clone(self);

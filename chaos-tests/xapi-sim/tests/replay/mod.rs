@@ -11,7 +11,6 @@ mod client;
 mod compare;
 mod controls;
 mod exceptions;
-mod imports;
 mod names;
 mod used_pools;
 mod version_26;

@@ -36,12 +36,8 @@ impl Client {
         Client { stream, session: String::new() }
     }
 
-    pub(super) fn session(&self) -> &str {
-        &self.session
-    }
-
     /// The same session on another connection.
-    pub(super) fn twin(&self) -> Client {
+    pub(super) fn reconnect(&self) -> Client {
         let stream = TcpStream::connect(self.stream.peer_addr().unwrap()).unwrap();
         stream.set_read_timeout(Some(LIMIT)).unwrap();
         Client { stream, session: self.session.clone() }
@@ -82,7 +78,7 @@ impl Client {
     }
 
     /// Sends text, and reads an answer whole.
-    pub(super) fn send(&mut self, text: &str) -> io::Result<String> {
+    fn send(&mut self, text: &str) -> io::Result<String> {
         self.stream.write_all(text.as_bytes())?;
         let mut bytes = Vec::new();
         let mut chunk = [0; 4096];
@@ -98,12 +94,12 @@ impl Client {
 
     /// Makes a call on another connection, and answers at once; the answer comes with `join`.
     pub(super) fn start(&self, method: &'static str, arguments: Json) -> JoinHandle<io::Result<Json>> {
-        let mut twin = self.twin();
-        thread::spawn(move || twin.call(method, arguments))
+        let mut client = self.reconnect();
+        thread::spawn(move || client.call(method, arguments))
     }
 }
 
-pub(super) fn failure_of(answer: &Json) -> Vec<String> {
+fn failure_of(answer: &Json) -> Vec<String> {
     let error = &answer["error"];
     let text = |json: &Json| json.as_str().unwrap_or_else(|| panic!("{answer} is no failure")).to_owned();
     std::iter::once(text(&error["message"]))

@@ -1,9 +1,10 @@
-//! Forecasts as text and YAML.
+//! Forecasts as text and JSON.
 
 use asterism_api::v1;
 use expect_test::expect;
+use serde_json::json;
 
-use super::check_item;
+use super::{check_item, json_of};
 use crate::{output::Format, view::forecast::ForecastView};
 
 fn pair(one: &str, other: &str) -> v1::HostPair {
@@ -79,71 +80,13 @@ fn a_forecast() {
             controllers: 1 of 3 voters left, no quorum: nothing can be changed, and failed centers are not replaced; networks keep working, with failover by the switches alone
         "#]],
     );
-    check_item(
-        Format::Yaml,
-        &root_dies(),
-        expect![[r#"
-        api: asterism/v1
-        kind: Forecast
-        index: 40
-        networks:
-        - network: blue
-          killed:
-          - p1/a
-          successions:
-          - subject: star_center
-            pool: p1
-            from: p1/a
-            to: p1/b
-            remedy: election
-          - subject: standby
-            pool: p1
-            from: p1/b
-            to: null
-            remedy: election
-          interruptions:
-          - pairs: 9
-            examples:
-            - - p1/b
-              - p2/a
-            - - p1/b
-              - p2/b
-            - - p1/c
-              - p2/a
-            - - p1/c
-              - p2/b
-            heals_within_ms: 400
-            remedy: data_plane
-          - pairs: 2
-            examples:
-            - - p1/b
-              - p3/a
-            - - p1/c
-              - p3/a
-            heals_within_ms: 2000
-            remedy: election
-          cut:
-            pairs: 1
-            examples:
-            - - p1/b
-              - p3/c
-            heals_within_ms: null
-            remedy: null
-          pairs: 36
-        - network: green
-          killed: []
-          successions: []
-          interruptions: []
-          cut: null
-          pairs: 3
-        untouched: 4
-        controllers:
-          voters: 3
-          voters_left: 1
-          has_quorum: false
-          leader_within_ms: null
-    "#]],
+    let json = json_of(&root_dies());
+    assert_eq!(json["networks"][0]["interruptions"][0]["remedy"], "data_plane");
+    assert_eq!(
+        json["networks"][0]["cut"],
+        json!({"pairs": 1, "examples": [["p1/b", "p3/c"]], "heals_within_ms": null, "remedy": null})
     );
+    assert_eq!(json["networks"][1]["cut"], json!(null));
 }
 
 #[test]

@@ -1,4 +1,7 @@
 //! Tables, JSON and YAML of fixed answers.
+//!
+//! `docs/openapi.json` pins the names and types of the fields. A few whole documents test the generated
+//! conversions. For the other views, only computed and flattened fields are checked.
 
 mod adoption;
 mod cluster;
@@ -23,6 +26,10 @@ fn check_list<V: View + Row>(format: Format, items: &[V], expected: Expect) {
 
 fn check_item<V: View>(format: Format, item: &V, expected: Expect) {
     expected.assert_eq(&output::item(format, Some(40), item).unwrap());
+}
+
+fn json_of<V: View>(item: &V) -> serde_json::Value {
+    serde_json::from_str(&output::item(Format::Json, Some(40), item).unwrap()).unwrap()
 }
 
 #[test]
@@ -92,8 +99,7 @@ fn an_event() {
 #[test]
 fn a_topology_for_programs() {
     let topology = TopologyView::from(crate::output::fixture::three_pools());
-    let json = output::item(Format::Json, Some(40), &topology).unwrap();
-    let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+    let json = json_of(&topology);
     assert_eq!(json["root"], "p1/a");
     assert_eq!(json["stars"][1]["center"]["cause"], "dead");
     assert_eq!(json["links"][4]["state"], "down");
@@ -103,8 +109,7 @@ fn a_topology_for_programs() {
 #[test]
 fn moves_for_programs() {
     let topology = TopologyView::from(crate::output::fixture::moving_pools());
-    let json = output::item(Format::Json, Some(40), &topology).unwrap();
-    let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+    let json = json_of(&topology);
     assert_eq!(json["next_pool"]["pool"], "p3");
     assert_eq!(json["stars"][1]["next"]["cause"], "moved");
     assert_eq!(json["stars"][1]["drain"]["host"], "p2/b");

@@ -2,8 +2,9 @@
 
 use asterism_api::v1;
 use expect_test::expect;
+use serde_json::json;
 
-use super::{check_item, check_list};
+use super::{check_item, check_list, json_of};
 use crate::{output::Format, view::network::NetworkView};
 
 fn network() -> NetworkView {
@@ -95,68 +96,8 @@ fn networks() {
             VMs:               web (unplugged) in pool p2
         "#]],
     );
-    check_item(
-        Format::Json,
-        &network(),
-        expect![[r#"
-            {
-              "api": "asterism/v1",
-              "kind": "Network",
-              "index": 40,
-              "name": "blue",
-              "id": 1,
-              "encapsulation": "vxlan",
-              "mtu": 1400,
-              "vni": 100,
-              "requested_vni": 100,
-              "shape": "stars",
-              "conversion": null,
-              "resilience": "dual",
-              "detection": "normal",
-              "is_encrypted": false,
-              "authentication": "keys",
-              "pools": {
-                "p1": {
-                  "transport": "storage",
-                  "preferred_host": "a",
-                  "bridge": "ast1"
-                },
-                "p2": {
-                  "transport": "storage",
-                  "preferred_host": null,
-                  "bridge": "ast1"
-                }
-              },
-              "preferred_pool": "p1",
-              "pool_center": "p1",
-              "root": "p1/a",
-              "revision": 9,
-              "left_out": [
-                {
-                  "host": "p1/c",
-                  "why": "it has no address on storage"
-                }
-              ],
-              "vms": [
-                {
-                  "pool": "p2",
-                  "name": "web",
-                  "uuid": "00000000-0000-0000-0000-0000000000c1",
-                  "kind": "vm",
-                  "is_plugged": false
-                }
-              ],
-              "status": {
-                "hosts": 6,
-                "hosts_programmed": 5,
-                "hosts_untried": 0,
-                "links": 5,
-                "links_up": 4,
-                "pairs_disconnected": 0,
-                "failover_ms": 1500,
-                "failover_without_leader_ms": null
-              }
-            }
-        "#]],
-    );
+    let json = json_of(&network());
+    assert_eq!(json["shape"], "stars");
+    assert_eq!(json["conversion"], json!(null));
+    assert_eq!(json["pools"]["p1"], json!({"transport": "storage", "preferred_host": "a", "bridge": "ast1"}));
 }

@@ -2,8 +2,9 @@
 
 use asterism_api::v1::{self, xapi_trust::By};
 use expect_test::expect;
+use serde_json::json;
 
-use super::{check_item, check_list};
+use super::{check_item, check_list, json_of};
 use crate::{output::Format, view::pool::PoolView};
 
 fn host(name: &str, is_enabled: bool) -> v1::XapiPoolHost {
@@ -124,85 +125,9 @@ fn a_pool_behind_a_xapi() {
               warning:      network red is deleted, and VM web has an interface on it: move these interfaces to another network, or delete them
         "#]],
     );
-    check_item(
-        Format::Json,
-        &PoolView::from(pool()),
-        expect![[r#"
-            {
-              "api": "asterism/v1",
-              "kind": "Pool",
-              "index": 40,
-              "name": "xcp",
-              "id": 2,
-              "management": "xapi",
-              "hosts": [
-                "xcp/a",
-                "xcp/b"
-              ],
-              "networks": [
-                "blue"
-              ],
-              "xapi": {
-                "uuid": "00000000-0000-0000-0000-000000000009",
-                "addresses": [
-                  "https://10.30.0.1"
-                ],
-                "user": "root",
-                "trust": {
-                  "fingerprints": [
-                    "AB:CD"
-                  ]
-                },
-                "master": "xcp/a",
-                "is_leaving": false,
-                "hosts": [
-                  {
-                    "name": "xcp/a",
-                    "uuid": "00000000-0000-0000-0000-00000000000a",
-                    "version": "XCP-ng 8.3.0",
-                    "is_enabled": true,
-                    "is_live": true,
-                    "is_listed": true,
-                    "fingerprint": "AB:CD"
-                  },
-                  {
-                    "name": "xcp/b",
-                    "uuid": "00000000-0000-0000-0000-00000000000a",
-                    "version": "XCP-ng 8.3.0",
-                    "is_enabled": false,
-                    "is_live": true,
-                    "is_listed": true,
-                    "fingerprint": "AB:CD"
-                  }
-                ],
-                "transports": [
-                  {
-                    "name": "xenbr1",
-                    "label": "Storage",
-                    "uuid": "00000000-0000-0000-0000-0000000000b1",
-                    "hosts": 2
-                  }
-                ],
-                "status": {
-                  "session": "connected",
-                  "since": "2026-02-25T06:13:20.000Z",
-                  "last_error": "",
-                  "address": "https://10.30.0.1",
-                  "version": "XCP-ng 8.3.0",
-                  "event_lag_ms": 12345,
-                  "waiting_for": [
-                    "host xcp/b: its bridge"
-                  ],
-                  "unserved_vms": [
-                    {
-                      "problem": "network red is deleted, and VM web has an interface on it",
-                      "remedy": "move these interfaces to another network, or delete them",
-                      "vms": []
-                    }
-                  ]
-                }
-              }
-            }
-        "#]],
-    );
+    let json = json_of(&PoolView::from(pool()));
+    assert_eq!(json["management"], "xapi");
+    assert_eq!(json["xapi"]["trust"], json!({"fingerprints": ["AB:CD"]}));
+    assert_eq!(json["xapi"]["hosts"][1]["is_enabled"], false);
+    assert_eq!(json["xapi"]["status"]["unserved_vms"][0]["vms"], json!([]));
 }

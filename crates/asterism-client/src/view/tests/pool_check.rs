@@ -1,9 +1,9 @@
-//! Checks of pools as tables and YAML.
+//! Checks of pools as tables and JSON.
 
 use asterism_api::v1;
 use expect_test::expect;
 
-use super::check_item;
+use super::{check_item, json_of};
 use crate::{output::Format, view::pool_check::PoolCheckView};
 
 fn check() -> PoolCheckView {
@@ -60,46 +60,8 @@ fn a_check() {
         no private network can be created here yet: 1 blocking, 0 warnings, 1 note
     "#]],
     );
-    check_item(
-        Format::Yaml,
-        &check(),
-        expect![[r#"
-        api: asterism/v1
-        kind: PoolCheck
-        index: 40
-        severity: blocking
-        uuid: 00000000-0000-0000-0000-000000000009
-        label: lab
-        address: https://10.30.0.1
-        fingerprint: AB:CD
-        hosts:
-        - name: a
-          uuid: 00000000-0000-0000-0000-00000000000a
-          address: "10.30.0.1"
-          version: XCP-ng 8.3.0
-          backend: bridge
-          is_master: true
-          is_enabled: true
-          is_live: true
-        networks:
-        - bridge: xenbr0
-          label: Pool-wide network
-          mtu: 1500
-          hosts:
-            a: "10.30.0.1"
-        items:
-        - severity: blocking
-          about: backend
-          text: a do not switch with Open vSwitch
-          remedy: switch it
-        - severity: note
-          about: ovsdb_port
-          text: the hosts open TCP 6640 with the first network
-          remedy: ""
-        - severity: ok
-          about: controller
-          text: no SDN controller is configured
-          remedy: ""
-    "#]],
-    );
+    let json = json_of(&check());
+    assert_eq!(json["severity"], "blocking");
+    assert_eq!(json["networks"][0]["hosts"]["a"], "10.30.0.1");
+    assert_eq!(json["items"][1]["about"], "ovsdb_port");
 }

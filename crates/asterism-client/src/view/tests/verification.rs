@@ -1,9 +1,9 @@
-//! The results of `verify` as text and YAML.
+//! The results of `verify` as text and JSON.
 
 use asterism_api::v1;
 use expect_test::expect;
 
-use super::check_item;
+use super::{check_item, json_of};
 use crate::{output::Format, view::verification::VerificationView};
 
 fn problem(severity: v1::problem::Severity, kind: v1::problem::Kind, text: &str) -> v1::Problem {
@@ -46,36 +46,9 @@ fn problems_are_listed_worst_first_with_totals() {
             there are problems: 1 broken, 2 degraded, 0 coming up, 0 notes; checked 2 networks, 9 hosts, 20 links
         "#]],
     );
-    check_item(
-        Format::Yaml,
-        &VerificationView::from(faulty()),
-        expect![[r#"
-            api: asterism/v1
-            kind: Verification
-            index: 40
-            is_well: false
-            broken: 1
-            degraded: 2
-            coming_up: 0
-            notes: 0
-            networks: 2
-            hosts: 9
-            links: 20
-            problems:
-            - severity: broken
-              kind: unreachable
-              network: null
-              host: p2/b
-              peer: null
-              text: "p2/b does not answer: connection refused"
-            - severity: degraded
-              kind: link_down
-              network: blue
-              host: p1/c
-              peer: p1/a
-              text: BFD is down at p1/c's end of the link to p1/a
-        "#]],
-    );
+    let json = json_of(&VerificationView::from(faulty()));
+    assert_eq!(json["is_well"], false);
+    assert_eq!(json["problems"][1]["kind"], "link_down");
 }
 
 #[test]

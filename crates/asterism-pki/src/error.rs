@@ -53,7 +53,10 @@ pub enum PkiError {
     Address(#[from] MachineError),
     #[error("a validity of {days} days is out of range; expected 1 to {most}, when the CA itself expires")]
     Days { days: i64, most: i64 },
-    #[error("the CA's certificate has expired")]
+    #[error(
+        "the CA's certificate has expired, or expires within a day; create a new CA with `asterctl pki init --dir \
+        new`, and follow \"Change the CA\" in CERTIFICATES.md"
+    )]
     AuthorityEnded,
     #[error("`{name}` is given twice; expected a different name or id for each")]
     Twice { name: String },

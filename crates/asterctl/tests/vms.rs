@@ -348,11 +348,11 @@ test!(the_path_between_two_vms_is_traced, |setup| {
     // Only XCP-ng pools have names, which need not be unique.
     setup.relay.edit_requests("ListVms", |request: &mut v1::ListVmsRequest| request.find = None);
     setup.relay.edit_answers("ListVms", |list: &mut v1::ListVmsResponse| {
-        list.interfaces.iter_mut().for_each(|interface| interface.name = "twin".into());
+        list.interfaces.iter_mut().for_each(|interface| interface.name = "same".into());
     });
     assert!(
         setup
-            .exits(2, "trace twin p1/1")
-            .contains("`twin` names several VMs: give one of mail, p1/1, p1/2, p1/3")
+            .exits(2, "trace same p1/1")
+            .contains("`same` names several VMs: give one of mail, p1/1, p1/2, p1/3")
     );
 });

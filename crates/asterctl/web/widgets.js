@@ -68,7 +68,7 @@ export function table(noun, rows, columns, key = (row) => row.name) {
   const page = Math.max(1, Math.min(pages, parseInt(route().params[param]) || 1));
   const shown = rows.slice((page - 1) * ROWS_PER_PAGE, page * ROWS_PER_PAGE);
   const cells = (row) => Object.values(columns).map((cell) => h("td", cell(row)));
-  const turn = (label, to) => h("a.button", { href: withParams({ [param]: to }) }, label);
+  const pageLink = (label, to) => h("a.button", { href: withParams({ [param]: to }) }, label);
   return [
     h(
       "div.scroll",
@@ -92,8 +92,8 @@ export function table(noun, rows, columns, key = (row) => row.name) {
       h(
         "div.actions",
         note(`${rows.length} ${noun}, page ${page} of ${pages}`),
-        page > 1 && turn("Previous", page - 1),
-        page < pages && turn("Next", page + 1),
+        page > 1 && pageLink("Previous", page - 1),
+        page < pages && pageLink("Next", page + 1),
       ),
   ];
 }

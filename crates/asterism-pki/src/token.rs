@@ -1,7 +1,7 @@
 //! Join tokens (ADR 43). A token names the cluster's replicas, pins its CA, and has a random secret.
 //!
-//! Two values are derived from the secret. The *proof* fetches a parcel from the cluster, which knows only
-//! its digest. The *key* decrypts that parcel, and is never sent.
+//! Two values are derived from the secret. The *proof* fetches a payload from the cluster, which knows only
+//! its digest. The *key* decrypts that payload, and is never sent.
 
 use std::{fmt, net::TcpStream, str::FromStr};
 
@@ -23,7 +23,7 @@ pub const PROTOCOL: &[u8] = b"asterism-join";
 pub const BYTES: usize = 32;
 const CHECKSUM: usize = 4;
 const TAG: usize = 16;
-/// Each key encrypts one parcel, so the nonce is constant.
+/// Each key encrypts one payload, so the nonce is constant.
 const NONCE: [u8; 12] = [0; 12];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct Token {
     secret: [u8; BYTES],
 }
 
-/// The name under which the cluster stores the parcel for a proof.
+/// The name under which the cluster stores the payload for a proof.
 pub fn id_of(proof: &[u8]) -> String {
     hex::encode(&sha256(proof))
 }
@@ -56,7 +56,7 @@ pub fn random() -> Result<[u8; BYTES], PkiError> {
 }
 
 impl Token {
-    /// Creates a token, and encrypts its parcel.
+    /// Creates a token, and encrypts its payload.
     ///
     /// # Errors
     /// OpenSSL fails.
@@ -64,17 +64,17 @@ impl Token {
         invitee: Invitee,
         endpoints: Vec<String>,
         authority: &Certificate,
-        parcel: &[u8],
+        payload: &[u8],
     ) -> Result<(Self, String), PkiError> {
         let token = Self { invitee, endpoints, pin: authority.fingerprint(), secret: random()? };
         let mut tag = [0; TAG];
         let text =
-            encrypt_aead(Cipher::aes_256_gcm(), &token.derive("key"), Some(&NONCE), &[], parcel, &mut tag)
+            encrypt_aead(Cipher::aes_256_gcm(), &token.derive("key"), Some(&NONCE), &[], payload, &mut tag)
                 .map_err(|source| PkiError::OpenSsl { doing: "encrypting the token's files", source })?;
         Ok((token, base64::encode_block(&[&tag, text.as_slice()].concat())))
     }
 
-    /// `None` unless this is the token's own, unchanged parcel.
+    /// `None` unless this is the token's own, unchanged payload.
     pub fn open(&self, sealed: &str) -> Option<Vec<u8>> {
         let sealed = base64::decode_block(sealed).ok()?;
         let (tag, text) = sealed.split_at_checked(TAG)?;
@@ -164,16 +164,16 @@ mod tests {
     use crate::{Authority, Keys};
 
     #[test]
-    fn only_the_whole_token_opens_its_parcel() {
+    fn only_the_whole_token_opens_its_payload() {
         let authority = Authority::create_timeless("test", Keys::Ecdsa).unwrap();
         let authority = Certificate::from_pem("CA", authority.certificate_pem().as_bytes()).unwrap();
         let invitee = Invitee::Node { address: "[fd00::2]:7400".into() };
         let seal = || Token::seal(invitee.clone(), vec!["a:1".into()], &authority, b"files").unwrap();
-        let (token, parcel) = seal();
+        let (token, payload) = seal();
         let text = token.expose();
         let wrapped: Token = format!("{}\r\n{} ", &text[..80], &text[80..]).parse().unwrap();
-        assert_eq!((&wrapped, wrapped.open(&parcel)), (&token, Some(b"files".to_vec())));
-        assert_eq!(seal().0.open(&parcel), None);
+        assert_eq!((&wrapped, wrapped.open(&payload)), (&token, Some(b"files".to_vec())));
+        assert_eq!(seal().0.open(&payload), None);
         for (at, old) in text.char_indices() {
             let altered = format!("{}{}{}", &text[..at], if old == 'A' { 'B' } else { 'A' }, &text[at + 1..]);
             assert!(altered.parse::<Token>().is_err() && text[..at].parse::<Token>().is_err(), "{at}");

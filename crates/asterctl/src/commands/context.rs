@@ -1,7 +1,7 @@
 //! `asterctl context`: edits the saved contexts.
 
 use anyhow::Result;
-use asterism_client::join::{self, Parcel};
+use asterism_client::join::{self, Payload};
 use asterism_model::Name;
 use asterism_pki::token::Invitee;
 use clap::Subcommand;
@@ -100,7 +100,7 @@ fn join(
         return Err(usage(format!("context {name} exists; choose another with --name")));
     }
     let dir = saved_contexts::directory()?.join(name.as_str());
-    Parcel::prepare(&dir)?;
+    Payload::prepare(&dir)?;
     join::redeem(&token, connection.timeout)?.unpack(&dir)?;
     let [ca, cert, key] = ["ca.pem", "admin.pem", "admin.key"].map(|file| dir.join(file));
     saved.contexts.insert(name.clone(), SavedContext { endpoints: token.endpoints, ca, cert, key });

@@ -2,7 +2,7 @@
 
 import { compareNames } from "../text.js";
 
-const TURN = 2 * Math.PI;
+const TAU = 2 * Math.PI;
 /** With more pools, the pool-center moves to the middle and all pools are drawn small. */
 const FEW_POOLS = 4;
 /** More hosts than these leave no room for horizontal labels. */
@@ -27,7 +27,7 @@ export function layout(stars, poolCenter, isNarrow) {
 export function linkPath(from, to) {
   let control = { x: (from.x + to.x) / 2, y: (from.y + to.y) / 2 };
   if (from.pool === to.pool && from.pool.star.center && from.angle !== null && to.angle !== null) {
-    const between = (from.angle + to.angle + (Math.abs(from.angle - to.angle) > TURN / 2 ? TURN : 0)) / 2;
+    const between = (from.angle + to.angle + (Math.abs(from.angle - to.angle) > TAU / 2 ? TAU : 0)) / 2;
     control = polar(from.pool, between, 0.8 * Math.hypot(from.x - from.pool.x, from.y - from.pool.y));
   }
   return `M${coordinates(from)}Q${coordinates(control)} ${coordinates(to)}`;
@@ -44,7 +44,7 @@ function placePools(stars, poolCenter, radius, isNarrow) {
   const stretch = isNarrow ? 0.9 : isMany ? 1.25 : 1.7;
   const points = stars.map((star) => {
     if (!outer.includes(star)) return { x: 0, y: 0 };
-    const angle = TURN / 4 + (TURN * (outer.indexOf(star) + 0.5)) / outer.length;
+    const angle = TAU / 4 + (TAU * (outer.indexOf(star) + 0.5)) / outer.length;
     return { x: Math.cos(angle) * stretch, y: Math.sin(angle) };
   });
   const [width, height] = [2 * radius + (isMany || isNarrow ? 16 : 60), 2 * radius + CAPTION_HEIGHT];
@@ -67,7 +67,7 @@ function placeHosts(pool, ring) {
     const index = outer.indexOf(member);
     if (index < 0) return { ...member, pool, x: pool.x, y: pool.y, angle: null };
     const share = center ? (index + 1) / (outer.length + 1) : (index + 0.5) / outer.length;
-    const angle = pool.exit + TURN * share;
+    const angle = pool.exit + TAU * share;
     return { ...member, pool, ...polar(pool, angle, ring), angle };
   });
 }

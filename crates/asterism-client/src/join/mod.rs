@@ -3,7 +3,7 @@
 //! The holder has no certificate yet, so the exchange is not gRPC. It sends the token's proof and a random id
 //! of its attempt. The replica sends one [`Answer`] in JSON, and closes the connection.
 
-mod parcel;
+mod payload;
 
 use std::{
     collections::BTreeMap,
@@ -21,10 +21,10 @@ use asterism_pki::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use parcel::{Parcel, SHARED_FILES};
+pub use payload::{Payload, SHARED_FILES};
 
-/// The limit of an encrypted parcel, in bytes.
-pub const MAX_PARCEL: usize = 64 << 10;
+/// The limit of an encrypted payload, in bytes.
+pub const MAX_PAYLOAD: usize = 64 << 10;
 const MAX_TOKEN: u64 = 4096;
 const STEP_TIMEOUT: Duration = Duration::from_secs(6);
 const PAUSE: Duration = Duration::from_millis(300);
@@ -32,23 +32,24 @@ const PAUSE: Duration = Duration::from_millis(300);
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
-    Parcel(String),
+    #[serde(rename = "parcel")]
+    Payload(String),
     Refused(String),
     /// With the leader's address, if it is known.
     NotLeader(Option<String>),
 }
 
-/// Stores a parcel in the cluster, and returns the command that fetches it.
+/// Stores a payload in the cluster, and returns the command that fetches it.
 pub async fn issue(
     client: &mut Client,
     authority: &Authority,
     endpoints: Vec<String>,
     invitee: Invitee,
-    parcel: &Parcel,
+    payload: &Payload,
 ) -> Result<String> {
     let authority = Certificate::from_pem("the CA", authority.certificate_pem().as_bytes())?;
-    let (token, sealed) = Token::seal(invitee, endpoints, &authority, &serde_json::to_vec(parcel)?)?;
-    let (id, node) = (token::id_of(&token.proof()), parcel.node.map(|node| node.0));
+    let (token, sealed) = Token::seal(invitee, endpoints, &authority, &serde_json::to_vec(payload)?)?;
+    let (id, node) = (token::id_of(&token.proof()), payload.node.map(|node| node.0));
     client.call(v1::IssueTokenRequest { id, node, parcel: sealed }).await?;
     let command = if node.is_some() { "asterismd join" } else { "asterctl context join" };
     Ok(format!("{command} {}", token.expose()))
@@ -66,15 +67,16 @@ pub fn read_token(argument: &str) -> Result<Token, String> {
 }
 
 /// Uses the token up. Blocks, and tries the replicas until the timeout.
-pub fn redeem(token: &Token, timeout: Duration) -> Result<Parcel> {
+pub fn redeem(token: &Token, timeout: Duration) -> Result<Payload> {
     let (request, start) = ([token.proof(), token::random()?].concat(), Instant::now());
     let (mut leader, mut problems) = (None, BTreeMap::new());
     loop {
         for address in leader.take().into_iter().chain(token.endpoints.iter().cloned()) {
             let problem = match ask(token, &address, &request) {
-                Ok(Answer::Parcel(sealed)) => {
-                    let parcel = token.open(&sealed).and_then(|parcel| serde_json::from_slice(&parcel).ok());
-                    return parcel.context("the cluster's files for this token are damaged");
+                Ok(Answer::Payload(sealed)) => {
+                    let payload =
+                        token.open(&sealed).and_then(|payload| serde_json::from_slice(&payload).ok());
+                    return payload.context("the cluster's files for this token are damaged");
                 }
                 Ok(Answer::Refused(why)) => return Err(Failure::local(Class::NotPermitted, why).into()),
                 Ok(Answer::NotLeader(known)) => {
@@ -101,5 +103,15 @@ fn ask(token: &Token, address: &str, request: &[u8]) -> Result<Answer> {
     stream.set_read_timeout(Some(STEP_TIMEOUT))?;
     let mut stream = token.connect(stream).map_err(anyhow::Error::msg)?;
     stream.write_all(request)?;
-    Ok(serde_json::from_str(&io::read_to_string(stream.take(2 * MAX_PARCEL as u64))?)?)
+    Ok(serde_json::from_str(&io::read_to_string(stream.take(2 * MAX_PAYLOAD as u64))?)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_keeps_its_released_form() {
+        assert_eq!(serde_json::to_string(&Answer::Payload("ab".into())).unwrap(), r#"{"parcel":"ab"}"#);
+    }
 }

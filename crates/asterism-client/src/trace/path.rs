@@ -27,7 +27,7 @@ impl<'a> Path<'a> {
             return if works { Self::Whole(vec![from, to]) } else { Self::Broken([from, to].into()) };
         }
         let (up, down) = (path_to_root(topology, from), path_to_root(topology, to));
-        let Some(turn) = up.iter().find_map(|host| down.iter().position(|other| other == host)) else {
+        let Some(common) = up.iter().find_map(|host| down.iter().position(|other| other == host)) else {
             let ends = [up.last(), down.last()];
             if ends.into_iter().flatten().all(|host| uses_vlan(topology, host)) {
                 return Self::Whole(up.iter().chain(down.iter().rev()).copied().collect());
@@ -36,8 +36,8 @@ impl<'a> Path<'a> {
             let beyond = uplinks(topology).filter(is_beyond).map(|link| link.to.as_str());
             return Self::Broken(up.iter().chain(&down).copied().chain(beyond).collect());
         };
-        let rising = up.into_iter().take_while(|host| *host != down[turn]);
-        Self::Whole(rising.chain(down[..=turn].iter().rev().copied()).collect())
+        let rising = up.into_iter().take_while(|host| *host != down[common]);
+        Self::Whole(rising.chain(down[..=common].iter().rev().copied()).collect())
     }
 
     pub fn contains(&self, host: &str) -> bool {

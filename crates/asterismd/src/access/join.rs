@@ -36,7 +36,7 @@ async fn answer(consensus: &Consensus, id: &str, attempt: &str) -> Answer {
         }
     }
     match consensus.state().token(id, now) {
-        Some(token) if token.used_by.as_deref() == Some(attempt) => Answer::Parcel(token.secret.clone()),
+        Some(token) if token.used_by.as_deref() == Some(attempt) => Answer::Payload(token.secret.clone()),
         Some(_) | None => {
             Answer::Refused(format!("the token was used, was replaced or has expired; {REMEDY}"))
         }

@@ -1,7 +1,7 @@
 //! Revokes and extends certificates, and stores join tokens (ADR 43).
 
 use asterism_api::{ApiError, FieldError, convert, v1};
-use asterism_client::join::MAX_PARCEL;
+use asterism_client::join::MAX_PAYLOAD;
 use asterism_model::{Caller, NodeId, Operation, StoredToken, Timestamp, chain, hex};
 use asterism_pki::{Certificate, Holder, token};
 use tracing::info;
@@ -84,16 +84,16 @@ impl Certificates {
     pub async fn issue_token(
         &self,
         caller: Caller,
-        v1::IssueTokenRequest { id, node, parcel }: v1::IssueTokenRequest,
+        v1::IssueTokenRequest { id, node, parcel: payload }: v1::IssueTokenRequest,
     ) -> Result<v1::IssueTokenResponse, ApiError> {
         let id = hex::decode(&id).filter(|id| id.len() == token::BYTES);
         let id = hex::encode(&id.ok_or_else(|| FieldError::new("id", "expected 64 hexadecimal digits"))?);
-        if parcel.len() > MAX_PARCEL {
-            return Err(FieldError::new("parcel", format!("expected at most {MAX_PARCEL} bytes")).into());
+        if payload.len() > MAX_PAYLOAD {
+            return Err(FieldError::new("parcel", format!("expected at most {MAX_PAYLOAD} bytes")).into());
         }
         let lifetime = if node.is_some() { NODE_TOKEN_MS } else { ADMIN_TOKEN_MS };
         let expires = Timestamp(self.consensus.clock.wall().0 + lifetime);
-        let token = StoredToken { node: node.map(NodeId), expires, secret: parcel, used_by: None };
+        let token = StoredToken { node: node.map(NodeId), expires, secret: payload, used_by: None };
         info!(node, by = %caller, "join token requested");
         self.commit(caller, Operation::IssueToken { id, token }).await?;
         Ok(v1::IssueTokenResponse {})

@@ -12,7 +12,7 @@ use asterism_api::{
     client::ATTEMPT_TIMEOUT,
     v1::{self, change_members_request::Change},
 };
-use asterism_client::join::{self, Parcel};
+use asterism_client::join::{self, Payload};
 use asterism_model::{AccessRole, ClusterId, HostPort, Name, NodeId};
 use asterism_pki::{AUTHORITY_DAYS, Authority, CLUSTER_KEY, Issued, Keys, Subject, files, token::Invitee};
 use tokio::time::{sleep, timeout};
@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Sets up the first controller. The keys of the CAs and of the admin exist only in this process, and in the
-/// encrypted parcel of the admin's token.
+/// encrypted payload of the admin's token.
 pub fn init(
     config: &Path,
     cluster: Name,
@@ -38,7 +38,7 @@ pub fn init(
     }
     let (site, now) = (Site::prepare(config, addresses[0].clone())?, Clock::start().seconds());
     let mut all =
-        Parcel { cluster, node: None, files: [(CLUSTER_KEY.into(), asterism_pki::cluster_key()?)].into() };
+        Payload { cluster, node: None, files: [(CLUSTER_KEY.into(), asterism_pki::cluster_key()?)].into() };
     let mut create = |file: &str, title: &str, first: Subject| {
         let authority = Authority::create(title, Keys::Ecdsa, now, AUTHORITY_DAYS)?;
         all.add(
@@ -56,28 +56,28 @@ pub fn init(
     create(files::OVSDB_AUTHORITY, "Asterism OVSDB authority", Subject::Ovsdb)?;
     let mut nodes = Vec::new();
     for (node, address) in (1..).zip(&addresses) {
-        let parcel = all.for_node(&authority, NodeId(node), address, now)?;
+        let payload = all.for_node(&authority, NodeId(node), address, now)?;
         // The admin needs them to renew or revoke a node's certificate.
-        all.files.extend(parcel.files.clone());
-        nodes.push((address.to_string(), parcel));
+        all.files.extend(payload.files.clone());
+        nodes.push((address.to_string(), payload));
     }
     let unfinished = format!("the cluster is not set up. {}. The cause", site.how_to_start_over());
     site.install(&nodes[0].1).context(unfinished.clone())?;
     Ok((site, async move { create_cluster(&authority, &all, &nodes).await.context(unfinished) }))
 }
 
-async fn create_cluster(authority: &Authority, all: &Parcel, nodes: &[(String, Parcel)]) -> Result<String> {
+async fn create_cluster(authority: &Authority, all: &Payload, nodes: &[(String, Payload)]) -> Result<String> {
     let endpoints: Vec<String> = nodes.iter().map(|(address, _)| address.clone()).collect();
     let mut client = client(all, "admin", &endpoints[0])?;
     let (cluster_id, members) = (ClusterId(rand::random()).to_string(), [(1, endpoints[0].clone())].into());
     client.call(v1::InitClusterRequest { cluster_id, name: String::new(), members }).await?;
     let mut text =
         format!("Controller 1 of cluster {} runs. Each token is secret, and works once.\n", all.cluster);
-    for (node, (address, parcel)) in (1..).zip(nodes).skip(1) {
+    for (node, (address, payload)) in (1..).zip(nodes).skip(1) {
         let change = Change::Add(v1::AddMember { node, address: address.clone(), as_learner: false });
         client.call(v1::ChangeMembersRequest { change: Some(change), force: false }).await?;
         let invitee = Invitee::Node { address: address.clone() };
-        let command = join::issue(&mut client, authority, endpoints[..1].to_vec(), invitee, parcel).await?;
+        let command = join::issue(&mut client, authority, endpoints[..1].to_vec(), invitee, payload).await?;
         text += &format!("\nOn {address}, within an hour:\n  {command}\n");
     }
     let invitee = Invitee::Admin { cluster: all.cluster.to_string() };
@@ -95,31 +95,31 @@ pub fn join(config: &Path, token: &str) -> Result<(Site, impl Future<Output = Re
         bail!("this token is for an admin; use it with `asterctl context join`, on your own machine");
     };
     let site = Site::prepare(config, address.parse()?)?;
-    let parcel = join::redeem(&token, TIMEOUT)?;
-    site.install(&parcel)?;
+    let payload = join::redeem(&token, TIMEOUT)?;
+    site.install(&payload)?;
     Ok((site, async move {
-        timeout(TIMEOUT, become_member(&parcel, &address)).await.with_context(|| format!(
+        timeout(TIMEOUT, become_member(&payload, &address)).await.with_context(|| format!(
             "the controller runs, but is no member yet; check that the others reach {address}, and see `asterctl member list`"
         ))?
     }))
 }
 
-async fn become_member(parcel: &Parcel, address: &str) -> Result<String> {
-    let node = parcel.node.map_or(0, |node| node.0);
-    let mut client = client(parcel, &format!("node{node}"), address)?;
+async fn become_member(payload: &Payload, address: &str) -> Result<String> {
+    let node = payload.node.map_or(0, |node| node.0);
+    let mut client = client(payload, &format!("node{node}"), address)?;
     loop {
         let status = client.call(v1::GetClusterStatusRequest { local: false }).await?;
         let is_listed = status.replicas.iter().any(|it| it.node == node && !it.address.is_empty());
         if is_listed && status.cluster_id.is_some() && status.invited.iter().all(|it| it.node != node) {
-            return Ok(format!("Controller {node} has joined cluster {}.\n", parcel.cluster));
+            return Ok(format!("Controller {node} has joined cluster {}.\n", payload.cluster));
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-fn client(parcel: &Parcel, holder: &str, address: &str) -> Result<Client> {
+fn client(payload: &Payload, holder: &str, address: &str) -> Result<Client> {
     let [ca_pem, cert_pem, key_pem] = ["ca.pem".into(), format!("{holder}.pem"), format!("{holder}.key")]
-        .map(|name| parcel.files.get(&name).cloned().unwrap_or_default().into());
+        .map(|name| payload.files.get(&name).cloned().unwrap_or_default().into());
     let (endpoints, security) = (vec![address.into()], Security::MutualTls { ca_pem, cert_pem, key_pem });
     Ok(Client::new(ClientConfig { endpoints, security, timeout: TIMEOUT, attempt_timeout: ATTEMPT_TIMEOUT })?)
 }

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use asterism_client::{
-    join::Parcel,
+    join::Payload,
     view::member::{DATA_DIR, node_settings},
 };
 use asterism_file::{Existing, Readers};
@@ -45,7 +45,7 @@ impl Site {
         ensure!(is_new, "this machine already has a controller. {}", site.how_to_start_over());
         TcpListener::bind(site.address.as_str())
             .with_context(|| format!("expected {} to be a free address of this machine", site.address))?;
-        Parcel::prepare(&site.beside("certificates"))?;
+        Payload::prepare(&site.beside("certificates"))?;
         Ok(site)
     }
 
@@ -63,16 +63,16 @@ impl Site {
     }
 
     /// Writes the files, the configuration last, and starts the service.
-    pub fn install(&self, parcel: &Parcel) -> Result<()> {
-        let node = parcel.node.context("the token is not for a controller")?;
-        let authority = if parcel.files.contains_key("ovsdb-ca.pem") { "ovsdb-ca" } else { "ca" };
+    pub fn install(&self, payload: &Payload) -> Result<()> {
+        let node = payload.node.context("the token is not for a controller")?;
+        let authority = if payload.files.contains_key("ovsdb-ca.pem") { "ovsdb-ca" } else { "ca" };
         let text = format!(
             "# /usr/share/doc/asterismd/examples/node1.toml explains all keys.\n{}\n[ovsdb.tls]\n\
             cert = \"certificates/ovsdb.pem\"\nkey = \"certificates/ovsdb.key\"\n\
             ca = \"certificates/ca.pem\"\nauthority = \"certificates/{authority}.pem\"\n",
-            node_settings(node.0, &self.address, parcel.cluster.as_str(), self.data_dir)
+            node_settings(node.0, &self.address, payload.cluster.as_str(), self.data_dir)
         );
-        let files = parcel.unpack(&self.beside("certificates"))?;
+        let files = payload.unpack(&self.beside("certificates"))?;
         asterism_file::write(&self.config, text.as_bytes(), Readers::Owner, Existing::Refuse)
             .with_context(|| format!("writing {}", self.config.display()))?;
         let Some(user) = &self.service else { return Ok(()) };

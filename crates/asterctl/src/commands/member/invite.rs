@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use anyhow::Result;
 use asterism_api::v1;
-use asterism_client::join::{self, Parcel, SHARED_FILES};
+use asterism_client::join::{self, Payload, SHARED_FILES};
 use asterism_model::{FeatureLevel, NodeId, hex};
 use asterism_pki::{CLUSTER_KEY, Issued, cluster_key_id, files, token::Invitee};
 use clap::Args;
@@ -74,25 +74,27 @@ impl InviteArgs {
         let (dir, status) = (self.authority.dir(&context.connection)?, client.cluster_status().await?);
         require_level(&status, "--token", FeatureLevel::TOKENS)?;
         let authority = files::open_authority(&dir).map_err(problem)?;
-        let parcel =
+        let payload =
             shared_files(&dir, &status)?.for_node(&authority, NodeId(new.node), &new.address, now())?;
         warn(&client.call(request).await?);
-        keep_certificate(&dir, &format!("node{}", new.node), &parcel)?;
+        keep_certificate(&dir, &format!("node{}", new.node), &payload)?;
         let endpoints = status.replicas.into_iter().map(|replica| replica.address).collect();
         let invitee = Invitee::Node { address: new.address.to_string() };
-        output::data(&(join::issue(client, &authority, endpoints, invitee, &parcel).await? + "\n"))
+        output::data(&(join::issue(client, &authority, endpoints, invitee, &payload).await? + "\n"))
     }
 }
 
-fn shared_files(dir: &Path, status: &v1::ClusterStatus) -> Result<Parcel> {
-    let mut parcel = Parcel { cluster: status.name().parse()?, node: None, files: [].into() };
+fn shared_files(dir: &Path, status: &v1::ClusterStatus) -> Result<Payload> {
+    let mut payload = Payload { cluster: status.name().parse()?, node: None, files: [].into() };
     for name in SHARED_FILES {
         let path = dir.join(name);
         if path.exists() || !name.starts_with(files::OVSDB_AUTHORITY) {
-            parcel.files.insert(name.into(), fs::read_to_string(&path).map_err(|it| unreadable(&path, &it))?);
+            payload
+                .files
+                .insert(name.into(), fs::read_to_string(&path).map_err(|it| unreadable(&path, &it))?);
         }
     }
-    let keys = parcel.files[CLUSTER_KEY].split(|it: char| !it.is_ascii_hexdigit()).filter_map(hex::decode);
+    let keys = payload.files[CLUSTER_KEY].split(|it: char| !it.is_ascii_hexdigit()).filter_map(hex::decode);
     let ids: Vec<String> = keys.map(|key| cluster_key_id(&key)).collect();
     for replica in &status.replicas {
         if let Some(own) = replica.reachable()
@@ -104,13 +106,13 @@ fn shared_files(dir: &Path, status: &v1::ClusterStatus) -> Result<Parcel> {
             return Err(Problem::Certificate(text).into());
         }
     }
-    Ok(parcel)
+    Ok(payload)
 }
 
 /// `pki renew` and `pki revoke` need it later.
-fn keep_certificate(dir: &Path, name: &str, parcel: &Parcel) -> Result<()> {
+fn keep_certificate(dir: &Path, name: &str, payload: &Payload) -> Result<()> {
     let [certificate_pem, key_pem] =
-        ["pem", "key"].map(|kind| parcel.files[&format!("{name}.{kind}")].clone());
+        ["pem", "key"].map(|kind| payload.files[&format!("{name}.{kind}")].clone());
     let write =
         if files::certificate_path(dir, name).exists() { files::replace_pair } else { files::write_pair };
     write(dir, name, &Issued { certificate_pem, key_pem }).map_err(problem)

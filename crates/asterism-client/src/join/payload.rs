@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub const SHARED_FILES: [&str; 5] = ["ca.pem", CLUSTER_KEY, "ovsdb.pem", "ovsdb.key", "ovsdb-ca.pem"];
 
 #[derive(Serialize, Deserialize)]
-pub struct Parcel {
+pub struct Payload {
     pub cluster: Name,
     /// `None` for an admin.
     pub node: Option<NodeId>,
@@ -24,12 +24,12 @@ pub struct Parcel {
     pub files: BTreeMap<String, String>,
 }
 
-impl Parcel {
+impl Payload {
     pub fn add(&mut self, name: &str, Issued { certificate_pem, key_pem }: Issued) {
         self.files.extend([(format!("{name}.pem"), certificate_pem), (format!("{name}.key"), key_pem)]);
     }
 
-    /// The [`SHARED_FILES`] of this parcel, and a new certificate for a node.
+    /// The [`SHARED_FILES`] of this payload, and a new certificate for a node.
     pub fn for_node(
         &self,
         authority: &Authority,
@@ -37,14 +37,14 @@ impl Parcel {
         address: &HostPort,
         now: i64,
     ) -> Result<Self> {
-        let mut parcel = Self { cluster: self.cluster.clone(), node: Some(node), files: self.files.clone() };
-        parcel.files.retain(|name, _| SHARED_FILES.contains(&name.as_str()));
+        let mut payload = Self { cluster: self.cluster.clone(), node: Some(node), files: self.files.clone() };
+        payload.files.retain(|name, _| SHARED_FILES.contains(&name.as_str()));
         let subject = Subject::Node { node, addresses: vec![address.host().to_string()] };
-        parcel.add(&subject.common_name(), authority.issue(&subject, now, authority.days_left(now))?);
-        Ok(parcel)
+        payload.add(&subject.common_name(), authority.issue(&subject, now, authority.days_left(now))?);
+        Ok(payload)
     }
 
-    /// Creates the directory for a parcel, and checks it. Call this before the token is used up.
+    /// Creates the directory for a payload, and checks it. Call this before the token is used up.
     pub fn prepare(dir: &Path) -> Result<()> {
         let (shown, probe) = (dir.display(), dir.join("probe"));
         let entries = fs::create_dir_all(dir).and_then(|()| fs::read_dir(dir));
@@ -52,7 +52,7 @@ impl Parcel {
             entries.with_context(|| format!("creating {shown}"))?.next().is_none(),
             "{shown} is not empty, and keys are never overwritten; move its files away"
         );
-        asterism_file::write(&probe, &vec![0; super::MAX_PARCEL], Readers::Owner, Existing::Refuse)
+        asterism_file::write(&probe, &vec![0; super::MAX_PAYLOAD], Readers::Owner, Existing::Refuse)
             .and_then(|()| fs::remove_file(&probe))
             .with_context(|| format!("writing in {shown}"))
     }

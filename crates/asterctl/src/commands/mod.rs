@@ -1,13 +1,10 @@
-//! The commands, one per file: arguments, request and output.
+//! The commands, one module for each noun: arguments, request and output. A long verb has its own file.
 
 pub mod adopt;
 pub mod apply;
 pub mod audit;
-pub mod check;
 pub mod cluster;
-pub mod completions;
 pub mod context;
-pub mod doctor;
 pub mod events;
 pub mod explain;
 pub mod export;
@@ -21,10 +18,8 @@ pub mod pki;
 pub mod plan;
 pub mod pool;
 pub mod proxy;
-pub mod release;
 pub mod secrets;
 pub mod snapshot;
-pub mod status;
 pub mod support_bundle;
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,6 @@
 //! `asterctl member`
 
-mod add;
-mod change;
 mod invite;
-mod list;
-mod replace;
 
 use std::time::Duration;
 
@@ -14,24 +10,26 @@ use clap::{Args, Subcommand};
 use tokio::time::{Instant, sleep};
 
 use crate::{
+    args::{AdminArgs, ForceArgs, MemberArg},
     context::Context,
     exit::Problem,
     output::{self, OutputArgs},
-    view::member::MemberChangeView,
+    view::member::{MemberChangeView, MemberView, members},
 };
+use invite::InviteArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     #[command(alias = "ls")]
-    List(list::List),
-    Add(add::Add),
-    Promote(change::Promote),
-    Demote(change::Demote),
+    List(List),
+    Add(Add),
+    Promote(Promote),
+    Demote(Demote),
     #[command(alias = "rm")]
-    Remove(change::Remove),
-    Replace(replace::Replace),
-    Drain(change::Drain),
-    Undrain(change::Undrain),
+    Remove(Remove),
+    Replace(Replace),
+    Drain(Drain),
+    Undrain(Undrain),
 }
 
 impl Verb {
@@ -41,23 +39,23 @@ impl Verb {
             Self::List(verb) => return verb.run(context).await,
             Self::Add(verb) => return verb.run(context).await,
             Self::Replace(verb) => return verb.run(context).await,
-            Self::Promote(change::Promote { node, wait: limit, admin }) => {
+            Self::Promote(Promote { node, wait: limit, admin }) => {
                 wait = Some((limit, Goal::Joined { node, replaced: None }));
                 (admin, Change::Promote(node), format!("{node} becomes a voter"))
             }
-            Self::Demote(change::Demote { node, force, admin }) => {
+            Self::Demote(Demote { node, force, admin }) => {
                 is_forced = force.confirmed(node)?;
                 (admin, Change::Demote(node), format!("{node} is a learner"))
             }
-            Self::Remove(change::Remove { node, force, admin }) => {
+            Self::Remove(Remove { node, force, admin }) => {
                 is_forced = force.confirmed(node)?;
                 (admin, Change::Remove(node), format!("{node} removed; stop it, its id can't be used again"))
             }
-            Self::Drain(change::Drain { node, wait: limit, admin }) => {
+            Self::Drain(Drain { node, wait: limit, admin }) => {
                 wait = Some((limit, Goal::NotLeading { node }));
                 (admin, Change::Drain(node), format!("{node} is drained: it does not lead"))
             }
-            Self::Undrain(change::Undrain { node, admin }) => {
+            Self::Undrain(Undrain { node, admin }) => {
                 (admin, Change::Undrain(node), format!("{node} may lead"))
             }
         };
@@ -72,6 +70,182 @@ impl Verb {
         let done = format!("controller {done}");
         let view = MemberChangeView { cluster: answer.cluster, done, warnings: answer.warnings };
         output::data(&output::item(admin.output.output, None, &view)?)
+    }
+}
+
+/// List controllers: voters, learners, and invited controllers with what they are waiting for.
+///
+/// Works with any controller, without a leader or a quorum.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member list
+  asterctl member list -o json | jq '.items[] | select(.state == \"unreachable\") | .node'")]
+pub struct List {
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+impl List {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
+        let members: Vec<MemberView> = members(status);
+        output::data(&output::list(self.output.output, 0, &members)?)
+    }
+}
+
+/// Add a controller to the cluster.
+///
+/// With --token, run the printed command on the new machine. Otherwise, save the printed configuration there
+/// as /etc/asterism/asterismd.toml, install its certificate, and start it with an empty data directory. It
+/// joins as a learner and becomes a voter when it is up to date. Ids can't be reused. Use 1, 3, 5 or 7
+/// voters.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member add 4=10.0.0.4 --token
+  asterctl member add 4=10.0.0.4:7400 > asterismd.toml
+  asterctl member add 4=10.0.0.4:7400 --learner
+  asterctl member add 4=10.0.0.4:7400 --wait 5m")]
+pub struct Add {
+    /// New controller: its id and the address at which other controllers reach it
+    #[arg(value_name = "ID=HOST:PORT")]
+    node: MemberArg,
+
+    /// Keep the controller a learner until `asterctl member promote`
+    #[arg(long)]
+    learner: bool,
+
+    #[command(flatten)]
+    invite: InviteArgs,
+}
+
+impl Add {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        self.invite.run(context, &self.node, self.learner, None).await
+    }
+}
+
+/// Make a learner a voter as soon as it is up to date
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member promote 4
+  asterctl member promote 4 --wait 1m")]
+pub struct Promote {
+    /// Controller to change
+    #[arg(value_name = "ID")]
+    node: u64,
+
+    #[command(flatten)]
+    wait: WaitArgs,
+
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+/// Make a voter a learner, which receives the log and does not vote
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member demote 3
+  asterctl member demote 3 --force --yes-remove 3   # even if the quorum is lost")]
+pub struct Demote {
+    /// Controller to change
+    #[arg(value_name = "ID")]
+    node: u64,
+
+    #[command(flatten)]
+    force: ForceArgs,
+
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+/// Remove a controller from the cluster permanently; its id can't be reused.
+///
+/// Refused unless a majority of the remaining voters answers. Stop the controller afterwards. For a
+/// controller that was only invited, this cancels the invitation.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member remove 3
+  asterctl member remove 3 --force --yes-remove 3   # even if the quorum is lost")]
+pub struct Remove {
+    /// Controller to remove
+    #[arg(value_name = "ID")]
+    node: u64,
+
+    #[command(flatten)]
+    force: ForceArgs,
+
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+/// Keep a controller from leading, for maintenance.
+///
+/// The controller still votes, and hands leadership over if it leads. Lasts until `asterctl member undrain`,
+/// also over restarts. Only a minority of the voters can be drained. If there is no leader for five seconds,
+/// a drained controller leads until another one can.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member drain 1
+  asterctl member drain 1 --wait 10s   # wait until it no longer leads")]
+pub struct Drain {
+    /// Controller to drain
+    #[arg(value_name = "ID")]
+    node: u64,
+
+    #[command(flatten)]
+    wait: WaitArgs,
+
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+/// Allow a drained controller to lead again
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member undrain 1")]
+pub struct Undrain {
+    /// Controller to undrain
+    #[arg(value_name = "ID")]
+    node: u64,
+
+    #[command(flatten)]
+    admin: AdminArgs,
+}
+
+/// Replace a controller, working or failed, by a new one.
+///
+/// Invites the new controller as `member add` does and prints its configuration. When the new controller is
+/// up to date, it becomes a voter and the old one is removed. The replacement continues if a controller
+/// fails, and the command can be repeated safely.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl member replace 2 4=10.0.0.4 --token
+  asterctl member replace 2 4=10.0.0.4:7400 > asterismd.toml
+  asterctl member replace 2 4=10.0.0.4:7400 --wait 5m")]
+pub struct Replace {
+    /// Controller that leaves
+    #[arg(value_name = "OLD-ID")]
+    old: u64,
+
+    /// New controller: its id, never used before, and the address at which other controllers reach it
+    #[arg(value_name = "ID=HOST:PORT")]
+    new: MemberArg,
+
+    #[command(flatten)]
+    invite: InviteArgs,
+}
+
+impl Replace {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        self.invite.run(context, &self.new, false, Some(self.old)).await
     }
 }
 

@@ -8,7 +8,7 @@ use asterism_file::{Existing, Readers};
 use asterism_pki::{Chain, DAY, Subject, files};
 use clap::Args;
 
-use super::{AuthorityArgs, ConnectionArgs, authority, problem, show::certificates_in};
+use super::{AuthorityArgs, ConnectionArgs, authority, certificates_in, problem};
 use crate::{
     context::Context,
     exit::Problem,

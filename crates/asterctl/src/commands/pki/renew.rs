@@ -10,8 +10,7 @@ use clap::Args;
 use super::{
     AuthorityArgs, ConnectionArgs, OutputArgs,
     authority::{self, read},
-    now, print, problem,
-    show::certificates_in,
+    certificates_in, now, print, problem,
 };
 use crate::{
     exit::{Problem, usage},

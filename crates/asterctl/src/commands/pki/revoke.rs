@@ -10,7 +10,7 @@ use asterism_api::v1;
 use asterism_pki::files;
 use clap::Args;
 
-use super::{AuthorityArgs, ConnectionArgs, authority, show::certificates_in};
+use super::{AuthorityArgs, ConnectionArgs, authority, certificates_in};
 use crate::{
     change::Change,
     context::Context,

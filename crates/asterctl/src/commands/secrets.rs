@@ -1,11 +1,51 @@
-//! `asterctl secrets rotate`
+//! `asterctl secrets`
 
 use anyhow::Result;
-use clap::Args;
+use asterism_api::v1;
+use clap::{Args, Subcommand};
 
 use crate::{
-    args::AdminArgs, change::Change, context::Context, exit::Problem, output, view::secrets::RotatedView,
+    args::AdminArgs,
+    change::Change,
+    context::Context,
+    exit::Problem,
+    output::{self, OutputArgs},
+    view::secrets::{RotatedView, SecretsView},
 };
+
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    Status(Status),
+    Rotate(Rotate),
+}
+
+impl Verb {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        match self {
+            Self::Status(verb) => verb.run(context).await,
+            Self::Rotate(verb) => verb.run(context).await,
+        }
+    }
+}
+
+/// Show which controllers have which key, and how many secrets each key encrypts
+///
+/// Keys are shown by the first digits of their SHA-256. No command shows a key or a secret.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl secrets status")]
+pub struct Status {
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+impl Status {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
+        output::data(&output::item(self.output.output, None, &SecretsView::from(status))?)
+    }
+}
 
 /// Encrypt all stored secrets with the newest key.
 ///

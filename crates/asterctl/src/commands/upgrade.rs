@@ -1,12 +1,53 @@
-//! `asterctl upgrade finalize`
+//! `asterctl upgrade`
 
 use anyhow::Result;
 use asterism_api::v1;
-use clap::Args;
+use clap::{Args, Subcommand};
 
 use crate::{
-    args::AdminArgs, change::Change, context::Context, exit::Problem, output, view::upgrade::FinalizedView,
+    args::AdminArgs,
+    change::Change,
+    context::Context,
+    exit::Problem,
+    output::{self, OutputArgs},
+    view::upgrade::{FinalizedView, UpgradeView},
 };
+
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    Status(Status),
+    Finalize(Finalize),
+}
+
+impl Verb {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        match self {
+            Self::Status(verb) => verb.run(context).await,
+            Self::Finalize(verb) => verb.run(context).await,
+        }
+    }
+}
+
+/// Show the version of each controller, and the features that `upgrade finalize` enables.
+///
+/// Controllers of two versions work together. Until the upgrade is finalized, new features stay disabled and
+/// each controller can return to the older version.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl upgrade status
+  asterctl upgrade status -o json | jq '.waits_for'")]
+pub struct Status {
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+impl Status {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let status = context.client.call(v1::GetClusterStatusRequest { local: false }).await?;
+        output::data(&output::item(self.output.output, None, &UpgradeView::from(status))?)
+    }
+}
 
 /// Enable the features of the new version once every controller runs it.
 ///

@@ -1,0 +1,162 @@
+//! `asterctl vm`
+
+use std::time::Duration;
+
+use anyhow::Result;
+use asterism_api::{Class, Failure, v1};
+use asterism_model::{HostRef, Name};
+use clap::{Args, Subcommand};
+
+use crate::{
+    commands::events::render,
+    context::Context,
+    output::{self, OutputArgs},
+    view::{index_of, vm::VmView},
+};
+
+#[derive(Debug, Subcommand)]
+pub enum Verb {
+    #[command(alias = "ls")]
+    List(List),
+    Find(Find),
+    #[command(hide = true)]
+    Events(Events),
+}
+
+impl Verb {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        match self {
+            Self::List(verb) => verb.run(context).await,
+            Self::Events(verb) => verb.run(context).await,
+            Self::Find(verb) => verb.run(context).await,
+        }
+    }
+}
+
+/// List the interfaces of VMs on private networks.
+///
+/// Shows each port as its host reports it, with the VM data from XCP-ng, libvirt, OpenStack or Proxmox VE.
+/// Halted VMs are not listed. SENT and RECEIVED are measured from the first call on, and appear after 5 s.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl vm list
+  asterctl vm list --network blue
+  asterctl vm list --host p1/a -o json | jq -r '.items[].mac'")]
+pub struct List {
+    /// Show only VMs on this network
+    #[arg(long)]
+    network: Option<Name>,
+
+    /// Show only VMs on this host
+    #[arg(long, value_name = "POOL/HOST")]
+    host: Option<HostRef>,
+
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+impl List {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let request = v1::ListVmsRequest {
+            network: self.network.as_ref().map(Name::to_string),
+            host: self.host.as_ref().map(HostRef::to_string),
+            find: None,
+        };
+        show(context, &self.output, request).await.map(drop)
+    }
+}
+
+/// Find the network and the host of a VM.
+///
+/// Names and IP addresses are known in XCP-ng pools; addresses need the guest tools.
+///
+/// A VM on a silent host is marked `last seen`, and the port of a crashed one `no device`.
+///
+/// Exit code 4: no such VM is known on a private network.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl vm find web
+  asterctl vm find 192.168.7.2
+  asterctl vm find 0a:00:00:00:00:01
+  asterctl vm find vif12.0 -o json | jq -r '.items[] | .host'")]
+pub struct Find {
+    /// VM name or uuid, MAC or IP address, interface uuid or port
+    #[arg(value_name = "VM")]
+    vm: String,
+
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+impl Find {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let request = v1::ListVmsRequest { find: Some(self.vm.clone()), ..Default::default() };
+        if show(context, &self.output, request).await? {
+            return Ok(());
+        }
+        let what = format!("no running VM `{}` is on a private network", self.vm);
+        Err(Failure::local(Class::NotFound, what).into())
+    }
+}
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// List the VMs that appeared, moved or disappeared, and duplicate MAC addresses.
+///
+/// The leader keeps the last 1000 events in memory and writes all to its log. A new leader starts with none.
+/// With --output json each line is one document.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  asterctl vm events
+  asterctl vm events --follow -o json | jq -r 'select(.event == \"vm_moved\") | .text'")]
+pub struct Events {
+    /// Keep printing new events; continues with the next leader
+    #[arg(short, long)]
+    follow: bool,
+
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+impl Events {
+    pub async fn run(self, context: &mut Context) -> Result<()> {
+        let mut request = v1::ListVmEventsRequest::default();
+        loop {
+            let v1::ListVmEventsResponse { epoch, events } = context.client.call(request).await?;
+            let has_gap = events.first().is_some_and(|first| first.sequence > request.after + 1);
+            if epoch != request.epoch {
+                if request.epoch > 0 {
+                    output::notice("warning: the leader has changed: events during the change are missing");
+                }
+                request = v1::ListVmEventsRequest { epoch, after: 0 };
+            } else if has_gap {
+                output::notice("warning: some events are no longer kept");
+            }
+            for event in events {
+                request.after = event.sequence;
+                output::data(&render(self.output.output, &event.into())?)?;
+            }
+            if !self.follow {
+                return Ok(());
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// Prints the interfaces, and names the hosts whose VMs are missing. Returns whether there were any.
+async fn show(context: &mut Context, output: &OutputArgs, request: v1::ListVmsRequest) -> Result<bool> {
+    let answer = context.client.call(request).await?;
+    if !answer.silent_hosts.is_empty() {
+        let hosts = answer.silent_hosts.join(", ");
+        output::notice(&format!(
+            "warning: no answer from {hosts}: VMs on these hosts are missing, or shown as last seen"
+        ));
+    }
+    let vms: Vec<VmView> = answer.interfaces.into_iter().map(VmView::from).collect();
+    output::data(&output::list(output.output, index_of(answer.mark), &vms)?)?;
+    Ok(!vms.is_empty())
+}

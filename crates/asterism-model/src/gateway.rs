@@ -77,7 +77,8 @@ pub struct SiteBridge {
     /// Whether it forwards BPDUs, or runs spanning tree.
     pub accepts_bpdus: bool,
     pub nics: Vec<SiteInterface>,
-    /// The host's own interfaces. A VLAN's bridge is one of them: it has no row in `Bridge`.
+    /// Its internal interfaces. XCP-ng's bridge for a VLAN is listed here too: Open vSwitch stores such a
+    /// "fake bridge" as a tagged internal port of its parent.
     pub internals: Vec<SiteInterface>,
 }
 

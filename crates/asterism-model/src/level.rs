@@ -12,9 +12,9 @@
 //! 2. New fields of old types have a default and are left out while they have it
 //!    (`#[serde(default, skip_serializing_if = "is_default")]`), so that what does not use the feature is
 //!    written byte for byte as before.
-//! 3. If `apply` has to treat an operation differently that older versions know, check
-//!    [`NetworkState::level`] there. This includes the text of a [`crate::Refusal`], since the audit trail is
-//!    replicated and contains it.
+//! 3. If `apply` has to treat an operation differently that older versions know, give the line a constant with
+//!    `as NAME`, and compare it with [`NetworkState::level`] there. This includes the text of a
+//!    [`crate::Refusal`], since the audit trail is replicated and contains it.
 //!
 //! A test lists the operations of level 1, and fails for a new operation without a gate
 //! (`tests/apply/level.rs`). In test scripts, the line `level 2` enables the features of that level.
@@ -35,29 +35,7 @@ impl FeatureLevel {
     /// The level of versions without levels, and the default of a state.
     pub const FIRST: Self = Self(1);
     /// The highest that this program understands.
-    pub const HIGHEST: Self = Self(4);
-    /// From this level on, the state remembers deleted networks, and leaving hosts and pools can be kept.
-    pub const UNDO: Self = Self(4);
-    /// From this level on, the state keeps join tokens.
-    pub const TOKENS: Self = Self(4);
-    /// From this level on, the state records outages and the events of VMs.
-    pub const HISTORY: Self = Self(4);
-    /// A tunnel object may name another PIF than its VLAN. An older leader would replace such a tunnel.
-    pub const TUNNEL_ANCHORS: Self = Self(4);
-    /// From this level on, tunnels ignore guests' BFD packets.
-    pub const GUESTS_BFD: Self = Self(3);
-    /// From this level on, GRE over IPv6 has its own tunnel type on the kernel datapath.
-    pub const GRE_OVER_IPV6: Self = Self(3);
-    /// From this level on, hosts can be changed in place.
-    pub(crate) const HOST_UPDATES: Self = Self(3);
-    /// From this level on, adopted networks are hidden from Xen Orchestra's plugin.
-    pub const HIDDEN_NETWORKS: Self = Self(3);
-    /// From this level on, the state records whether a XAPI pool trusts the cluster.
-    pub const POOL_REPORTS: Self = Self(3);
-    /// From this level on, the bridge names of new networks end in a digit.
-    pub(crate) const NUMBERED_BRIDGES: Self = Self(3);
-    /// From this level on, the state records whether a XAPI pool has ever had a network.
-    pub const POOLS_REMEMBER: Self = Self(2);
+    pub const HIGHEST: Self = Self(5);
 
     pub fn number(self) -> u32 {
         self.0
@@ -114,37 +92,56 @@ pub struct Feature {
     is_used_by: fn(&Operation) -> bool,
 }
 
-/// The gates, one a line.
-#[rustfmt::skip]
-pub const FEATURES: &[Feature] = &[
-    Feature { level: FeatureLevel(2), name: "another cluster key for secrets", is_used_by: |operation| matches!(operation, Operation::ResealSecrets { .. }) },
-    Feature { level: FeatureLevel(2), name: "encryption of networks", is_used_by: is_about_encryption },
-    Feature { level: FeatureLevel(3), name: "correcting the cluster's clock", is_used_by: |operation| matches!(operation, Operation::CorrectClock { .. }) },
-    Feature { level: FeatureLevel(3), name: "controllers that join again with an empty data directory", is_used_by: |operation| matches!(operation, Operation::ChangeMembers(change) if change.is_renewal()) },
-    Feature { level: FeatureLevel(3), name: "noticing a part of a certificate on hosts", is_used_by: |operation| matches!(operation, Operation::RecordGuard { guard: Guard::PartialCertificate, .. }) },
-    Feature { level: FeatureLevel::HOST_UPDATES, name: "changing a host in place", is_used_by: |operation| matches!(operation, Operation::UpdateHost { .. }) },
-    Feature { level: FeatureLevel::POOL_REPORTS, name: "repair of a replaced CA in XCP-ng pools", is_used_by: |operation| matches!(operation, Operation::RecordPoolReport { .. }) },
-    Feature { level: FeatureLevel(3), name: "extending networks automatically", is_used_by: |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. })) },
-    Feature { level: FeatureLevel(3), name: "applying a configuration", is_used_by: |operation| matches!(operation, Operation::Batch(_)) },
-    Feature { level: FeatureLevel(3), name: "mesh networks", is_used_by: is_about_meshes },
-    Feature { level: FeatureLevel::UNDO, name: "undoing a removal", is_used_by: |operation| matches!(operation, Operation::RestoreNetwork { .. }) },
-    Feature { level: FeatureLevel(4), name: "renaming a network", is_used_by: |operation| matches!(operation, Operation::RenameNetwork { .. }) },
-    Feature { level: FeatureLevel(4), name: "describing a network", is_used_by: has_description },
-    Feature { level: FeatureLevel(4), name: "an outside address for hosts behind NAT", is_used_by: has_outside_address },
-    Feature { level: FeatureLevel(4), name: "slower BFD on overloaded hosts", is_used_by: |operation| matches!(operation, Operation::LimitBfd { .. }) },
-    Feature { level: FeatureLevel(4), name: "revoking a certificate", is_used_by: |operation| matches!(operation, Operation::RevokeCertificate { .. }) },
-    Feature { level: FeatureLevel::TOKENS, name: "joining with a token", is_used_by: |operation| matches!(operation, Operation::IssueToken { .. } | Operation::UseToken { .. }) },
-    Feature { level: FeatureLevel::HISTORY, name: "a history of outages and VMs", is_used_by: |operation| matches!(operation, Operation::RecordHistory { .. }) },
-    Feature { level: FeatureLevel(4), name: "a gateway to a VLAN", is_used_by: is_about_gateways },
-    // No operation needs these: the leader writes them to the hosts' tunnels, and an older leader would
-    // remove them.
-    Feature { level: FeatureLevel::GUESTS_BFD, name: "BFD between guests", is_used_by: |_| false },
+/// Declares [`FEATURES`] and the constants of [`FeatureLevel`] from one list, so that no code can check a gate
+/// that the list lacks.
+macro_rules! features {
+    ($($level:literal $(as $constant:ident)?, $name:literal, $is_used_by:expr;)*) => {
+        /// The gates.
+        pub const FEATURES: &[Feature] =
+            &[$(Feature { level: FeatureLevel($level), name: $name, is_used_by: $is_used_by }),*];
+
+        impl FeatureLevel {
+            $($(
+                #[doc = concat!("The level that enables ", $name, ".")]
+                pub const $constant: Self = Self($level);
+            )?)*
+        }
+    };
+}
+
+features! {
+    2, "another cluster key for secrets", |operation| matches!(operation, Operation::ResealSecrets { .. });
+    2, "encryption of networks", is_about_encryption;
+    3, "correcting the cluster's clock", |operation| matches!(operation, Operation::CorrectClock { .. });
+    3, "controllers that join again with an empty data directory", |operation| matches!(operation, Operation::ChangeMembers(change) if change.is_renewal());
+    3, "noticing a part of a certificate on hosts", |operation| matches!(operation, Operation::RecordGuard { guard: Guard::PartialCertificate, .. });
+    3 as HOST_UPDATES, "changing a host in place", |operation| matches!(operation, Operation::UpdateHost { .. });
+    3 as POOL_REPORTS, "repair of a replaced CA in XCP-ng pools", |operation| matches!(operation, Operation::RecordPoolReport { .. });
+    3, "extending networks automatically", |operation| matches!(operation, Operation::ExtendNetwork { .. } | Operation::ChangeSettings(SettingsChange { auto_extend: Some(true), .. }));
+    3, "applying a configuration", |operation| matches!(operation, Operation::Batch(_));
+    3, "mesh networks", is_about_meshes;
+    4 as UNDO, "undoing a removal", |operation| matches!(operation, Operation::RestoreNetwork { .. });
+    4, "renaming a network", |operation| matches!(operation, Operation::RenameNetwork { .. });
+    4, "describing a network", has_description;
+    4, "an outside address for hosts behind NAT", has_outside_address;
+    4, "slower BFD on overloaded hosts", |operation| matches!(operation, Operation::LimitBfd { .. });
+    4, "revoking a certificate", |operation| matches!(operation, Operation::RevokeCertificate { .. });
+    4 as TOKENS, "joining with a token", |operation| matches!(operation, Operation::IssueToken { .. } | Operation::UseToken { .. });
+    4 as HISTORY, "a history of outages and VMs", |operation| matches!(operation, Operation::RecordHistory { .. });
+    4, "a gateway to a VLAN", is_about_gateways;
+
+    // No operation needs the rest. An older leader would remove these settings from the hosts' tunnels.
+    3 as GUESTS_BFD, "BFD between guests", |_| false;
+    3 as GRE_OVER_IPV6, "GRE over IPv6 in the hosts' kernels", |_| false;
     // An older leader would release a network without restoring the plugin's keys.
-    Feature { level: FeatureLevel::HIDDEN_NETWORKS, name: "protection of adopted networks from Xen Orchestra's SDN controller", is_used_by: |_| false },
-    Feature { level: FeatureLevel::GRE_OVER_IPV6, name: "GRE over IPv6 in the hosts' kernels", is_used_by: |_| false },
-    // An older version would give a new network another id.
-    Feature { level: FeatureLevel::NUMBERED_BRIDGES, name: "bridge names that end in a digit", is_used_by: |_| false },
-];
+    3 as HIDDEN_NETWORKS, "protection of adopted networks from Xen Orchestra's SDN controller", |_| false;
+    // An older leader would replace a tunnel object that names another PIF than its VLAN.
+    4 as TUNNEL_ANCHORS, "safer tunnels over VLANs in XCP-ng pools", |_| false;
+    // An older version would store another state.
+    2 as POOLS_REMEMBER, "remembering which XCP-ng pools have had a network", |_| false;
+    3 as NUMBERED_BRIDGES, "bridge names that end in a digit", |_| false;
+    5 as KEPT_DRAINS, "hosts that stay drained when their removal is undone", |_| false;
+}
 
 fn is_about_encryption(operation: &Operation) -> bool {
     if let Operation::CreateNetwork(spec) = operation {

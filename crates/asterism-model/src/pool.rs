@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Guard, HostId, Management, Name, OvsdbEndpoint, PoolId, TransportName, XapiHost, XapiPool,
+    FeatureLevel, Guard, HostId, Management, Name, OvsdbEndpoint, PoolId, TransportName, XapiHost, XapiPool,
     network::is_default,
 };
 
@@ -54,6 +54,9 @@ pub struct Host {
     /// Keyed by the name of the underlay network. No two hosts share an address on one transport.
     pub transports: BTreeMap<TransportName, Transport>,
     pub standing: Standing,
+    /// Whether a leaving host was drained before its removal.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub was_drained: bool,
     #[serde(default, skip_serializing_if = "is_default")]
     pub uplinks: Uplinks,
     /// Whether its Open vSwitch was last seen without `Port.protected`, which a mesh needs.
@@ -89,6 +92,23 @@ impl Host {
     /// longer lists it.
     pub fn may_be_forgotten(&self) -> bool {
         !self.is_participant() || self.xapi.as_ref().is_some_and(|xapi| !xapi.is_listed)
+    }
+
+    /// Changes the standing. A host that begins to leave remembers whether it was drained.
+    pub(crate) fn set_standing(&mut self, standing: Standing, level: FeatureLevel) {
+        self.was_drained = standing == Standing::Leaving
+            && self.standing_if_kept() == Standing::Disabled
+            && level >= FeatureLevel::KEPT_DRAINS;
+        self.standing = standing;
+    }
+
+    /// The standing that the host has once its removal, if any, is undone.
+    pub(crate) fn standing_if_kept(&self) -> Standing {
+        match self.standing {
+            Standing::Leaving if self.was_drained => Standing::Disabled,
+            Standing::Leaving => Standing::Enabled,
+            Standing::Enabled | Standing::Disabled => self.standing,
+        }
     }
 }
 

@@ -31,7 +31,8 @@ impl NetworkState {
         let kept = self.hosts_of(pool_id).find(is_kept).cloned();
         if let Some(kept) = kept {
             let HostSpec { ovsdb, transports, .. } = spec.clone();
-            return self.keep_host(Host { ovsdb, transports, standing: Standing::Enabled, ..kept });
+            let standing = kept.standing_if_kept();
+            return self.keep_host(Host { ovsdb, transports, ..kept }, standing);
         }
         self.check_new_host(pool_id, &HostRef { pool: pool.clone(), host: spec.name.clone() }, spec)?;
         if self.hosts.len() >= MAX_HOSTS {
@@ -48,6 +49,7 @@ impl NetworkState {
             datapath: spec.datapath,
             transports: spec.transports.clone(),
             standing: Standing::Enabled,
+            was_drained: false,
             lacks_protected_ports: false,
             uplinks: Uplinks::default(),
             guard: Guard::default(),
@@ -73,12 +75,12 @@ impl NetworkState {
         let has_same =
             |other: &&Host| other.transports.values().any(|own| addresses.contains(&own.reached_at()));
         let is_other = |other: &&Host| other.id != host.id;
-        let twins: Vec<&Host> = self.hosts.values().filter(is_other).filter(has_same).collect();
+        let same_address: Vec<&Host> = self.hosts.values().filter(is_other).filter(has_same).collect();
         for network in self.networks.values().filter(|network| network.pools.contains_key(&host.pool)) {
             let one = self.participants_of(network).find(is_other);
-            let twins = twins.iter().copied().filter(|twin| network.spans(twin));
+            let same_address = same_address.iter().copied().filter(|other| network.spans(other));
             self.check_ipsec(network, host)?;
-            self.check_fit(network, one.into_iter().chain(twins).chain([host]))?;
+            self.check_fit(network, one.into_iter().chain(same_address).chain([host]))?;
         }
         Ok(())
     }
@@ -163,14 +165,14 @@ impl NetworkState {
             return Ok(Effect::Done);
         }
         if host.standing == Standing::Leaving {
-            let kept = Host { standing, ..host.clone() };
+            let kept = host.clone();
             // A drain says nothing about whether the host should stay.
             return match standing == Standing::Enabled && self.can_undo() {
-                true => self.keep_host(kept).map(|_| Effect::Done),
+                true => self.keep_host(kept, standing).map(|_| Effect::Done),
                 false => Err(Refusal::HostLeaving { host: label.clone() }),
             };
         }
-        host.standing = standing;
+        host.set_standing(standing, self.level);
         host.revision = revision;
         self.bump();
         self.record(EventKind::HostStandingChanged {

@@ -87,6 +87,7 @@ impl NetworkState {
             datapath: Datapath::System,
             transports: BTreeMap::new(),
             standing: Standing::Enabled,
+            was_drained: false,
             lacks_protected_ports: false,
             uplinks: Uplinks::default(),
             guard: Guard::default(),

@@ -202,9 +202,9 @@ impl NetworkState {
         if self.level < FeatureLevel::POOLS_REMEMBER {
             return;
         }
-        let carriers: BTreeSet<PoolId> =
+        let in_use: BTreeSet<PoolId> =
             self.networks.values().flat_map(|network| network.pools.keys()).copied().collect();
-        for pool in carriers {
+        for pool in in_use {
             if let Some(Management::Xapi(xapi)) = self.pools.get_mut(&pool).map(|pool| &mut pool.management) {
                 xapi.has_carried = true;
             }

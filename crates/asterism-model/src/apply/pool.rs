@@ -144,7 +144,7 @@ impl NetworkState {
             None => {}
         }
         for host in self.hosts.values_mut().filter(|host| host.pool == id) {
-            host.standing = Standing::Leaving;
+            host.set_standing(Standing::Leaving, self.level);
             host.revision = revision;
         }
     }

@@ -138,14 +138,15 @@ impl NetworkState {
                 self.pools.insert(pool.id, leaving(pool));
             }
         }
-        for host in newcomers {
+        for mut host in newcomers {
             // The hosts of a XAPI pool come from its next inventory.
             if host.xapi.is_some() && known_pools.contains(&host.pool) {
                 continue;
             }
             let is_named = self.hosts_of(host.pool).any(|other| other.name == host.name);
             if self.pools.contains_key(&host.pool) && !is_named {
-                let host = Host { standing: Standing::Leaving, revision, ..host };
+                host.set_standing(Standing::Leaving, self.level);
+                host.revision = revision;
                 self.hosts.insert(host.id, host);
             }
         }

@@ -93,7 +93,7 @@ impl NetworkState {
 
     /// Replaces the record of a leaving host. Networks may have changed meanwhile, so it is checked as a new
     /// host is.
-    pub(super) fn keep_host(&mut self, mut host: Host) -> Applied {
+    pub(super) fn keep_host(&mut self, mut host: Host, standing: Standing) -> Applied {
         self.check_not_leaving(host.pool)?;
         if host.xapi.is_none() {
             self.check_endpoint(&host.ovsdb, Some(host.id))?;
@@ -101,7 +101,8 @@ impl NetworkState {
             self.check_fit_of_newcomer(&host)?;
             self.check_room_for(&host)?;
         }
-        let (id, standing, HostRef { pool, host: name }) = (host.id, host.standing, self.host_ref(&host));
+        let (id, HostRef { pool, host: name }) = (host.id, self.host_ref(&host));
+        host.set_standing(standing, self.level);
         host.revision = self.bump();
         self.hosts.insert(id, host);
         self.record(EventKind::HostStandingChanged { pool, host: name, standing });
@@ -122,7 +123,8 @@ impl NetworkState {
         if let Management::Xapi(xapi) = &mut pool.management {
             xapi.is_leaving = false;
             for host in self.hosts.values_mut().filter(|host| host.pool == id) {
-                (host.standing, host.revision) = (Standing::Enabled, revision);
+                host.set_standing(host.standing_if_kept(), self.level);
+                host.revision = revision;
             }
             if let Some(inventory) = xapi.inventory.take() {
                 self.record_inventory(id, self.epoch, &inventory)?;

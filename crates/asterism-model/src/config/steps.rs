@@ -115,10 +115,15 @@ impl Steps<'_> {
         } else if wanted.ovsdb.is_some() || wanted.datapath.is_some() || !wanted.transports.is_empty() {
             return Err(Refusal::HostOfXapi { host }.of(resource).into());
         }
-        // A leaving host is kept by the steps that add a new one.
-        let current = current.filter(|current| current.is_participant());
-        let before = current.map_or(Standing::Enabled, |current| current.standing);
+        // A leaving host is kept by the steps that add it or its pool.
+        let before = current.map_or(Standing::Enabled, Host::standing_if_kept);
         let after = wanted.standing.unwrap_or(before);
+        let leaves_alone = current.is_some_and(|current| !current.is_participant())
+            && self.state.pool_to_keep(&host.pool).is_none();
+        if is_xapi && leaves_alone && after == Standing::Disabled {
+            // No step adds a host to an XCP-ng pool, and a drain does not keep it.
+            self.push(Phase::Drain, resource, Operation::EnableHost { host: host.clone() });
+        }
         let operation = match after {
             Standing::Enabled => Operation::EnableHost { host },
             Standing::Disabled => Operation::DisableHost { host },
@@ -128,7 +133,7 @@ impl Steps<'_> {
             }
         };
         // The step also checks that an XCP-ng pool lists a host that is not known yet.
-        if after != before || (is_xapi && current.is_none()) {
+        if after != before || (is_xapi && !current.is_some_and(Host::is_participant)) {
             self.push(Phase::Drain, resource, operation);
         }
         Ok(())

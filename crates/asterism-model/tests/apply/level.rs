@@ -63,6 +63,13 @@ fn every_operation_that_older_versions_do_not_know_has_a_gate() {
 }
 
 #[test]
+fn no_gate_is_declared_outside_the_list_of_features() {
+    let lines = include_str!("../../src/level.rs").lines();
+    let constants = lines.filter_map(|line| Some(line.split_once("const ")?.1.split_once(':')?.0));
+    assert_eq!(Vec::from_iter(constants), ["FIRST", "HIGHEST", "FEATURES", "$constant"]);
+}
+
+#[test]
 fn the_highest_level_opens_something_and_none_is_above_it() {
     assert!(FEATURES.iter().all(|feature| feature.level <= FeatureLevel::HIGHEST));
     assert!(FEATURES.iter().any(|feature| feature.level == FeatureLevel::HIGHEST));

@@ -5,6 +5,7 @@ mod audit;
 mod config;
 mod gateway;
 mod history;
+mod kept_drains;
 mod level;
 mod mesh;
 mod pool;

@@ -347,7 +347,7 @@ fn what_only_a_newer_version_knows_is_refused_by_name() {
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"raise_level":{"level":9}}}}"#)
                 .unwrap_err(),
-            "feature level 9 is not one that this version understands; expected 1 to 4",
+            "feature level 9 is not one that this version understands; expected 1 to 5",
         ),
         (
             decode_command(br#"{"version":1,"value":{"at":1,"operation":{"grow_wings":{"pairs":2}}}}"#)

@@ -100,9 +100,6 @@ pub(crate) fn remedy(problem: &v1::Problem) -> String {
     match problem.kind() {
         _ if !problem.remedy.is_empty() => problem.remedy.clone(),
         _ if is_untried(problem) => SOON.to_owned(),
-        Kind::Unreachable if problem.text.contains("`ovs-vsctl init`") => {
-            format!("run `ovs-vsctl init` on {host}, and make sure that Open vSwitch starts at boot")
-        }
         Kind::Unreachable => format!(
             "check that {host} is up and its ovsdb-server listens; `asterctl explain {host}`; OPERATIONS: A host does not answer"
         ),

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use asterism_model::{
     Encapsulation, Host, HostId, Mode, NetworkId, NetworkState, OvsVersion, PoolId, PrivateNetwork,
-    Resilience, Shape, Uplinks, pool_objects::LISTEN_AGAIN,
+    Resilience, Shape, Uplinks,
 };
 
 use crate::{
@@ -211,16 +211,7 @@ impl Inspector<'_> {
             let why = self.lane(id).and_then(|lane| lane.last_error.as_ref());
             let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
             let text = format!("{label}: its OVSDB does not answer{word}{why}");
-            let remedy = host.xapi.as_ref().filter(|_| why.contains("refused")).map(|xapi| {
-                format!("if {label} runs, make it listen again: `{LISTEN_AGAIN} host-uuid={}`", xapi.uuid)
-            });
-            return self.report_with(
-                severity,
-                Kind::Unreachable,
-                Place::host(id),
-                text,
-                remedy.unwrap_or_default(),
-            );
+            return self.report(severity, Kind::Unreachable, Place::host(id), text);
         }
         if let Verdict::Dead(why) = self.verdicts.of(id) {
             let text = format!("{label}: given up: {why}");

@@ -16,6 +16,7 @@ use tokio::{
 };
 use tracing::{Instrument, debug, info, info_span, warn};
 
+use super::{NoAnswer, SESSION_PANICKED};
 use crate::{
     clock::Clock,
     counters::Counters,
@@ -55,12 +56,12 @@ pub struct Lanes {
 }
 
 struct HostLane {
+    /// Dropping the lane aborts them. This must happen before the session ends, or they would report its loss.
+    _tasks: JoinSet<()>,
     /// Kept in order to connect again with other certificates.
     endpoint: OvsdbEndpoint,
     session: Option<Arc<HostSession>>,
     orders: mpsc::Sender<Order>,
-    /// Dropping the lane aborts them.
-    _tasks: JoinSet<()>,
 }
 
 impl Lanes {
@@ -164,6 +165,11 @@ impl Lanes {
         self.hosts.iter().filter_map(|(host, lane)| Some((*host, meter(lane)?))).collect()
     }
 
+    pub fn no_answers(&self) -> BTreeMap<HostId, NoAnswer> {
+        let cause = |lane: &HostLane| NoAnswer::of(&lane.session.as_ref()?.state().borrow());
+        self.hosts.iter().filter_map(|(host, lane)| Some((*host, cause(lane)?))).collect()
+    }
+
     pub fn disconnect(&mut self, host: HostId) {
         self.hosts.remove(&host);
     }
@@ -200,7 +206,8 @@ async fn forward_state(
     meter: HostMeter,
 ) {
     let mut was_connected = false;
-    loop {
+    states.mark_changed();
+    while states.changed().await.is_ok() {
         let state = states.borrow_and_update().clone();
         let event = match state {
             SessionState::Connected { picture } => {
@@ -212,12 +219,7 @@ async fn forward_state(
                 Event::Picture { host, picture }
             }
             // The first attempt is still in progress.
-            SessionState::Connecting { last_error: None, .. } => {
-                if states.changed().await.is_err() {
-                    return;
-                }
-                continue;
-            }
+            SessionState::Connecting { last_error: None, .. } => continue,
             SessionState::Connecting { attempt, last_error: Some(error) } => {
                 let why = chain(&*error);
                 if was_connected {
@@ -237,10 +239,8 @@ async fn forward_state(
             }
         };
         send(&inbox, event).await;
-        if states.changed().await.is_err() {
-            return;
-        }
     }
+    send(&inbox, Event::SessionLost { host, why: SESSION_PANICKED.to_owned() }).await;
 }
 
 /// Carries out orders one by one.

@@ -7,6 +7,7 @@
 
 mod history;
 mod lanes;
+mod no_answer;
 mod pools;
 mod record;
 mod threads;
@@ -27,6 +28,7 @@ use tokio::{
 };
 use tracing::{Instrument, debug, error, info, info_span, warn};
 
+pub use no_answer::NoAnswer;
 pub use pools::PoolWatch;
 pub use threads::LeaderThreads;
 pub use view::{LeaderView, LeaderWatch, LeadingView, PoolHealth};
@@ -75,6 +77,10 @@ pub struct Context {
     /// Where leaderships are recorded, if anywhere.
     pub record_dir: Option<PathBuf>,
 }
+
+/// The reason for a lost session whose task has panicked. Its last picture must not count any longer.
+const SESSION_PANICKED: &str =
+    "internal error: its session has failed; see the leader's log, and restart that controller";
 
 /// Leads whenever this replica is elected, until it is stopped.
 pub async fn run(mut context: Context) {
@@ -129,9 +135,8 @@ async fn lead(context: &mut Context) {
     let shown = credentials.clone();
     let pools = PoolLanes::new(context.pools.clone(), inbox.clone(), context.counters.clone());
     // Dropping the set ends the task.
-    let mut recording = JoinSet::new();
-    recording.spawn(history::Historian::new(context, epoch).run());
-    let (proposals, next_view) = (JoinSet::new(), Instant::now());
+    let mut tasks = JoinSet::new();
+    tasks.spawn(history::Historian::new(context, epoch).run());
     let mut leading = Leading {
         context,
         reconciler,
@@ -140,9 +145,9 @@ async fn lead(context: &mut Context) {
         pools,
         inbox,
         events,
-        proposals,
+        tasks,
         shown,
-        next_view,
+        next_view: Instant::now(),
         has_lost: false,
         vms: VmRecorder::default(),
     };
@@ -179,7 +184,8 @@ struct Leading<'a> {
     pools: PoolLanes,
     inbox: mpsc::Sender<Event>,
     events: mpsc::Receiver<Event>,
-    proposals: JoinSet<()>,
+    /// Proposals, and the recording of the history.
+    tasks: JoinSet<()>,
     /// The certificates in use for hosts and pools.
     shown: Arc<Credentials>,
     /// When the view for operators may be updated next.
@@ -236,9 +242,9 @@ impl Leading<'_> {
                 }
                 () = sleep_until(wake.unwrap_or_else(far_away)), if wake.is_some() => self.handle(Event::Wake),
                 () = sleep_until(show.unwrap_or_else(far_away)), if show.is_some() => {}
-                Some(ended) = self.proposals.join_next() => {
+                Some(ended) = self.tasks.join_next() => {
                     if let Err(failed) = ended {
-                        error!(%failed, "proposal task failed");
+                        error!(%failed, "a task of the leader failed");
                     }
                 }
             }
@@ -321,7 +327,7 @@ impl Leading<'_> {
         } else {
             None
         };
-        self.proposals.spawn(async move {
+        self.tasks.spawn(async move {
             let proposed = replica.propose(operation.clone(), None, clock.wall(), PROPOSAL_DEADLINE).await;
             let outcome = match proposed {
                 Ok(proposed) => match proposed.reply {

@@ -14,7 +14,7 @@ use tokio::{
     task::JoinSet,
     time::Instant,
 };
-use tracing::{Instrument, Span, debug, info, info_span, warn};
+use tracing::{Instrument, Span, debug, error, info, info_span, warn};
 
 use crate::{counters::Counters, pools::PoolAccess};
 
@@ -27,11 +27,12 @@ pub struct PoolLanes {
 }
 
 struct PoolLane {
+    /// Dropping the lane aborts them; the outcome of their calls is then unknown. This must happen before the
+    /// session ends, or they would report its loss.
+    tasks: JoinSet<()>,
     session: Option<Arc<PoolSession>>,
     label: String,
     span: Span,
-    /// Dropping the lane aborts them; the outcome of their calls is then unknown.
-    tasks: JoinSet<()>,
 }
 
 /// A view of a session that neither keeps it open nor uses it.
@@ -121,7 +122,11 @@ impl PoolLanes {
         let Some(lane) = self.pools.get_mut(&pool) else { return };
         let Some(session) = lane.session.clone() else { return };
         // Removes tasks that have ended.
-        while lane.tasks.try_join_next().is_some() {}
+        while let Some(ended) = lane.tasks.try_join_next() {
+            if let Err(failed) = ended {
+                error!(%pool, %failed, "a task of a pool failed");
+            }
+        }
         let (inbox, counters, label) = (self.inbox.clone(), self.counters.clone(), lane.label.clone());
         let make = async move {
             info!(%call, "calling");
@@ -173,7 +178,7 @@ async fn report(pool: PoolId, mut states: watch::Receiver<PoolSessionState>, inb
             send(&inbox, event).await;
         }
         if states.changed().await.is_err() {
-            return;
+            return send(&inbox, Event::PoolLost { pool, why: super::SESSION_PANICKED.to_owned() }).await;
         }
     }
 }
@@ -215,5 +220,13 @@ mod tests {
         }
         reporting.abort();
         assert_eq!(reported, [false, true, false, true]);
+    }
+
+    #[tokio::test]
+    async fn a_session_whose_task_is_gone_is_reported_as_lost() {
+        let (_, states) = watch::channel(PoolSessionState::Connecting { attempt: 1, last_error: None });
+        let (inbox, mut events) = mpsc::channel(1);
+        report(PoolId(1), states, inbox).await;
+        assert!(matches!(events.recv().await, Some(Event::PoolLost { .. })));
     }
 }

@@ -16,6 +16,7 @@ use asterism_planner::{
 use tokio::sync::watch;
 
 use super::{
+    NoAnswer,
     lanes::Lanes,
     pools::{PoolLanes, PoolWatch},
     vms::VmHistory,
@@ -54,6 +55,7 @@ pub struct LeadingView {
     pub is_planned: bool,
     pub vms: VmHistory,
     pub traffic: BTreeMap<HostId, TrafficMeter>,
+    pub no_answers: BTreeMap<HostId, NoAnswer>,
 }
 
 /// The state of a pool's XAPI, and the work in progress there.
@@ -119,6 +121,7 @@ impl LeaderView {
                 is_planned: reconciler.is_planned(),
                 vms: VmHistory::default(),
                 traffic: hosts.traffic(),
+                no_answers: hosts.no_answers(),
             }),
         }
     }

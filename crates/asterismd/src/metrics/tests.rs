@@ -70,6 +70,7 @@ impl Stage {
             suspects_loss: false,
             vms: Default::default(),
             traffic: [].into(),
+            no_answers: [].into(),
         };
         self.show.send_replace(Arc::new(LeaderView { leading: Some(leading) }));
     }

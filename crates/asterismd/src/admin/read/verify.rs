@@ -27,6 +27,13 @@ impl Reader {
         let leading = require_leading(&shown)?;
         let mut found =
             verify::verify(state, leading.for_verification(&self.timeouts, self.clock.tick()), only);
+        for problem in found.problems.iter_mut().filter(|problem| problem.kind == Kind::Unreachable) {
+            if let Some(remedy) =
+                problem.host.and_then(|host| leading.no_answers.get(&host)?.remedy(state, host))
+            {
+                problem.remedy = remedy;
+            }
+        }
         let duplicates = leading.vms.duplicates.iter().filter(|duplicate| {
             state.networks().contains_key(&duplicate.network)
                 && only.is_none_or(|only| only == duplicate.network)

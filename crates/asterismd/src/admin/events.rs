@@ -2,11 +2,12 @@
 
 use asterism_api::{ApiError, convert, v1};
 use asterism_raft::Replica;
-use tokio::sync::{mpsc, watch};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::Status;
+use tokio::sync::watch;
 
-use super::{STREAM_QUEUE, Streamed};
+use super::{
+    Streamed,
+    stream::{self, Sender},
+};
 
 /// Answers `WatchEvents`.
 #[derive(Clone)]
@@ -21,41 +22,32 @@ impl Events {
     }
 
     pub fn stream(&self, request: v1::WatchEventsRequest) -> Streamed<v1::Event> {
-        let (sender, receiver) = mpsc::channel(STREAM_QUEUE);
-        let events = self.clone();
-        tokio::spawn(async move {
-            // Either the client has disconnected, or the replica stops. Both end the stream.
-            let _ = events.send_events(request, &sender).await;
-        });
-        Box::pin(ReceiverStream::new(receiver))
+        stream::spawn(|sender| self.clone().send_events(request, sender))
     }
 
     async fn send_events(
-        &self,
+        mut self,
         request: v1::WatchEventsRequest,
-        sender: &mpsc::Sender<Result<v1::Event, Status>>,
-    ) -> Result<(), mpsc::error::SendError<Result<v1::Event, Status>>> {
+        sender: Sender<v1::Event>,
+    ) -> Result<(), ApiError> {
         let mut applied = self.replica.watch_applied();
-        let mut stopped = self.stopped.clone();
         let mut last = request.after;
         loop {
             applied.mark_unchanged();
             let state = self.replica.read_stale().state;
             for event in convert::events(&state, last) {
                 last = event.sequence;
-                sender.send(Ok(event)).await?;
+                sender.send(event).await;
             }
             if !request.follow {
                 return Ok(());
             }
             let ended = tokio::select! {
                 changed = applied.changed() => changed.is_err(),
-                _ = stopped.wait_for(|stopped| *stopped) => true,
-                () = sender.closed() => return Ok(()),
+                _ = self.stopped.wait_for(|stopped| *stopped) => true,
             };
             if ended {
-                sender.send(Err(ApiError::ShuttingDown.into())).await?;
-                return Ok(());
+                return Err(ApiError::ShuttingDown);
             }
         }
     }

@@ -23,6 +23,7 @@ mod rotation;
 mod router;
 mod service;
 mod snapshot;
+mod stream;
 mod upgrade;
 mod whatif;
 mod write;
@@ -46,9 +47,6 @@ use crate::{
 };
 
 pub use receipts::ReceiptTimer;
-
-/// How many messages of a stream may wait for a slow client, which only delays itself.
-const STREAM_QUEUE: usize = 64;
 
 type Answer<T> = Result<Response<T>, Status>;
 type Streamed<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -117,7 +115,7 @@ impl AdminService {
             pools: pools.clone(),
             receipts,
             traces,
-            gateway_turn: Default::default(),
+            gateway_lock: Default::default(),
         };
         let upgrades = Upgrades::new(consensus.clone(), proposer.clone(), statuses.clone());
         let service = Self {

@@ -56,7 +56,7 @@ impl Digests {
             return Some(digest.clone());
         }
         let index = view.index;
-        let digest = tokio::task::spawn_blocking(move || stored::digest(&view.state)).await.ok()?;
+        let digest = crate::busy::run_on_thread(move || stored::digest(&view.state)).await?;
         *newest = Some((index, digest.clone()));
         Some(digest)
     }

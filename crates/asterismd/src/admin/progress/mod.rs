@@ -11,16 +11,17 @@ use asterism_model::config::Resource;
 use asterism_planner::HealthTimeouts;
 use asterism_raft::Replica;
 use tokio::{
-    sync::{Mutex, mpsc, watch},
-    task::spawn_blocking,
+    sync::{Mutex, watch},
     time::{Instant, sleep},
 };
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::Status;
 
 use self::measure::{Measured, Moment};
-use super::{STREAM_QUEUE, Streamed, read::Reader};
-use crate::{clock::Clock, leader::LeaderWatch};
+use super::{
+    Streamed,
+    read::Reader,
+    stream::{self, Sender},
+};
+use crate::{busy::run_on_thread, clock::Clock, leader::LeaderWatch};
 
 /// How often a wait checks without news, since a host also becomes unreachable by time alone.
 const RECHECK: Duration = Duration::from_millis(500);
@@ -39,7 +40,7 @@ pub struct ProgressTracker {
     view: LeaderWatch,
     stopped: watch::Receiver<bool>,
     /// One measurement runs at a time, so any number of clients use at most one core.
-    turn: Arc<Mutex<()>>,
+    lock: Arc<Mutex<()>>,
 }
 
 impl ProgressTracker {
@@ -51,7 +52,7 @@ impl ProgressTracker {
         view: LeaderWatch,
         stopped: watch::Receiver<bool>,
     ) -> Self {
-        Self { replica, reader, clock, timeouts, view, stopped, turn: Arc::default() }
+        Self { replica, reader, clock, timeouts, view, stopped, lock: Arc::default() }
     }
 
     pub fn stream(&self, request: v1::AwaitRequest) -> Result<Streamed<v1::Progress>, ApiError> {
@@ -65,12 +66,7 @@ impl ProgressTracker {
         for goal in &request.goals {
             goal.resource.parse::<Resource>().map_err(|error| FieldError::new("goals.resource", error))?;
         }
-        let (sender, receiver) = mpsc::channel(STREAM_QUEUE);
-        let tracker = self.clone();
-        tokio::spawn(async move {
-            let _ = tracker.send_progress(Arc::new(request), &sender).await;
-        });
-        Ok(Box::pin(ReceiverStream::new(receiver)))
+        Ok(stream::spawn(|sender| self.clone().send_progress(Arc::new(request), sender)))
     }
 
     /// Runs `work` away from Raft's thread, and returns how long it took. `None` unless this replica leads.
@@ -78,9 +74,9 @@ impl ProgressTracker {
         &self,
         work: impl FnOnce(&Moment<'_>) -> T + Send + 'static,
     ) -> Option<(T, Duration)> {
-        let (this, turn) = (self.clone(), Arc::clone(&self.turn).lock_owned().await);
-        let measured = spawn_blocking(move || {
-            let (_turn, start, shown) = (turn, Instant::now(), this.view.borrow().clone());
+        let (this, lock) = (self.clone(), Arc::clone(&self.lock).lock_owned().await);
+        let measured = run_on_thread(move || {
+            let (_lock, start, shown) = (lock, Instant::now(), this.view.borrow().clone());
             let Self { reader, timeouts, .. } = &this;
             let (view, now) = (&this.replica.read_stale(), this.clock.tick());
             Some((
@@ -88,14 +84,14 @@ impl ProgressTracker {
                 start.elapsed(),
             ))
         });
-        measured.await.ok()?
+        measured.await?
     }
 
     async fn send_progress(
-        &self,
+        self,
         request: Arc<v1::AwaitRequest>,
-        sender: &mpsc::Sender<Result<v1::Progress, Status>>,
-    ) -> Result<(), mpsc::error::SendError<Result<v1::Progress, Status>>> {
+        sender: Sender<v1::Progress>,
+    ) -> Result<(), ApiError> {
         let (mut view, mut stopped) = (self.view.clone(), self.stopped.clone());
         let (mut shown, mut blocked_since) = (None, None);
         loop {
@@ -104,39 +100,21 @@ impl ProgressTracker {
             if let Some((measured, took)) = self.measure(move |moment| moment.measure(&request)).await {
                 let progress = conclude(measured, &mut blocked_since);
                 if shown.as_ref() != Some(&progress) {
-                    sender.send(Ok(progress.clone())).await?;
+                    sender.send(progress.clone()).await;
                 }
                 if shown.insert(progress).is_reached {
                     return Ok(());
                 }
                 sleep(pause_after(took)).await;
             } else if !self.replica.watch_leadership().borrow().is_leader {
-                return sender.send(Err(ApiError::NotLeader { leader: None }.into())).await;
+                return Err(ApiError::NotLeader { leader: None });
             }
-            if !self.wait_for_news(&mut view, &mut stopped, sender).await {
-                return Ok(());
+            tokio::select! {
+                changed = view.changed() => changed.map_err(|_| ApiError::ShuttingDown)?,
+                () = sleep(RECHECK) => {}
+                _ = stopped.wait_for(|stopped| *stopped) => return Err(ApiError::ShuttingDown),
             }
         }
-    }
-
-    /// Waits for news; false if the client has disconnected.
-    async fn wait_for_news<T>(
-        &self,
-        view: &mut LeaderWatch,
-        stopped: &mut watch::Receiver<bool>,
-        sender: &mpsc::Sender<Result<T, Status>>,
-    ) -> bool {
-        let is_stopping = tokio::select! {
-            changed = view.changed() => changed.is_err(),
-            () = tokio::time::sleep(RECHECK) => false,
-            _ = stopped.wait_for(|stopped| *stopped) => true,
-            () = sender.closed() => return false,
-        };
-        if is_stopping {
-            // The client may have disconnected.
-            let _ = sender.send(Err(ApiError::ShuttingDown.into())).await;
-        }
-        !is_stopping
     }
 }
 

@@ -60,9 +60,9 @@ impl Writer {
         if !may_add_gateway(operation) {
             return Ok(None);
         }
-        let turn = self.gateway_turn.lock().await;
+        let lock = self.gateway_lock.lock().await;
         self.check_gateways(operation)?;
-        Ok(Some(turn))
+        Ok(Some(lock))
     }
 
     /// Returns warnings about new gateways.

@@ -1,8 +1,8 @@
 //! Checks and commits operators' changes of the replicated state.
 
+mod duplicate_hosts;
 mod gateway;
 mod tunnel_secret;
-mod twins;
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub struct Writer {
     pub(super) pools: PoolAccess,
     pub(super) receipts: Receipts,
     pub(super) traces: Traces,
-    pub(super) gateway_turn: Arc<Mutex<()>>,
+    pub(super) gateway_lock: Arc<Mutex<()>>,
 }
 
 impl Writer {
@@ -110,7 +110,7 @@ impl Writer {
         request_id: Option<RequestId>,
     ) -> Result<v1::Receipt, ApiError> {
         self.require_no_lost_changes()?;
-        let _turn = self.admit_gateways(&operation).await?;
+        let _lock = self.admit_gateways(&operation).await?;
         let (described, by) = (format!("{operation:?}"), caller.to_string());
         let mut trace = self.traces.change(&described, &caller);
         let since = Instant::now();

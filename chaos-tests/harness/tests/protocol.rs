@@ -1,6 +1,7 @@
 //! Tests the simulation itself and runs some fixed seeds.
 
 use asterism_chaos::protocol::{Breakage, Options, run};
+use clap::ValueEnum as _;
 
 #[test]
 fn these_seeds_of_the_protocol_keep_every_promise() {
@@ -40,7 +41,7 @@ fn a_seed_of_the_protocol_gives_one_trace() {
 /// such a run, and saves the search.
 #[test]
 fn external_every_deliberate_protocol_bug_is_detected() {
-    for broken in Breakage::ALL {
+    for broken in Breakage::value_variants() {
         let options = Options { broken: Some(*broken), ..Options::default() };
         let caught = [61].into_iter().chain(1..=300).find_map(|seed| run(seed, &options).violation);
         assert!(caught.is_some(), "{broken} goes unnoticed in 300 seeds");

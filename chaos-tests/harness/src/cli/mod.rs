@@ -3,6 +3,7 @@
 mod leadership;
 mod process;
 mod protocol;
+mod seeds;
 mod self_test;
 mod sim;
 

@@ -15,35 +15,16 @@ use std::{
 use asterism_chaos::protocol::{Breakage, Options, Report, plan_of, run};
 use clap::Args;
 
-use super::sim::parse_range;
+use super::seeds::SeedArguments;
 
 /// Arguments of `asterism-chaos protocol`.
 #[derive(Args)]
 pub struct ProtocolArguments {
-    /// Run this seed.
-    #[arg(long, conflicts_with = "seeds")]
-    seed: Option<u64>,
-    /// Run an inclusive range of seeds, such as 1..500.
-    #[arg(long, value_parser = parse_range)]
-    seeds: Option<RangeInclusive<u64>>,
-    /// Number of parallel runs.
-    #[arg(long, default_value_t = 2)]
-    jobs: usize,
+    #[command(flatten)]
+    runs: SeedArguments,
     /// Number of replicas (default: 3 or 5, depending on the seed).
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=9))]
     replicas: Option<u64>,
-    /// Inject only the faults at these positions in the plan, as printed for a shrunk failure.
-    #[arg(long, value_delimiter = ',')]
-    only: Option<Vec<usize>>,
-    /// Print the full trace.
-    #[arg(long)]
-    trace: bool,
-    /// Do not shrink failing plans.
-    #[arg(long)]
-    no_shrink: bool,
-    /// Print only the trace digest of each seed.
-    #[arg(long)]
-    digests: bool,
     /// Inject a deliberate bug into the harness to test the checks.
     #[arg(long = "break", hide = true)]
     broken: Option<Breakage>,
@@ -55,31 +36,27 @@ pub fn protocol(arguments: &ProtocolArguments) -> anyhow::Result<bool> {
     std::panic::set_hook(Box::new(|_| {}));
     let options = Options {
         replicas: arguments.replicas,
-        only: arguments.only.clone(),
+        only: arguments.runs.only.clone(),
         broken: arguments.broken,
-        is_traced: arguments.trace,
+        is_traced: arguments.runs.trace,
     };
-    let seeds = match (arguments.seed, &arguments.seeds) {
-        (Some(seed), _) => seed..=seed,
-        (None, Some(seeds)) => seeds.clone(),
-        (None, None) => 1..=100,
-    };
+    let seeds = arguments.runs.range().unwrap_or(1..=100);
     let began = Instant::now();
-    let mut reports = run_all(seeds, arguments.jobs, &options);
+    let mut reports = run_all(seeds, arguments.runs.jobs, &options);
     reports.sort_by_key(|report| report.seed);
     let mut out = io::stdout().lock();
     for report in &reports {
         for line in &report.lines {
             writeln!(out, "{line}")?;
         }
-        if arguments.digests {
+        if arguments.runs.digests {
             writeln!(out, "{} {}", report.seed, report.digest)?;
         }
     }
     for report in reports.iter().filter(|report| report.violation.is_some()) {
-        print(&mut out, report, &options, !arguments.no_shrink)?;
+        print(&mut out, report, &options, !arguments.runs.no_shrink)?;
     }
-    if !arguments.digests {
+    if !arguments.runs.digests {
         let sum = |of: fn(&Report) -> u64| reports.iter().map(of).sum::<u64>();
         let failed = reports.iter().filter(|report| report.violation.is_some()).count();
         let slowest = reports.iter().filter_map(|report| report.healed_after_ms).max().unwrap_or(0);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use asterism_chaos::{process, protocol, sim};
-use clap::Args;
+use clap::{Args, ValueEnum as _};
 
 use super::process::run_apart;
 
@@ -47,7 +47,7 @@ pub fn self_test(arguments: &SelfTestArguments) -> anyhow::Result<bool> {
         let options = sim::Options { broken: Some(*broken), ..sim::Options::default() };
         judge(broken.to_string(), &|seed| Some(sim::run(seed, &options).violation?.oracle.to_string()))?;
     }
-    for broken in protocol::Breakage::ALL {
+    for broken in protocol::Breakage::value_variants() {
         let options = protocol::Options { broken: Some(*broken), ..protocol::Options::default() };
         judge(format!("protocol: {broken}"), &|seed| {
             Some(protocol::run(seed, &options).violation?.oracle.to_owned())

@@ -2,7 +2,6 @@
 
 use std::{
     io::{self, Write},
-    ops::RangeInclusive,
     time::Duration,
 };
 
@@ -13,27 +12,19 @@ use asterism_chaos::{
 };
 use clap::Args;
 
+use super::seeds::SeedArguments;
+
 /// Arguments of `asterism-chaos sim`.
 #[derive(Args)]
 pub struct SimArguments {
-    /// Run this seed.
-    #[arg(long, conflicts_with = "seeds")]
-    seed: Option<u64>,
-    /// Run an inclusive range of seeds, such as 1..500.
-    #[arg(long, value_parser = parse_range)]
-    seeds: Option<RangeInclusive<u64>>,
+    #[command(flatten)]
+    runs: SeedArguments,
     /// Run new seeds for this many seconds, and print their numbers.
     #[arg(long, value_name = "SECONDS", conflicts_with_all = ["seed", "seeds"])]
     fresh: Option<u64>,
-    /// Number of parallel runs.
-    #[arg(long, default_value_t = 2)]
-    jobs: usize,
     /// Comma-separated faults to inject, or `none`. An invalid name lists the valid ones.
     #[arg(long, value_delimiter = ',', value_parser = parse_kinds)]
     faults: Option<Vec<Kinds>>,
-    /// Inject only the faults at these positions in the plan, as printed for a shrunk failure.
-    #[arg(long, value_delimiter = ',')]
-    only: Option<Vec<usize>>,
     /// Number of replicas (default: 3 or 5, depending on the seed).
     #[arg(long)]
     replicas: Option<usize>,
@@ -43,15 +34,6 @@ pub struct SimArguments {
     /// Number of hosts per pool (default: 1 to 4, depending on the seed).
     #[arg(long)]
     hosts: Option<usize>,
-    /// Print the full trace.
-    #[arg(long)]
-    trace: bool,
-    /// Do not shrink failing plans.
-    #[arg(long)]
-    no_shrink: bool,
-    /// Print only the trace digest of each seed.
-    #[arg(long)]
-    digests: bool,
     /// Inject a deliberate bug into the harness to test the checks.
     #[arg(long = "break", hide = true)]
     broken: Option<Breakage>,
@@ -65,14 +47,6 @@ fn parse_kinds(text: &str) -> Result<Kinds, String> {
     if text == "none" { Ok(Kinds(None)) } else { text.parse().map(|kind| Kinds(Some(kind))) }
 }
 
-pub fn parse_range(text: &str) -> Result<RangeInclusive<u64>, String> {
-    let range = || {
-        let (first, last) = text.split_once("..")?;
-        Some(first.parse().ok()?..=last.trim_start_matches('=').parse().ok()?)
-    };
-    range().ok_or_else(|| format!("`{text}` is not a range of seeds: expected FIRST..LAST"))
-}
-
 impl SimArguments {
     fn options(&self) -> Options {
         let kinds = self.faults.as_ref();
@@ -81,7 +55,7 @@ impl SimArguments {
             pools: self.pools,
             hosts: self.hosts,
             faults: kinds.map(|kinds| kinds.iter().filter_map(|kinds| kinds.0).collect()),
-            only: self.only.clone(),
+            only: self.runs.only.clone(),
             broken: self.broken,
             is_traced: false,
         }
@@ -116,8 +90,8 @@ pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
     std::panic::set_hook(Box::new(|_| {}));
     let options = arguments.options();
     let mut out = io::stdout().lock();
-    if arguments.trace {
-        let seed = arguments.seed.context("--trace needs one --seed")?;
+    if arguments.runs.trace {
+        let seed = arguments.runs.seed.context("--trace needs one --seed")?;
         let report = run(seed, &Options { is_traced: true, ..options });
         for line in &report.lines {
             writeln!(out, "{line}")?;
@@ -125,13 +99,10 @@ pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
         print_run(&mut out, &report)?;
         return Ok(report.violation.is_none());
     }
-    let seeds = match (arguments.seed, &arguments.seeds, arguments.fresh) {
-        (Some(seed), _, _) => seed..=seed,
-        (None, Some(seeds), _) => seeds.clone(),
-        (None, None, Some(_)) => fresh_seed()..=u64::MAX - 1,
-        (None, None, None) => bail!("expected --seed S, --seeds A..B or --fresh SECONDS"),
-    };
-    if arguments.digests {
+    let fresh = arguments.fresh.map(|_| fresh_seed()..=u64::MAX - 1);
+    let seeds =
+        arguments.runs.range().or(fresh).context("expected --seed S, --seeds A..B or --fresh SECONDS")?;
+    if arguments.runs.digests {
         for seed in seeds {
             writeln!(out, "{seed} {}", run(seed, &options).digest)?;
         }
@@ -139,7 +110,7 @@ pub fn sim(arguments: &SimArguments) -> anyhow::Result<bool> {
     }
     let order = Order {
         seeds: seeds.clone(),
-        jobs: arguments.jobs,
+        jobs: arguments.runs.jobs,
         time: arguments.fresh.map(Duration::from_secs),
         most_failures: 20,
     };
@@ -202,7 +173,7 @@ fn print_failure(
     let Some(violation) = &report.violation else { return Ok(()) };
     let seed = report.seed;
     let again = arguments.again();
-    if arguments.no_shrink {
+    if arguments.runs.no_shrink {
         return writeln!(out, "  reproduce: asterism-chaos sim --seed {seed}{again} --trace");
     }
     let (kept, shrunk) = shrink(seed, options, violation);

@@ -1,6 +1,8 @@
 //! The options and the report of a run.
 
-use std::{fmt, str::FromStr};
+use std::fmt;
+
+use clap::ValueEnum;
 
 use super::Fault;
 use crate::sim::Rng;
@@ -26,7 +28,7 @@ impl Options {
 
 /// A deliberate bug that tests the oracles. It affects the simulated environment or a client, never the
 /// product.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Breakage {
     /// Disks acknowledge syncs without persisting the data.
     NoSync,
@@ -40,37 +42,9 @@ pub enum Breakage {
     LossesHidden,
 }
 
-impl Breakage {
-    pub const ALL: &[Self] =
-        &[Self::NoSync, Self::VotesLost, Self::StaleReads, Self::NoRequestIds, Self::LossesHidden];
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::NoSync => "no-sync",
-            Self::VotesLost => "votes-lost",
-            Self::StaleReads => "stale-reads",
-            Self::NoRequestIds => "no-request-ids",
-            Self::LossesHidden => "losses-hidden",
-        }
-    }
-}
-
 impl fmt::Display for Breakage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl FromStr for Breakage {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let names = Self::ALL.iter().map(|one| one.name()).collect::<Vec<_>>().join(", ");
-        Self::ALL
-            .iter()
-            .copied()
-            .find(|one| one.name() == text)
-            .ok_or_else(|| format!("unknown breakage `{text}`: expected one of {names}"))
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
     }
 }
 

@@ -169,15 +169,15 @@ async fn the_only_member_is_swapped_for_another() {
 }
 
 #[tokio::test]
-async fn a_port_turns_and_gains_a_member_at_once() {
+async fn a_port_changes_its_role_and_gains_a_member_at_once() {
     let (_server, session) = server_with(&[]).await;
     let add = HostDiff { add_ports: vec![addition(&shown(&session), 7, port(7, 2))], ..no_diff() };
     applied(&session, add).await;
     let before = shown(&session);
     let (uuid, old) = port_named(&before, "at7-2");
     assert_eq!(old.is_protected, Some(false));
-    let turned = PortChange { is_protected: Some(true), ..change(&before, "at7-2", &[3], &[]) };
-    applied(&session, changes([turned])).await;
+    let protected = PortChange { is_protected: Some(true), ..change(&before, "at7-2", &[3], &[]) };
+    applied(&session, changes([protected])).await;
     let after = shown(&session);
     let (same, now) = port_named(&after, "at7-2");
     assert_eq!(
@@ -185,8 +185,8 @@ async fn a_port_turns_and_gains_a_member_at_once() {
         (uuid, Some(true), vec!["at7-2: at7-2 at7-3".into()])
     );
     // A change of direction leaves the members unchanged.
-    let turned = PortChange { is_protected: Some(false), ..unchanged(uuid, "at7-2", 7) };
-    applied(&session, changes([turned])).await;
+    let protected = PortChange { is_protected: Some(false), ..unchanged(uuid, "at7-2", 7) };
+    applied(&session, changes([protected])).await;
     let back = shown(&session);
     let (_, last) = port_named(&back, "at7-2");
     assert_eq!((last.is_protected, &last.interfaces), (Some(false), &now.interfaces));

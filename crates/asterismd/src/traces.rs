@@ -82,7 +82,9 @@ impl RawTraces {
                 collector = collector.tls_config(tls).context("traces.ca: expected certificates in PEM")?;
             }
             (None, "https") => {
-                bail!("traces.ca: is missing; expected the CA that signed the certificate of {text}")
+                bail!(
+                    "traces.ca: an https endpoint needs this key; expected the CA that signed the certificate of {text}"
+                )
             }
             (Some(_), _) => {
                 bail!("traces.ca: {text} is not https; expected an https endpoint, or no traces.ca")

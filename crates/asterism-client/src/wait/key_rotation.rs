@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long all tunnels must stay up. The IPsec daemons react to new keys within seconds, but not all at
 /// once.
-const QUIET: Duration = Duration::from_secs(10);
+const SETTLING_TIME: Duration = Duration::from_secs(10);
 
 /// Waits until the tunnels of encrypted networks stay up. Returns a description of the longest interruption.
 pub async fn until_rotated(client: &mut Client, show: impl FnMut(String)) -> Result<String, Failure> {
@@ -97,7 +97,7 @@ impl Watch {
 
     fn is_over(&self, now: Instant) -> bool {
         let Some(changed_at) = self.changed_at else { return false };
-        let is_quiet = now - changed_at >= QUIET || self.tunnels.is_empty();
+        let is_quiet = now - changed_at >= SETTLING_TIME || self.tunnels.is_empty();
         is_quiet && self.tunnels.values().all(Option::is_none)
     }
 

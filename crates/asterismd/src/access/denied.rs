@@ -22,7 +22,7 @@ use crate::{
 /// Denials that may wait for the log.
 const QUEUE: usize = 16;
 /// The minimum interval between two entries for the same caller and method.
-const QUIET: Duration = Duration::from_secs(60);
+const MIN_INTERVAL: Duration = Duration::from_secs(60);
 /// Callers and methods that are remembered.
 const REMEMBERED: usize = 1024;
 
@@ -53,7 +53,7 @@ async fn keep(mut notes: mpsc::Receiver<(Caller, String)>, consensus: Consensus,
     let mut recorded: BTreeMap<(String, String), Instant> = BTreeMap::new();
     while let Some((caller, method)) = notes.recv().await {
         let now = Instant::now();
-        recorded.retain(|_, at| now.saturating_duration_since(*at) < QUIET);
+        recorded.retain(|_, at| now.saturating_duration_since(*at) < MIN_INTERVAL);
         let about = (caller.name.clone(), method.clone());
         if recorded.contains_key(&about) || recorded.len() >= REMEMBERED {
             continue;

@@ -1,9 +1,10 @@
 //! A latch that is set when the disk fails or openraft stops. Nothing is retried afterwards: a second sync
 //! would report success for data that the failed sync lost.
 
-use std::{fmt, io};
+use std::{fmt, io, panic::AssertUnwindSafe};
 
-use tokio::sync::watch;
+use futures::FutureExt as _;
+use tokio::{sync::watch, task::JoinHandle};
 
 use asterism_model::chain;
 
@@ -42,6 +43,16 @@ impl Failure {
         self.latch(FatalError::new(sentence, Remedy::Restart));
     }
 
+    /// Starts a task without which the replica can't work. Its panic is a failure.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
+        let failure = self.clone();
+        tokio::spawn(async move {
+            if AssertUnwindSafe(task).catch_unwind().await.is_err() {
+                failure.stop("a task panicked; its message is in the log before this line".to_owned());
+            }
+        })
+    }
+
     fn latch(&self, new: FatalError) -> FatalError {
         self.first.send_if_modified(|first| {
             let is_first = first.is_none();
@@ -63,5 +74,17 @@ impl Failure {
         let mut first = self.first.subscribe();
         let failed = first.wait_for(Option::is_some).await.expect("`self` holds the sender");
         failed.clone().expect("waited for")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_task_that_panics_asks_for_a_restart() {
+        let failure = Failure::default();
+        failure.spawn(async { panic!("a bug") }).await.unwrap();
+        assert_eq!(failure.get().unwrap().remedy, Remedy::Restart);
     }
 }

@@ -62,7 +62,8 @@ impl History {
         let (counted, up_to): (u64, u64) = log.value(Slot::StartCount)?.unwrap_or_default();
         let start = rand::random();
         starts.push(start);
-        // An older version may have added starts without counting them.
+        // `counted` covers the starts up to `up_to`. Later ones are this start, and those of a version that
+        // lists starts but does not count them.
         let count = counted + starts.iter().rev().take_while(|start| **start != up_to).count() as u64;
         starts.drain(..starts.len().saturating_sub(MAX_STARTS));
         log.note(Slot::Starts, &starts)?;

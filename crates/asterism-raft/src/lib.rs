@@ -8,7 +8,8 @@
 //! and never answers after its disk failed: it stops, and [`Replica::failed`] says why.
 //!
 //! Reading order: [`Replica`] (the API), `types` (openraft's type configuration), `disk` (the storage
-//! guarantees), `log` and `machine` (built on them), `net` (the peer protocol).
+//! guarantees), `log` and `machine` (built on them), [`Participant`] (the peer protocol), `net` (its
+//! messages), [`membership`] (the leader's changes of the members).
 
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
@@ -21,8 +22,10 @@ mod failure;
 mod history;
 mod log;
 mod machine;
+pub mod membership;
 mod meters;
 mod net;
+mod participant;
 mod recovery;
 mod rehearsal;
 mod replica;
@@ -36,6 +39,7 @@ pub use error::{
 };
 pub use meters::{Meters, ProposalLabels};
 pub use net::{Inspection, PeerConnector, PeerService, PlainPeers, Refused, TlsPeers};
+pub use participant::{Participant, Transport};
 pub use recovery::{Contents, RecoverError, Survivor};
 pub use rehearsal::{occupant, rehearse};
 pub use replica::{
@@ -61,12 +65,11 @@ pub mod parts {
         machine::{SnapshotData, SnapshotError, Snapshots, StateMachine, read_snapshot},
         net::{
             Addresses, Clearance, Clock, Description, LocalNode, LossReport, Misdirected, Question, Sender,
-            past,
         },
         proto::Envelope,
         types::{
             Address, Answer, CommittedLeaderId, Entry, LeaderId, LogId, Membership, Payload, Proposal,
-            SnapshotMeta, StoredMembership, TokioTypes, Types, Vote,
+            Snapshot, SnapshotMeta, StoredMembership, TokioTypes, Types, Vote,
         },
     };
 }

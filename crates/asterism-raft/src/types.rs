@@ -21,6 +21,7 @@ pub type Payload = openraft::EntryPayload<Proposal, u64, Address>;
 pub type Entry = openraft::Entry<CommittedLeaderId, Payload>;
 pub type Membership = openraft::Membership<u64, Address>;
 pub type StoredMembership = openraft::StoredMembership<CommittedLeaderId, u64, Address>;
+pub type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Address, crate::machine::SnapshotData>;
 pub type SnapshotMeta = openraft::SnapshotMeta<CommittedLeaderId, u64, Address>;
 
 /// The types of a replica on the runtime `R`.

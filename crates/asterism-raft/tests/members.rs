@@ -35,12 +35,16 @@ fn voters(cluster: &Cluster, node: u64) -> BTreeSet<u64> {
 async fn grow(cluster: &Cluster, node: u64) {
     eventually("a learner", async || {
         let leader = cluster.replica(cluster.leader().await);
-        leader.add_learner(&peer(cluster, node), TIMEOUT).await.map_err(|error| error.to_string())
+        leader
+            .participant()
+            .add_learner(&peer(cluster, node), TIMEOUT)
+            .await
+            .map_err(|error| error.to_string())
     })
     .await;
     eventually("a voter", async || {
         let leader = cluster.replica(cluster.leader().await);
-        leader.promote(NodeId(node), None, TIMEOUT).await.map_err(|error| error.to_string())
+        leader.participant().promote(NodeId(node), None, TIMEOUT).await.map_err(|error| error.to_string())
     })
     .await;
 }
@@ -62,7 +66,8 @@ async fn a_cluster_grows_from_one_to_five_and_back_without_stopping() {
             let leader = cluster.leader().await;
             match voters(&cluster, leader).into_iter().find(|node| *node != leader) {
                 Some(node) if voters(&cluster, leader).len() > left => {
-                    let removed = cluster.replica(leader).remove_member(NodeId(node), TIMEOUT).await;
+                    let removed =
+                        cluster.replica(leader).participant().remove_member(NodeId(node), TIMEOUT).await;
                     removed.map_err(|error| error.to_string())
                 }
                 _ => Ok(()),
@@ -84,8 +89,8 @@ async fn a_dead_voter_is_replaced_in_one_step_and_its_vote_never_counts_beside_i
     cluster.kill(dead);
     let leader = cluster.leader_among(&[1, 3]).await;
     let leading = cluster.replica(leader);
-    leading.add_learner(&peer(&cluster, 4), TIMEOUT).await.unwrap();
-    leading.promote(NodeId(4), Some(NodeId(dead)), TIMEOUT).await.unwrap();
+    leading.participant().add_learner(&peer(&cluster, 4), TIMEOUT).await.unwrap();
+    leading.participant().promote(NodeId(4), Some(NodeId(dead)), TIMEOUT).await.unwrap();
     assert_eq!(voters(&cluster, leader), BTreeSet::from([1, 3, 4]));
     assert!(leading.status().members.iter().all(|member| member.peer.node != NodeId(dead)));
     let index = cluster.commit(add_pool("q")).await.index;
@@ -97,7 +102,7 @@ async fn a_voter_that_is_demoted_still_follows() {
     let cluster = some_of(3, 3).await;
     let leader = cluster.leader().await;
     let node = (1..=3).find(|node| *node != leader).unwrap();
-    cluster.replica(leader).demote(NodeId(node), TIMEOUT).await.unwrap();
+    cluster.replica(leader).participant().demote(NodeId(node), TIMEOUT).await.unwrap();
     assert!(!voters(&cluster, leader).contains(&node));
     let index = cluster.commit(add_pool("p")).await.index;
     cluster.agree(index).await;
@@ -115,8 +120,8 @@ async fn a_removed_node_that_keeps_running_is_refused_and_disturbs_no_member() {
     let gone = (1..=3).find(|node| *node != leader).unwrap();
     let leading = cluster.replica(leader);
     propose(leading, retire(gone)).await.unwrap();
-    leading.remove_member(NodeId(gone), TIMEOUT).await.unwrap();
-    let error = leading.add_learner(&peer(&cluster, gone), TIMEOUT).await.unwrap_err();
+    leading.participant().remove_member(NodeId(gone), TIMEOUT).await.unwrap();
+    let error = leading.participant().add_learner(&peer(&cluster, gone), TIMEOUT).await.unwrap_err();
     assert!(error.to_string().contains("its id can't be used again"), "{error}");
     // The node contacts its former leader, and gets the refusal.
     let removed = cluster.replica(gone);
@@ -136,7 +141,7 @@ async fn a_node_that_must_not_stand_for_election_does_not_and_still_votes() {
     // Without all that was committed the other could not win.
     let index = cluster.commit(add_pool("p")).await.index;
     cluster.agree(index).await;
-    cluster.replica(drained).allow_election(false);
+    cluster.replica(drained).participant().allow_election(false);
     cluster.kill(leader);
     assert_eq!(cluster.leader_among(&[drained, other]).await, other);
 }
@@ -147,12 +152,12 @@ async fn a_node_that_alone_holds_what_was_committed_leads_once_it_may_stand() {
     let leader = cluster.leader().await;
     let drained = (1..=3).find(|node| *node != leader).unwrap();
     let other = (1..=3).find(|node| ![leader, drained].contains(node)).unwrap();
-    cluster.replica(drained).allow_election(false);
+    cluster.replica(drained).participant().allow_election(false);
     cluster.kill(other);
     cluster.commit(add_pool("p")).await;
     cluster.kill(leader);
     cluster.start(other).await;
-    cluster.replica(drained).allow_election(true);
+    cluster.replica(drained).participant().allow_election(true);
     assert_eq!(cluster.leader_among(&[drained, other]).await, drained);
     cluster.commit(add_pool("q")).await;
     assert!(has_pool(cluster.replica(drained), "p"));
@@ -207,8 +212,8 @@ async fn a_recovered_survivor_keeps_its_entries_and_refuses_the_lost_nodes() {
 
     // A new node joins the survivor, and all of it survives a restart.
     let leading = cluster.replica(survivor);
-    leading.add_learner(&peer(&cluster, 4), TIMEOUT).await.unwrap();
-    leading.promote(NodeId(4), None, TIMEOUT).await.unwrap();
+    leading.participant().add_learner(&peer(&cluster, 4), TIMEOUT).await.unwrap();
+    leading.participant().promote(NodeId(4), None, TIMEOUT).await.unwrap();
     let index = leading.read_linearizable(TIMEOUT).await.unwrap().index;
     cluster.kill(survivor);
     cluster.start(survivor).await;
@@ -246,7 +251,7 @@ async fn a_dead_voter_is_removed_and_the_others_go_on() {
     cluster.kill(3);
     cluster.commit(add_pool("p")).await;
     let leader = cluster.leader_among(&[1, 2]).await;
-    cluster.replica(leader).remove_member(NodeId(3), TIMEOUT).await.unwrap();
+    cluster.replica(leader).participant().remove_member(NodeId(3), TIMEOUT).await.unwrap();
     cluster.commit(add_pool("q")).await;
     assert_eq!(voters(&cluster, leader), BTreeSet::from([1, 2]));
 }

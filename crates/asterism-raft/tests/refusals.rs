@@ -147,7 +147,7 @@ async fn a_node_whose_directory_was_wiped_is_refused_until_it_is_added_under_a_n
 
     let address = cluster.addresses[&wiped].to_string();
     let leading = cluster.replica(leader);
-    leading.remove_member(NodeId(wiped), TIMEOUT).await.unwrap();
+    leading.participant().remove_member(NodeId(wiped), TIMEOUT).await.unwrap();
     cluster.kill(wiped);
     let mut config = cluster.config(wiped);
     config.node = NodeId(4);
@@ -156,8 +156,8 @@ async fn a_node_whose_directory_was_wiped_is_refused_until_it_is_added_under_a_n
     cluster.reroute(wiped, 4);
     let peer = Peer { node: NodeId(4), address };
     let leading = cluster.replica(leader);
-    leading.add_learner(&peer, TIMEOUT).await.unwrap();
-    leading.promote(NodeId(4), None, TIMEOUT).await.unwrap();
+    leading.participant().add_learner(&peer, TIMEOUT).await.unwrap();
+    leading.participant().promote(NodeId(4), None, TIMEOUT).await.unwrap();
     cluster.agree(index).await;
     assert!(has_pool(cluster.replica(wiped), "q-4"));
     let members = cluster.replica(leader).status().members;
@@ -172,12 +172,12 @@ async fn a_node_whose_directory_was_wiped_is_refused_until_it_is_added_under_a_n
 async fn members_change_only_as_far_as_is_safe() {
     let cluster = Cluster::new(1).await;
     let replica = cluster.replica(1);
-    let error = replica.remove_member(NodeId(1), DEADLINE).await.unwrap_err();
+    let error = replica.participant().remove_member(NodeId(1), DEADLINE).await.unwrap_err();
     assert!(error.to_string().contains("it is the only voter"), "{error}");
-    let error = replica.remove_member(NodeId(7), DEADLINE).await.unwrap_err();
+    let error = replica.participant().remove_member(NodeId(7), DEADLINE).await.unwrap_err();
     assert_eq!(error.to_string(), "controller c7: it is not a member; expected one of c1");
     let absent = Peer { node: NodeId(7), address: "127.0.0.1:1".to_owned() };
-    let error = replica.add_learner(&absent, DEADLINE).await.unwrap_err();
+    let error = replica.participant().add_learner(&absent, DEADLINE).await.unwrap_err();
     assert!(matches!(error, MembershipError::Refused { node: NodeId(7), .. }), "{error}");
     cluster.commit(add_pool("p")).await;
 }

@@ -9,11 +9,10 @@ use std::{collections::BTreeMap, time::Duration};
 use anyhow::{Context as _, bail};
 use asterism_model::{HostPort, NodeId};
 use asterism_raft::Replica;
-use tokio::{
-    sync::watch,
-    time::{MissedTickBehavior, interval},
-};
+use tokio::sync::watch;
 use tracing::{debug, info, warn};
+
+use crate::tasks::Ticks;
 
 /// The interval between checks for moved members.
 const PACE: Duration = Duration::from_millis(500);
@@ -42,22 +41,17 @@ pub fn check_peers(own: NodeId, peers: &[String]) -> anyhow::Result<BTreeMap<Nod
 }
 
 /// Keeps the member list's addresses current until `stopped`.
-pub async fn run(replica: Replica, advertise: String, mut stopped: watch::Receiver<bool>) {
+pub async fn run(replica: Replica, advertise: String, stopped: watch::Receiver<bool>) {
     if let Some(listed) = replica.listed_address().filter(|listed| *listed != advertise) {
         warn!("{}", moved_here(&listed, &advertise));
     }
-    let mut looks = interval(PACE);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            _ = looks.tick() => {}
-            _ = stopped.wait_for(|stopped| *stopped) => return,
-        }
+    let mut ticks = Ticks::new(PACE, stopped);
+    while ticks.tick().await {
         if !replica.watch_leadership().borrow().is_leader {
             continue;
         }
         for member in replica.moved() {
-            match replica.move_member(&member, STEP).await {
+            match replica.participant().move_member(&member, STEP).await {
                 Ok(()) => info!(%member, "member address changed"),
                 Err(error) => debug!(%error, %member, "new member address not stored yet"),
             }

@@ -18,7 +18,7 @@ pub mod counters;
 pub mod credentials;
 pub mod dev;
 pub mod ending;
-mod gateway;
+mod http_api;
 pub mod leader;
 pub mod listener;
 mod live;
@@ -30,12 +30,12 @@ pub mod peers;
 pub mod pools;
 mod ports;
 pub mod recover;
-pub mod renewal;
 pub mod secrets;
 mod server;
 pub mod setup;
 pub mod startup;
 pub mod status;
+mod tasks;
 pub mod timekeeping;
 pub mod traces;
 pub mod tunnel_keys;
@@ -48,7 +48,7 @@ use asterism_raft::Replica;
 use tokio::{
     signal::unix::{SignalKind, signal},
     sync::watch,
-    time::{Instant, timeout_at},
+    task::JoinError,
 };
 use tracing::{error, info, warn};
 
@@ -65,6 +65,7 @@ use notify::Supervisor;
 use peers::PeerClients;
 use server::Serving;
 use startup::Startup;
+use tasks::Tasks;
 use traces::Traces;
 use vitals::Vitals;
 
@@ -98,6 +99,13 @@ enum End {
     Exit(Exit),
     /// It restarts with an empty data directory.
     Renew,
+}
+
+impl End {
+    fn after_panic(what: &str, failed: &JoinError) -> Self {
+        error!(what, %failed, "a task has failed; stopping");
+        Self::Exit(Exit::Restart)
+    }
 }
 
 async fn run_once(config: Config) -> anyhow::Result<End> {
@@ -139,23 +147,14 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         credentials: watch_credentials.clone(),
         record_dir: config.record_dir.clone(),
     }));
-    let membership_task = members::MembershipTask {
-        node: config.node,
-        replica: replica.clone(),
-        clock: clock.clone(),
-        failover: config.failover(),
-    };
-    let membership_loop =
-        tokio::spawn(members::run(membership_task, config.advertise.clone(), stopped.clone()));
+    let mut tasks = Tasks::default();
+    tasks.add("leader", leading);
+    tasks.spawn("members", members::run(replica.clone(), clock.clone(), config.failover(), stopped.clone()));
     let (kept, watch_kept) = watch::channel(BackupState::found(&config.snapshots));
-    let moving = tokio::spawn(addresses::run(replica.clone(), config.advertise.clone(), stopped.clone()));
-    let timekeeping = tokio::spawn(timekeeping::run(replica.clone(), clock.clone(), stopped.clone()));
-    let saving = tokio::spawn(backups::run(
-        config.snapshots.clone(),
-        backups::Source { node: config.node, replica: replica.clone(), clock: clock.clone() },
-        kept,
-        stopped.clone(),
-    ));
+    tasks.spawn("addresses", addresses::run(replica.clone(), config.advertise.clone(), stopped.clone()));
+    tasks.spawn("time", timekeeping::run(replica.clone(), clock.clone(), stopped.clone()));
+    let source = backups::Source { node: config.node, replica: replica.clone(), clock: clock.clone() };
+    tasks.spawn("snapshots", backups::run(config.snapshots.clone(), source, kept, stopped.clone()));
     let reloader = Reloader {
         node: config.node,
         files: config.files.clone(),
@@ -165,7 +164,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         clock: clock.clone(),
         state: loaded,
     };
-    let reloading = tokio::spawn(reloader.run(stopped.clone()));
+    tasks.spawn("certificates", reloader.run(stopped.clone()));
     let (compared, _) = watch::channel(Compared::default());
     let vitals = Vitals::new(&config, watch_credentials.clone(), watch_kept);
     let parts = server::Parts {
@@ -181,7 +180,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
     };
     let Serving { server, agreement } =
         server::serve(&config, ports.listen().context("listening")?, parts, stopped).await?;
-    let serving = tokio::spawn(server);
+    tasks.spawn("server", server);
     let mut agreement = tokio::spawn(agreement);
     supervisor.ready(&format!("controller {} of {} serves {}", config.node.0, config.cluster, config.listen));
     let feeding = tokio::spawn(supervisor.clone().feed(replica.clone()));
@@ -194,11 +193,14 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
             error!(error = %failure, "this replica has failed and stops");
             End::Exit(failure.remedy.into())
         }
-        diverged = &mut agreement => {
-            let exit = if diverged.is_ok() { Exit::Failed } else { Exit::Restart };
-            error!(error = diverged.unwrap_or_else(|failed| failed.to_string()), "this controller's state is invalid; stopping");
-            End::Exit(exit)
-        }
+        (what, failed) = tasks.failed() => End::after_panic(what, &failed),
+        diverged = &mut agreement => match diverged {
+            Ok(error) => {
+                error!(error, "this controller's state is invalid; stopping");
+                End::Exit(Exit::Failed)
+            }
+            Err(failed) => End::after_panic("agreement", &failed),
+        },
     };
     if let End::Exit(exit) = &end {
         exit.leave_in_time();
@@ -215,21 +217,7 @@ async fn run_once(config: Config) -> anyhow::Result<End> {
         End::Exit(Exit::Stopped) | End::Renew => STOP,
         End::Exit(Exit::Failed | Exit::Restart) => STOP_FAILED,
     };
-    let deadline = Instant::now() + stop_timeout;
-    let tasks = [
-        ("leader", leading),
-        ("members", membership_loop),
-        ("addresses", moving),
-        ("time", timekeeping),
-        ("snapshots", saving),
-        ("server", serving),
-        ("certificates", reloading),
-    ];
-    for (what, task) in tasks {
-        if timeout_at(deadline, task).await.is_err() {
-            warn!(what, patience = ?stop_timeout, "did not stop in time");
-        }
-    }
+    tasks.join(stop_timeout).await;
     let traces = tokio::task::spawn_blocking(move || traces.stop());
     if let ((), Err(failed)) = tokio::join!(replica.shutdown(), traces) {
         error!(%failed, "sending the last traces failed");

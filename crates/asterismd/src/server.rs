@@ -20,7 +20,7 @@ use crate::{
     consensus::Consensus,
     counters::Counters,
     credentials::CredentialState,
-    gateway::Gateway,
+    http_api::HttpApi,
     leader::LeaderWatch,
     listener::{self, Admission},
     metrics::{self, Metrics},
@@ -119,7 +119,10 @@ pub async fn serve(
         stopped: stopped.clone(),
     };
     let (admin, timer) = AdminService::new(config, handles);
-    let measuring = timer.run(stopped.clone());
+    // Only metrics and traces depend on it, so the replica continues after its panic.
+    let measuring = tokio::spawn(timer.run(stopped.clone()));
+    let measuring =
+        async { measuring.await.inspect_err(|failed| error!(%failed, "changes are no longer measured")) };
     let scraping = listeners.metrics.map(|listener| metrics::serve(listener, metrics, stopped.clone()));
     let admin = v1::AdminServer::new(admin).max_decoding_message_size(request_bytes);
     let (health, health_service) = tonic_health::server::health_reporter();
@@ -140,7 +143,7 @@ pub async fn serve(
         // Streams that stay open count here; a client waits with more on its own side.
         .max_concurrent_streams(u32::try_from(requests).unwrap_or(u32::MAX))
         .accept_http1(true)
-        .layer(Gateway::new(gate.clone(), request_bytes, stopped.clone()))
+        .layer(HttpApi::new(gate.clone(), request_bytes, stopped.clone()))
         .layer(gate)
         .add_service(replica.service())
         .add_service(admin)

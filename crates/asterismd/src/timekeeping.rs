@@ -11,13 +11,10 @@ use asterism_model::{
     clocks::{Gap, runs_ahead},
 };
 use asterism_raft::{ProposeError, Replica};
-use tokio::{
-    sync::watch,
-    time::{Instant, MissedTickBehavior, interval},
-};
+use tokio::{sync::watch, time::Instant};
 use tracing::{debug, info, warn};
 
-use crate::clock::Clock;
+use crate::{clock::Clock, tasks::Ticks};
 
 /// The interval between checks.
 const PACE: Duration = Duration::from_secs(1);
@@ -27,16 +24,11 @@ const LASTING: Duration = Duration::from_secs(30);
 const DEADLINE: Duration = Duration::from_secs(5);
 
 /// Checks the state's clock until `stopped`.
-pub async fn run(replica: Replica, clock: Clock, mut stopped: watch::Receiver<bool>) {
-    let mut looks = interval(PACE);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+pub async fn run(replica: Replica, clock: Clock, stopped: watch::Receiver<bool>) {
+    let mut ticks = Ticks::new(PACE, stopped);
     let mut ahead_since: Option<Instant> = None;
     let mut has_warned = false;
-    loop {
-        tokio::select! {
-            _ = looks.tick() => {}
-            _ = stopped.wait_for(|stopped| *stopped) => return,
-        }
+    while ticks.tick().await {
         let state = replica.read_stale().state;
         let is_ours = replica.watch_leadership().borrow().is_leader && clock.is_compared();
         if !is_ours || !runs_ahead(state.clock(), clock.wall()) {

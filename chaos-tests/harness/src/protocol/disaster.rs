@@ -11,7 +11,7 @@ use asterism_raft::Contents;
 use openraft::{AsyncRuntime as _, Instant as _};
 use openraft_rt_sim::{SimInstant, SimRuntime};
 
-use super::{TIMEOUT, cluster::write, network::Links, node::Node, recorder::Recorder, renewer::address};
+use super::{TIMEOUT, cluster::write, network::Links, node::Node, peer::address, recorder::Recorder};
 use crate::sim::Rng;
 
 const STEP: Duration = Duration::from_millis(250);
@@ -183,7 +183,7 @@ impl Disaster<'_> {
 
     /// `asterctl cluster accept-data-loss`, if a leader reports two histories.
     async fn accept_loss(&self) -> bool {
-        let mut leaders = self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.local_node));
+        let mut leaders = self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.process.local_node));
         let Some(leader) = leaders.find(|it| it.leader() == Some(it.node())) else { return false };
         if leader.known_peers.refused(PATIENCE).values().all(|it| it.other_changes.is_none()) {
             return false;

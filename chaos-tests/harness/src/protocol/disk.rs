@@ -152,12 +152,12 @@ struct SyncState {
 
 impl SyncWorker {
     pub fn new(rng: Rng) -> Self {
-        let turning =
+        let state =
             SyncState { waiting: Mutex::default(), is_syncing: AtomicBool::new(false), rng: Mutex::new(rng) };
-        Self(Arc::new(turning))
+        Self(Arc::new(state))
     }
 
-    fn turn(&self) {
+    fn start_syncing(&self) {
         let sync_worker = self.clone();
         let _detached = SimRuntime::spawn(async move {
             loop {
@@ -186,13 +186,13 @@ impl SyncQueue for SyncWorker {
     fn push(&self, sync: Sync) {
         self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner).push_back(sync);
         if !self.0.is_syncing.swap(true, Ordering::SeqCst) {
-            self.turn();
+            self.start_syncing();
         }
     }
 }
 
 impl fmt::Debug for SyncWorker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Spindle")
+        f.write_str("SyncWorker")
     }
 }

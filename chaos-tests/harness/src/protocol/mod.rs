@@ -6,11 +6,11 @@
 //! repairs everything; within `TIMEOUT` a write must be accepted and all replicas must be equal.
 //!
 //! Machines are also reverted to a backup, emptied, and copied, one at a time. Their peers refuse them by the
-//! product's own rules, and the leader brings them back. Half of the runs end in a `disaster`.
+//! product's own rules, and its membership task readmits them. Half of the runs end in a `disaster`.
 //!
 //! Not covered: gRPC and TLS between replicas, RocksDB (tested in `asterism-raft`), and `Replica`, which
-//! depends on tokio. The error classification of `Replica::propose` and the daemon's steps to readmit a
-//! member are modelled.
+//! depends on tokio. The error classification of `Replica::propose` and the choice of a successor in
+//! `Replica::transfer_leadership` are modelled.
 
 mod client;
 mod cluster;
@@ -22,7 +22,6 @@ mod node;
 mod options;
 mod peer;
 mod recorder;
-mod renewer;
 mod world;
 
 pub use faults::{Fault, FaultKind};

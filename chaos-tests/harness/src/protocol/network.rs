@@ -11,12 +11,10 @@ use std::{
 
 use asterism_model::NodeId;
 use asterism_raft::parts::{
-    Address, CommittedLeaderId, Envelope, LogId, LossReport, Misdirected, SnapshotData, Vote, past,
-    read_snapshot,
+    Address, Envelope, LocalNode, LogId, Misdirected, Snapshot, SnapshotData, Vote, read_snapshot,
 };
 use openraft::{
     AsyncRuntime as _, OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2,
-    async_runtime::watch::WatchReceiver as _,
     errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
     network::RPCOption,
     raft::{
@@ -27,7 +25,7 @@ use openraft::{
 use openraft_rt_sim::SimRuntime;
 use tokio::sync::oneshot;
 
-use super::{Raft, Types, peer::Peer};
+use super::{Raft, Types, peer::Process};
 use crate::sim::Rng;
 
 /// As in production: a peer syncs its disk before it answers.
@@ -45,7 +43,7 @@ pub(super) struct Links(Arc<Mutex<State>>);
 struct State {
     rng: Rng,
     /// The peer at each node's address.
-    running: BTreeMap<u64, Peer>,
+    running: BTreeMap<u64, Process>,
     /// Processes that run on a copy of a node's disk, at addresses unknown to the others.
     copies: BTreeSet<(u64, BootId)>,
     /// The cut links; each entry is one direction.
@@ -78,8 +76,8 @@ impl Links {
         Self(Arc::new(Mutex::new(state)))
     }
 
-    pub fn plug(&self, peer: Peer) {
-        self.state().running.insert(peer.node, peer);
+    pub fn plug(&self, peer: Process) {
+        self.state().running.insert(peer.node().0, peer);
     }
 
     pub fn plug_copy(&self, node: u64, boot_id: BootId) {
@@ -89,7 +87,7 @@ impl Links {
     pub fn unplug(&self, node: u64, boot_id: BootId) {
         let mut state = self.state();
         state.copies.remove(&(node, boot_id));
-        if state.running.get(&node).is_some_and(|peer| peer.boot_id == boot_id) {
+        if state.running.get(&node).is_some_and(|peer| peer.transport.boot_id == boot_id) {
             state.running.remove(&node);
         }
     }
@@ -105,17 +103,11 @@ impl Links {
 
     /// The Raft instance that currently runs as `node`.
     pub fn raft(&self, node: u64) -> Option<Raft> {
-        self.peer(node).map(|peer| peer.raft)
+        self.peer(node).map(|peer| peer.raft.clone())
     }
 
-    pub fn peer(&self, node: u64) -> Option<Peer> {
+    pub fn peer(&self, node: u64) -> Option<Process> {
         self.state().running.get(&node).cloned()
-    }
-
-    pub fn is_alive(&self, node: u64, boot_id: BootId) -> bool {
-        let state = self.state();
-        state.copies.contains(&(node, boot_id))
-            || state.running.get(&node).is_some_and(|peer| peer.boot_id == boot_id)
     }
 
     /// How long a message takes, or `None` if it is lost.
@@ -140,25 +132,6 @@ impl Links {
     }
 }
 
-/// The reason why a peer rejects a message.
-#[derive(Debug)]
-pub(super) struct Refusal {
-    sentence: String,
-    loss: Option<LossReport>,
-}
-
-impl From<Misdirected> for Refusal {
-    fn from(problem: Misdirected) -> Self {
-        Self { loss: problem.loss(), sentence: problem.to_string() }
-    }
-}
-
-impl Refusal {
-    pub fn stopped() -> Self {
-        Self { sentence: "this replica has stopped".to_owned(), loss: None }
-    }
-}
-
 /// The reason why a request got no usable answer.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Unanswered {
@@ -168,24 +141,28 @@ pub(super) enum Unanswered {
     Refused(String),
 }
 
+pub(super) fn refused(problem: impl ToString) -> Unanswered {
+    Unanswered::Refused(problem.to_string())
+}
+
 /// Creates clients for one boot of a machine.
 #[derive(Clone)]
 pub(super) struct Network {
     pub links: Links,
-    pub own: Own,
-}
-
-/// The sender's identity: the part of a [`Peer`] that exists before Raft starts.
-#[derive(Clone)]
-pub(super) struct Own {
     pub node: u64,
     pub boot_id: BootId,
-    pub local_node: Arc<asterism_raft::parts::LocalNode>,
+    pub local_node: Arc<LocalNode>,
     /// Whether its messages omit the disk's history, as those of older versions do.
     pub is_silent: bool,
 }
 
-impl Own {
+impl Network {
+    pub fn is_alive(&self) -> bool {
+        let state = self.links.state();
+        state.copies.contains(&(self.node, self.boot_id))
+            || state.running.get(&self.node).is_some_and(|peer| peer.transport.boot_id == self.boot_id)
+    }
+
     fn write(&self, to: u64) -> Result<Envelope, Misdirected> {
         let mut envelope = self.local_node.write(NodeId(to), &())?;
         if self.is_silent {
@@ -193,9 +170,7 @@ impl Own {
         }
         Ok(envelope)
     }
-}
 
-impl Network {
     pub fn client(&self, to: u64) -> Client {
         Client { network: self.clone(), to }
     }
@@ -221,28 +196,31 @@ impl Client {
     pub async fn ask<A, F>(
         &self,
         deadline: Duration,
-        serve: impl Fn(Peer, Envelope) -> F + Send + 'static,
+        serve: impl FnOnce(Process, Envelope) -> F + Clone + Send + 'static,
     ) -> Result<(Envelope, A), Unanswered>
     where
         A: Send + 'static,
-        F: Future<Output = Result<A, Refusal>> + Send + 'static,
+        F: Future<Output = Result<A, Misdirected>> + Send + 'static,
     {
         let (sender, answer) = oneshot::channel();
-        let Self { network: Network { links, own }, to } = self.clone();
-        let envelope = own.write(to).map_err(|problem| Unanswered::Refused(problem.to_string()))?;
-        let (from, boot_id) = (own.node, own.boot_id);
+        let Self { network: own, to } = self.clone();
+        if !own.is_alive() {
+            return Err(refused("the sender has stopped"));
+        }
+        let envelope = own.write(to).map_err(refused)?;
+        let (from, links) = (own.node, own.links.clone());
         let (way, copy) = (links.way(from, to), links.copy());
         let _detached = SimRuntime::spawn(async move {
             let Some(span) = way else { return };
             SimRuntime::sleep(span).await;
             let Some(peer) = links.peer(to) else {
                 // Without the process, the kernel refuses the connection.
-                let _ = sender.send(Err(Refusal { sentence: "connection refused".to_owned(), loss: None }));
+                let _ = sender.send(Err(Misdirected::Stopped("connection refused".to_owned())));
                 return;
             };
-            let served = serve(peer.clone(), envelope.clone()).await;
-            let reply = served.and_then(|answer| Ok((peer.network.own.write(from)?, answer)));
-            if let (Some(back), true) = (links.way(to, from), links.is_alive(from, boot_id)) {
+            let served = serve.clone()(peer.clone(), envelope.clone()).await;
+            let reply = served.and_then(|answer| Ok((peer.transport.write(from)?, answer)));
+            if let (Some(back), true) = (links.way(to, from), own.is_alive()) {
                 SimRuntime::sleep(back).await;
                 let _ = sender.send(reply);
             }
@@ -256,10 +234,10 @@ impl Client {
         match SimRuntime::timeout(deadline, answer).await {
             Ok(Ok(Ok(answer))) => Ok(answer),
             Ok(Ok(Err(refusal))) => {
-                if let Some(loss) = refusal.loss {
-                    self.network.own.local_node.take_loss_report(NodeId(to), loss, &refusal.sentence);
+                if let Some(loss) = refusal.loss() {
+                    self.network.local_node.take_loss_report(NodeId(to), loss, &refusal.to_string());
                 }
-                Err(Unanswered::Refused(refusal.sentence))
+                Err(refused(refusal))
             }
             // The message was lost, so the sender times out.
             Ok(Err(_)) => {
@@ -275,19 +253,16 @@ impl Client {
         &self,
         action: RPCTypes,
         deadline: Duration,
-        serve: impl Fn(Peer) -> F + Clone + Send + 'static,
+        serve: impl FnOnce(Process, NodeId) -> F + Clone + Send + 'static,
     ) -> Result<A, RPCError<Types>>
     where
         A: Send + 'static,
-        F: Future<Output = Option<A>> + Send + 'static,
+        F: Future<Output = Result<A, Misdirected>> + Send + 'static,
     {
         let takes_part = action != RPCTypes::TransferLeader;
-        let serve = move |peer: Peer, envelope: Envelope| {
-            let serve = serve.clone();
-            async move {
-                peer.admit(&envelope, takes_part).await?;
-                serve(peer).await.ok_or_else(Refusal::stopped)
-            }
+        let serve = move |peer: Process, envelope: Envelope| async move {
+            let from = peer.admit(&envelope, takes_part).await?;
+            serve(peer, from).await
         };
         let asked = self.ask(deadline, serve).await;
         let asked = match asked {
@@ -296,7 +271,7 @@ impl Client {
         };
         asked.map_err(|problem| match problem {
             Unanswered::Timeout => {
-                let id = self.network.own.node;
+                let id = self.network.node;
                 RPCError::Timeout(Timeout { action, id, target: self.to, timeout: deadline })
             }
             Unanswered::Refused(_) => RPCError::Unreachable(Unreachable::new(&problem)),
@@ -305,15 +280,15 @@ impl Client {
 
     /// Checks and records the identity of the answering peer.
     pub async fn open(&self, envelope: &Envelope, takes_part: bool) -> Result<(), Unanswered> {
-        let local_node = &self.network.own.local_node;
+        let local_node = &self.network.local_node;
         let opened = local_node.open_answer::<()>(envelope, NodeId(self.to));
-        let ((), sender) = opened.map_err(|problem| Unanswered::Refused(problem.to_string()))?;
-        local_node.meet(&sender, takes_part).await.map_err(|error| Unanswered::Refused(error.to_string()))
+        let ((), sender) = opened.map_err(refused)?;
+        local_node.meet(&sender, takes_part).await.map_err(refused)
     }
 
     /// The peer voted for this node, or has the log up to `last`.
     fn acknowledged(&self, vote: &Vote, last: Option<&LogId>) -> Result<(), RPCError<Types>> {
-        let known_peers = &self.network.own.local_node.known_peers;
+        let known_peers = &self.network.local_node.known_peers;
         known_peers.acknowledged(NodeId(self.to), vote.leader_id().term, last.into()).map_err(unnoted)
     }
 }
@@ -332,21 +307,10 @@ impl RaftNetworkV2<Types> for Client {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         let deadline = if rpc.entries.is_empty() { option.soft_ttl() } else { APPEND_DEADLINE };
-        let (sent, from) = (rpc.clone(), self.network.own.node);
-        let serve = move |peer: Peer| {
-            let rpc = sent.clone();
-            async move {
-                let (term, last) = (peer.raft.metrics().borrow_watched().current_term, past::last_of(&rpc));
-                peer.local_node.examine_entries(NodeId(from), term, &rpc).ok()?;
-                peer.stand_if_complete();
-                peer.local_node.require_clearance().ok()?;
-                let answer = peer.raft.append_entries(rpc).await.ok()?;
-                peer.local_node.note_entries(NodeId(from), last, &answer);
-                Some(answer)
-            }
-        };
+        let sent = rpc.clone();
+        let serve = move |peer: Process, from| async move { peer.append(from, sent).await };
         let answer = self.consult(RPCTypes::AppendEntries, deadline, serve).await?;
-        self.network.own.local_node.appended(NodeId(self.to), &rpc, &answer).map_err(unnoted)?;
+        self.network.local_node.appended(NodeId(self.to), &rpc, &answer).map_err(unnoted)?;
         Ok(answer)
     }
 
@@ -355,15 +319,8 @@ impl RaftNetworkV2<Types> for Client {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let (vote, from) = (rpc.vote, self.network.own.node);
-        let serve = move |peer: Peer| {
-            let rpc = rpc.clone();
-            async move {
-                peer.note_candidate(from, rpc.vote.leader_id().term)?;
-                peer.local_node.require_entries(rpc.last_log_id.as_ref()).ok()?;
-                peer.raft.vote(rpc).await.ok()
-            }
-        };
+        let vote = rpc.vote;
+        let serve = move |peer: Process, from| async move { peer.vote(from, rpc).await };
         let answer = self.consult(RPCTypes::Vote, option.soft_ttl(), serve).await?;
         if answer.vote_granted {
             self.acknowledged(&vote, None)?;
@@ -376,37 +333,23 @@ impl RaftNetworkV2<Types> for Client {
         rpc: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let serve = move |peer: Peer| {
-            let rpc = rpc.clone();
-            async move {
-                peer.local_node.require_entries(rpc.last_log_id.as_ref()).ok()?;
-                peer.raft.pre_vote(rpc).await.ok()
-            }
-        };
+        let serve = move |peer: Process, _| async move { peer.pre_vote(rpc).await };
         self.consult(RPCTypes::Vote, option.soft_ttl(), serve).await
     }
 
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: openraft::Snapshot<CommittedLeaderId, u64, Address, SnapshotData>,
+        snapshot: Snapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let openraft::Snapshot { meta, snapshot: data } = snapshot;
-        let (last, from) = (meta.last_log_id, self.network.own.node);
-        let serve = move |peer: Peer| {
-            let snapshot = openraft::Snapshot { meta: meta.clone(), snapshot: data.clone() };
-            async move {
-                if past::is_beyond(&vote, last.as_ref()) {
-                    return None;
-                }
-                let (_, state) = read_snapshot(&snapshot.snapshot).ok()?;
-                peer.local_node.examine_snapshot(NodeId(from), &vote, last, &state).ok()?;
-                peer.stand_if_complete();
-                peer.local_node.require_clearance().ok()?;
-                peer.raft.install_full_snapshot(vote, snapshot).await.ok()
-            }
+        let Snapshot { meta, snapshot } = snapshot;
+        let last = meta.last_log_id;
+        let serve = move |peer: Process, from| async move {
+            let (_, state) =
+                read_snapshot(&snapshot).map_err(|error| Misdirected::Body(error.to_string()))?;
+            peer.install_snapshot(from, vote, Snapshot { meta, snapshot }, &state).await
         };
         let sent = self.consult(RPCTypes::InstallSnapshot, SNAPSHOT_DEADLINE, serve);
         let answer: SnapshotResponse<Types> = tokio::select! {
@@ -425,9 +368,11 @@ impl RaftNetworkV2<Types> for Client {
         rpc: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let serve = move |peer: Peer| {
-            let rpc = rpc.clone();
-            async move { peer.raft.handle_transfer_leader(rpc).await.ok() }
+        let serve = move |peer: Process, _| async move {
+            peer.raft
+                .handle_transfer_leader(rpc)
+                .await
+                .map_err(|fatal| Misdirected::Stopped(fatal.to_string()))
         };
         self.consult(RPCTypes::TransferLeader, option.soft_ttl(), serve).await
     }

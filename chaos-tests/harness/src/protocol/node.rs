@@ -1,28 +1,23 @@
 //! A simulated machine that boots from its storage, is killed and boots again.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use asterism_model::{DirectoryId, NetworkState, NodeId, Timestamp};
 use asterism_raft::{
-    Contents, ReplicaConfig, Timing,
+    Contents, Participant, ReplicaConfig, Timing,
     parts::{
         Addresses, Blocking, Clearance, Failure, Fault, Identity, LocalNode, LogStore, Snapshots,
         StateMachine, Vote, openraft_config,
     },
 };
-use openraft::{AsyncRuntime as _, Instant as _, async_runtime::watch::WatchReceiver as _};
-use openraft_rt_sim::{SimInstant, SimRuntime};
+use openraft::{Instant as _, async_runtime::watch::WatchReceiver as _};
+use openraft_rt_sim::SimInstant;
 
 use super::{
     Breakage, Raft,
     disk::{Mounted, Storage, SyncWorker},
-    network::{BootId, Links, Network, Own},
-    peer::{Peer, ask_for_clearance},
-    renewer::{Renewer, address},
+    network::{BootId, Links, Network},
+    peer::{Process, address, start_tasks},
 };
 use crate::sim::Rng;
 
@@ -48,14 +43,10 @@ pub(super) struct Node {
 
 /// The state of a running machine.
 pub(super) struct Alive {
-    pub raft: Raft,
+    pub process: Process,
     pub machine: StateMachine,
     pub log: LogStore,
-    pub local_node: Arc<LocalNode>,
-    boot_id: BootId,
     disk: Arc<Mounted>,
-    failure: Failure,
-    renewal: Arc<AtomicBool>,
 }
 
 impl Node {
@@ -175,40 +166,32 @@ impl Node {
         let mut config =
             ReplicaConfig::new(NodeId(self.id), "simulated".parse().expect("a name"), "/nowhere".into(), at);
         config.snapshot_every = SNAPSHOT_EVERY;
-        let timeout = config.timing.election_max;
         let config = openraft_config(&config).map_err(|error| error.to_string())?;
         let is_silent = self.broken == Some(Breakage::LossesHidden);
-        let own = Own { node: self.id, boot_id: self.boot_id, local_node: local_node.clone(), is_silent };
-        let network = Network { links: links.clone(), own };
-        let raft = Raft::new(self.id, config, network.clone(), log.clone(), machine.clone()).await;
-        let raft = raft.map_err(|error| format!("{} does not start: {error}", self.id))?;
-        raft.runtime_config().elect(false);
-        let renewal = Arc::new(AtomicBool::new(false));
-        let peer = Peer {
+        let network = Network {
+            links: links.clone(),
             node: self.id,
             boot_id: self.boot_id,
-            network: network.clone(),
-            raft: raft.clone(),
             local_node: local_node.clone(),
-            machine: machine.clone(),
-            renewal: renewal.clone(),
+            is_silent,
         };
+        let raft = Raft::new(self.id, config, network.clone(), log.clone(), machine.clone()).await;
+        let raft = raft.map_err(|error| format!("{} does not start: {error}", self.id))?;
+        let process = Participant::new(raft, local_node, Arc::new(network), failure);
         if self.is_copy() {
             links.plug_copy(self.id, self.boot_id);
         } else {
-            links.plug(peer.clone());
+            links.plug(process.clone());
         }
-        let _detached = SimRuntime::spawn(ask_for_clearance(peer.clone(), network.clone(), timeout));
-        let _detached = SimRuntime::spawn(Renewer { peer, network }.work());
-        self.alive =
-            Some(Alive { raft, machine, log, local_node, boot_id: self.boot_id, disk, failure, renewal });
+        start_tasks(process.clone(), Timing::default());
+        self.alive = Some(Alive { process, machine, log, disk });
         Ok(vote)
     }
 
     /// Kills the machine at once. With `power`, unsynced writes are lost.
     pub async fn die(&mut self, links: &Links, power: bool) {
         let Some(alive) = self.alive.take() else { return };
-        links.unplug(self.id, alive.boot_id);
+        links.unplug(self.id, self.boot_id);
         alive.disk.unmount();
         if power {
             self.storage.lose_power(&mut self.rng)
@@ -216,7 +199,7 @@ impl Node {
             self.storage.keep_all()
         }
         // The remaining tasks can no longer reach the disk or the network.
-        let _ = alive.raft.shutdown().await;
+        let _ = alive.process.raft.shutdown().await;
     }
 
     /// Only while it runs: nothing starts on a disk that fails.
@@ -228,18 +211,18 @@ impl Node {
 
     /// Whether a disk failure has stopped the node.
     pub fn has_failed(&self) -> bool {
-        self.alive.as_ref().is_some_and(|alive| alive.failure.get().is_some())
+        self.alive.as_ref().is_some_and(|alive| alive.process.failure.get().is_some())
     }
 
     /// Whether the cluster has asked the node to restart with an empty disk.
     pub fn is_to_be_renewed(&self) -> bool {
-        self.alive.as_ref().is_some_and(|alive| alive.renewal.load(Ordering::SeqCst))
+        self.alive.as_ref().is_some_and(|alive| *alive.process.renewal().borrow())
     }
 
     /// Whether it runs, its peers let it take part, and it lacks no entries that it sent as leader: until
     /// then another disk may hold the only copy of them.
     pub fn takes_part(&self) -> bool {
-        let gate = self.alive.as_ref().map(|alive| &alive.local_node.gate);
+        let gate = self.alive.as_ref().map(|alive| &alive.process.local_node.gate);
         gate.is_some_and(|gate| gate.state() == Clearance::Granted && gate.is_complete())
     }
 
@@ -251,9 +234,9 @@ impl Node {
     pub fn describe(&self) -> String {
         let id = self.id;
         let Some(alive) = &self.alive else { return format!("{id}: down") };
-        let (it, view) = (alive.raft.metrics().borrow_watched().clone(), alive.machine.view());
-        let (membership, gate) = (view.state.membership(), &alive.local_node.gate);
-        let refused = alive.local_node.known_peers.refused(Duration::MAX);
+        let (it, view) = (alive.process.raft.metrics().borrow_watched().clone(), alive.machine.view());
+        let (membership, gate) = (view.state.membership(), &alive.process.local_node.gate);
+        let refused = alive.process.local_node.known_peers.refused(Duration::MAX);
         format!(
             "{id}: {:?} of {}, members {:?}, invited {:?}, renewing {:?}, applied {} of {:?}, {:?}, awaits {:?}, \
              refuses {:?}",

@@ -22,8 +22,8 @@ use super::{
     disaster::Disaster,
     network::{LinkQuality, Links},
     node::Node,
+    peer::address,
     recorder::Recorder,
-    renewer::address,
 };
 use crate::sim::Rng;
 
@@ -194,7 +194,8 @@ impl World<'_> {
             }
         }
         for (copy, _) in &self.copies {
-            let metrics = copy.alive.as_ref().map(|alive| alive.raft.metrics().borrow_watched().clone());
+            let metrics =
+                copy.alive.as_ref().map(|alive| alive.process.raft.metrics().borrow_watched().clone());
             if let Some(metrics) = metrics.filter(|metrics| metrics.state == ServerState::Leader) {
                 let id = COPY + copy.id;
                 self.recorder
@@ -224,7 +225,8 @@ impl World<'_> {
             self.copies.push((copy, SimInstant::now() + stopped_after));
         }
         self.live_until(SimInstant::now() + HEARING).await;
-        let mut gates = self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.local_node.gate));
+        let mut gates =
+            self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.process.local_node.gate));
         let verdict = gates.find_map(|gate| gate.refusal()).map_or(Ok(()), Err);
         self.recorder.judge("copies do not displace originals", verdict);
     }
@@ -238,7 +240,8 @@ impl World<'_> {
 
     /// Whether each accepts the others' disks, as they are now.
     fn accept_one_another(&self) -> bool {
-        let local_nodes = || self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.local_node));
+        let local_nodes =
+            || self.nodes.iter().filter_map(|node| Some(&node.alive.as_ref()?.process.local_node));
         local_nodes().all(|judge| {
             let others = local_nodes().filter(|other| other.node() != judge.node());
             let mut envelopes = others.map(|other| other.write(judge.node(), &()));
@@ -282,7 +285,7 @@ impl World<'_> {
 
     fn check_node(&mut self, id: u64) {
         let Some(alive) = self.node(id).alive.as_ref() else { return };
-        let metrics = alive.raft.metrics().borrow_watched().clone();
+        let metrics = alive.process.raft.metrics().borrow_watched().clone();
         let (view, bounds) = (alive.machine.view(), alive.log.bounds());
         if self.compared.insert(id, view.index) != Some(view.index) {
             let digest = asterism_model::stored::digest(&view.state).to_string();

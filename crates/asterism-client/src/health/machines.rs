@@ -32,7 +32,7 @@ pub(super) fn examine(cluster: &v1::ClusterStatus) -> Vec<Symptom> {
         found.extend(backups(&about, vitals));
         found.extend(clocks.examine(&about, replica));
         found.extend(vitals.certificates.iter().filter_map(|it| certificate(&about, vitals.now_ms, it)));
-        found.extend(status.certificate_alarms.iter().filter_map(|it| file(&about, it)));
+        found.extend(credential_files(&about, status));
     }
     found
 }
@@ -158,12 +158,13 @@ fn certificate(about: &str, now_ms: u64, certificate: &v1::CertificateEnd) -> Op
 
 /// Reports new certificate files that were not loaded, and keys that other users can read. [`certificate`]
 /// reports expiry.
-fn file(about: &str, alarm: &str) -> Option<Symptom> {
-    let symptom = Symptom::new(Check::Certs, Severity::Warning, about, alarm);
-    if alarm.starts_with("newer certificates") {
-        return Some(symptom.remedy("fix the file that the message names; the old ones stay in use"));
-    }
-    alarm.contains("can be read by others").then_some(symptom)
+fn credential_files(about: &str, status: &v1::ReplicaStatus) -> Vec<Symptom> {
+    let reported = status.vitals.as_ref().and_then(|vitals| vitals.credential_files.clone());
+    let files = reported.unwrap_or_else(|| super::older_servers::credential_files(status));
+    let warning = |what| Symptom::new(Check::Certs, Severity::Warning, about, what);
+    let remedy = "fix the file that the message names; the old ones stay in use";
+    let not_loaded = files.not_loaded.map(|what| warning(what).remedy(remedy));
+    files.exposed.into_iter().map(warning).chain(not_loaded).collect()
 }
 
 /// `1.5 GiB`

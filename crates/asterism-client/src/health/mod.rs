@@ -11,6 +11,7 @@ pub mod fixture;
 pub mod lost_changes;
 mod machines;
 mod networks;
+mod older_servers;
 mod plain_tcp;
 mod replicas;
 #[cfg(test)]

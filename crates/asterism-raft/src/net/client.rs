@@ -19,11 +19,10 @@ use super::{CallError, CallErrorKind, Class, Links, Method, SnapshotHead, mergin
 use crate::{
     Peer,
     machine::SnapshotData,
-    types::{Address, CommittedLeaderId, LogId, TokioTypes, Vote},
+    types::{Address, LogId, Snapshot, TokioTypes, Vote},
 };
 
 type Appended<'a> = BoxStream<'a, Result<StreamAppendResult<TokioTypes>, RPCError<TokioTypes>>>;
-type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Address, SnapshotData>;
 
 /// Makes clients for openraft.
 #[derive(Clone)]

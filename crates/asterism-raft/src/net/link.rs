@@ -14,15 +14,16 @@ use serde::{Serialize, de::DeserializeOwned};
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
 use super::{
-    Addresses, Description, Gate, Inspection, KnownPeers, LocalNode, MAX_MESSAGE_BYTES, PeerConnector,
-    Question, SNAPSHOT_CHUNK_BYTES, SnapshotHead,
+    Addresses, Description, KnownPeers, LocalNode, MAX_MESSAGE_BYTES, PeerConnector, Question,
+    SNAPSHOT_CHUNK_BYTES, SnapshotHead,
     local_node::{LossReport, Misdirected, Sender},
     peer_problems::{PeerProblems, ProblemChange},
-    succession::Claim,
+    succession::Candidacy,
 };
 use crate::{
     Peer,
     machine::SnapshotData,
+    participant::Transport,
     proto::{Envelope, SnapshotPart, raft_client::RaftClient, snapshot_part::Part},
 };
 
@@ -105,10 +106,6 @@ impl Links {
     /// What is known of peers' addresses.
     pub fn addresses(&self) -> &Addresses {
         &self.local_node.addresses
-    }
-
-    pub fn gate(&self) -> &Gate {
-        &self.local_node.gate
     }
 
     pub fn known_peers(&self) -> &KnownPeers {
@@ -195,46 +192,16 @@ impl Links {
         }
     }
 
-    /// Asks a node about itself. Both judge and record each other.
-    pub async fn describe(&self, peer: &Peer, deadline: Duration) -> Result<Description, CallError> {
-        let question = self.local_node.question();
-        let description = self.call(peer, Class::Control, Method::Describe, &question, deadline).await?;
-        self.local_node.take_description(peer.node, &description);
-        Ok(description)
-    }
-
-    /// Asks and judges a node that may be refused.
-    pub async fn inspect(&self, peer: &Peer, deadline: Duration) -> Result<Inspection, CallError> {
-        let (sender, description) = self.probe(peer, deadline).await?;
-        Ok(self.local_node.inspection(&sender, description))
-    }
-
-    /// Asks which process answers at a node's address. Neither judges the other.
-    pub(super) async fn probe(
-        &self,
-        peer: &Peer,
-        deadline: Duration,
-    ) -> Result<(Sender, Description), CallError> {
-        let envelope = self.local_node.write(peer.node, &Question::PROBE).map_err(refused)?;
-        let client = self.client(peer, Class::Control)?;
-        let answer = within(deadline, send(client, Method::Describe, envelope, deadline)).await?.into_inner();
-        let (description, sender) = self.local_node.open_from_refused(&answer, peer.node).map_err(refused)?;
-        Ok((sender, description))
-    }
-
-    /// Instructs a node that lost data to set its data directory aside. `loss` is why this node refuses the
-    /// directory, if it does: the peers that the node asked at its start may not have known.
-    pub async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), CallError> {
-        let envelope = self.local_node.write(peer.node, &loss).map_err(refused)?;
-        let client = self.client(peer, Class::Control)?;
-        within(deadline, send(client, Method::Renew, envelope, deadline)).await.map(drop)
-    }
-
     /// Whether a voter agrees that this node replaces a leader whose process has ended. A voter that does not
     /// answer, or is too old for this question, does not agree. This does not affect the state of the
     /// connection.
-    pub(super) async fn ask_for_consent(&self, peer: &Peer, claim: &Claim, deadline: Duration) -> bool {
-        let Ok(envelope) = self.local_node.write(peer.node, claim) else { return false };
+    pub(super) async fn ask_for_consent(
+        &self,
+        peer: &Peer,
+        candidacy: &Candidacy,
+        deadline: Duration,
+    ) -> bool {
+        let Ok(envelope) = self.local_node.write(peer.node, candidacy) else { return false };
         let Ok(client) = self.client(peer, Class::Control) else { return false };
         let answer = within(deadline, send(client, Method::Consent, envelope, deadline)).await;
         self.open(peer, answer, true).await.unwrap_or(false)
@@ -257,6 +224,32 @@ impl Links {
             }
             ProblemChange::Nothing => (),
         }
+    }
+}
+
+impl Transport for Links {
+    type Runtime = openraft_rt_tokio::TokioRuntime;
+    type Error = CallError;
+
+    async fn describe(&self, peer: &Peer, deadline: Duration) -> Result<Description, CallError> {
+        let question = self.local_node.question();
+        let description = self.call(peer, Class::Control, Method::Describe, &question, deadline).await?;
+        self.local_node.take_description(peer.node, &description);
+        Ok(description)
+    }
+
+    async fn probe(&self, peer: &Peer, deadline: Duration) -> Result<(Sender, Description), CallError> {
+        let envelope = self.local_node.write(peer.node, &Question::PROBE).map_err(refused)?;
+        let client = self.client(peer, Class::Control)?;
+        let answer = within(deadline, send(client, Method::Describe, envelope, deadline)).await?.into_inner();
+        let (description, sender) = self.local_node.open_from_refused(&answer, peer.node).map_err(refused)?;
+        Ok((sender, description))
+    }
+
+    async fn renew(&self, peer: &Peer, loss: Option<&str>, deadline: Duration) -> Result<(), CallError> {
+        let envelope = self.local_node.write(peer.node, &loss).map_err(refused)?;
+        let client = self.client(peer, Class::Control)?;
+        within(deadline, send(client, Method::Renew, envelope, deadline)).await.map(drop)
     }
 }
 
@@ -312,12 +305,12 @@ fn pieces(head: Envelope, data: SnapshotData) -> impl Stream<Item = SnapshotPart
 
 /// In the metadata of a refusal: the known number of readmissions of the refused node, or which node lost
 /// data.
-const LOST: &str = "asterism-lost";
+const LOSS_KEY: &str = "asterism-lost";
 const LOST_DATA: &str = "data";
 const LOST_OWN: &str = "own";
 
 fn loss_report(status: &Status) -> Option<LossReport> {
-    let value = status.metadata().get(LOST)?.to_str().ok()?;
+    let value = status.metadata().get(LOSS_KEY)?.to_str().ok()?;
     match value {
         LOST_DATA => Some(LossReport::Data),
         LOST_OWN => Some(LossReport::Own),
@@ -376,6 +369,9 @@ fn refused(problem: impl fmt::Display) -> CallError {
 
 impl From<Misdirected> for Status {
     fn from(problem: Misdirected) -> Self {
+        if matches!(problem, Misdirected::Stopped(_)) {
+            return Self::unavailable(problem.to_string());
+        }
         let mut status = Self::failed_precondition(problem.to_string());
         let value = match problem.loss() {
             Some(LossReport::OtherDirectory { readmissions }) => readmissions.to_string(),
@@ -383,7 +379,9 @@ impl From<Misdirected> for Status {
             Some(LossReport::Own) => LOST_OWN.to_owned(),
             None => return status,
         };
-        status.metadata_mut().insert(LOST, value.parse().expect("digits and letters are valid in metadata"));
+        status
+            .metadata_mut()
+            .insert(LOSS_KEY, value.parse().expect("digits and letters are valid in metadata"));
         status
     }
 }

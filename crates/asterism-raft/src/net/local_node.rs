@@ -38,7 +38,7 @@ pub struct LocalNode {
     pub history: DirectoryHistory,
     pub gate: Gate,
     pub(super) majority: Majority,
-    pub(super) machine: StateMachine,
+    pub(crate) machine: StateMachine,
     pub(super) log: LogStore,
 }
 
@@ -109,6 +109,12 @@ pub enum Misdirected {
     /// The cluster's feature level is too high for this version.
     #[error("controller {node} runs a version that is too old for its cluster: {problem}")]
     TooOld { node: NodeId, problem: String },
+    #[error("the snapshot is from a later term than its sender")]
+    LaterSnapshot,
+    #[error("no controller refuses this controller's data directory")]
+    NotRefused,
+    #[error("this controller has stopped: {0}")]
+    Stopped(String),
 }
 
 impl Misdirected {
@@ -131,6 +137,9 @@ impl Misdirected {
             | Self::Behind { .. }
             | Self::Removed { .. }
             | Self::Body(_)
+            | Self::LaterSnapshot
+            | Self::NotRefused
+            | Self::Stopped(_)
             | Self::TooOld { .. } => None,
         }
     }
@@ -206,7 +215,7 @@ impl LocalNode {
     }
 
     /// A node that is refused itself judges nobody. One without a leader does not stop a working majority.
-    pub(super) fn judge(&self, sender: &Sender) -> Result<(), Misdirected> {
+    pub(crate) fn judge(&self, sender: &Sender) -> Result<(), Misdirected> {
         if self.gate.refusal().is_some() {
             return Ok(());
         }
@@ -344,7 +353,7 @@ impl LocalNode {
     pub fn body<T: DeserializeOwned>(envelope: &Envelope) -> Result<T, Misdirected> {
         serde_json::from_slice(&envelope.body).map_err(|error| {
             let problem = error.to_string();
-            // A command's own error comes as text through the serialiser of what is around it.
+            // serde keeps only the text of a nested command's error, so its type can't be matched.
             if problem.contains(StoredError::UNKNOWN) {
                 Misdirected::TooOld { node: NodeId(envelope.to), problem }
             } else {

@@ -15,7 +15,7 @@ mod local_node;
 mod majority;
 mod merging;
 pub mod past;
-mod peer_problems;
+pub mod peer_problems;
 mod rounds;
 mod service;
 mod succession;
@@ -23,7 +23,7 @@ mod succession;
 use std::time::Duration;
 
 pub use addresses::Addresses;
-pub use clearance::{Clearance, Gate};
+pub use clearance::Clearance;
 pub use client::Network;
 pub use connector::{PeerConnector, PlainPeers, TlsPeers};
 pub use description::{Description, Inspection, Question};

@@ -22,12 +22,12 @@ pub struct ReadRounds {
     /// The round that has not begun.
     next: Arc<Mutex<Option<Round>>>,
     /// Held by the running round.
-    turn: Arc<tokio::sync::Mutex<()>>,
+    round_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl ReadRounds {
     pub fn new(raft: Raft) -> Self {
-        Self { raft, next: Arc::default(), turn: Arc::default() }
+        Self { raft, next: Arc::default(), round_lock: Arc::default() }
     }
 
     /// The index that a linearizable read has to have applied, if this node leads and a majority confirms it.
@@ -41,11 +41,11 @@ impl ReadRounds {
     }
 
     fn round(&self) -> Round {
-        let (raft, turn) = (self.raft.clone(), self.turn.clone());
+        let (raft, round_lock) = (self.raft.clone(), self.round_lock.clone());
         // The round is stored in `next` until it starts; a strong reference would form a cycle.
         let next = Arc::downgrade(&self.next);
         let round = async move {
-            let _turn = turn.lock().await;
+            let _round_lock = round_lock.lock().await;
             // Later calls may follow writes that this round does not include.
             if let Some(next) = next.upgrade() {
                 lock(&next).take();

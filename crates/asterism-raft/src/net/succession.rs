@@ -4,15 +4,7 @@
 //! refuses connections, the process has ended: the machine answers, but nothing listens there. When a
 //! majority of the voters finds this, one of them stands for election at once (docs/adr/0031).
 
-use std::{
-    cmp::Reverse,
-    io::ErrorKind,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{cmp::Reverse, io::ErrorKind, sync::Arc, time::Duration};
 
 use asterism_model::NodeId;
 use futures::future::join_all;
@@ -23,11 +15,13 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Clearance, Links};
+use super::Links;
 use crate::{
     Peer,
-    log::LogStore,
-    replica::{Raft, leader, metrics},
+    participant::{
+        Participant,
+        status::{leader, metrics},
+    },
     types::{LogId, TokioTypes, Vote},
 };
 
@@ -38,7 +32,7 @@ type Metrics = openraft::RaftMetrics<TokioTypes>;
 
 /// A voter's request to succeed a leader whose process has ended.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Claim {
+pub struct Candidacy {
     /// The vote by which that leader leads.
     vote: Vote,
     /// The requester's last entry.
@@ -48,32 +42,13 @@ pub struct Claim {
 /// A handle; clones are the same.
 #[derive(Clone)]
 pub struct Succession {
-    raft: Raft,
-    links: Arc<Links>,
-    log: LogStore,
+    participant: Arc<Participant<Links>>,
     heartbeat: Duration,
-    is_allowed: Arc<AtomicBool>,
 }
 
 impl Succession {
-    pub fn new(raft: Raft, links: Arc<Links>, log: LogStore, heartbeat: Duration) -> Self {
-        Self { raft, links, log, heartbeat, is_allowed: Arc::default() }
-    }
-
-    /// Whether this node stands for election, as far as its data directory permits.
-    pub fn allow(&self, is_allowed: bool) {
-        self.is_allowed.store(is_allowed, Ordering::SeqCst);
-        self.follow_gate();
-    }
-
-    /// Tells openraft whether to stand, after the gate or the log may have changed.
-    pub fn follow_gate(&self) {
-        self.raft.runtime_config().elect(self.may_lead());
-    }
-
-    fn may_lead(&self) -> bool {
-        let gate = self.links.gate();
-        self.is_allowed.load(Ordering::SeqCst) && gate.state() == Clearance::Granted && gate.is_complete()
+    pub fn new(participant: Arc<Participant<Links>>, heartbeat: Duration) -> Self {
+        Self { participant, heartbeat }
     }
 
     /// Monitors the leader as long as openraft runs.
@@ -81,7 +56,7 @@ impl Succession {
         // Heartbeats come a little late now and then.
         let silence_limit = self.heartbeat * 3 / 2;
         loop {
-            let metrics = metrics(&self.raft);
+            let metrics = metrics(&self.participant.raft);
             if metrics.running_state.is_err() {
                 return;
             }
@@ -103,61 +78,61 @@ impl Succession {
     /// Stands for election if a majority finds that the leader's process has ended.
     async fn follow(&self, metrics: &Metrics) -> Result<(), Fatal<TokioTypes>> {
         let Some(leader) = self.followed(metrics) else { return Ok(()) };
-        if !self.may_lead() || !self.has_ended(&leader).await {
+        if !self.participant.may_lead() || !self.has_ended(&leader).await {
             return Ok(());
         }
-        let own = self.links.own_node();
+        let own = self.participant.node();
         let membership = &metrics.membership_config;
         // While the members change, two majorities count; that is rare, and the election timeout handles it.
         let [voters] = membership.membership().get_joint_config().as_slice() else { return Ok(()) };
         if !voters.contains(&own.0) {
             return Ok(());
         }
-        let claim = Claim { vote: metrics.vote, last: self.log.bounds().last };
+        let candidacy = Candidacy { vote: metrics.vote, last: self.participant.local_node.log.bounds().last };
         let others = voters.iter().filter(|voter| **voter != own.0 && **voter != leader.node.0);
         let others = others.filter_map(|voter| {
             Some(Peer { node: NodeId(*voter), address: membership.get_node(voter)?.0.clone() })
         });
         let asked = others.map(|peer| {
-            let claim = &claim;
-            async move { self.links.ask_for_consent(&peer, claim, 2 * ANSWER).await }
+            let candidacy = &candidacy;
+            async move { self.participant.transport.ask_for_consent(&peer, candidacy, 2 * ANSWER).await }
         });
         let consents = join_all(asked).await.into_iter().filter(|consents| *consents).count();
         if consents < voters.len() / 2 {
             return Ok(());
         }
         tracing::info!(%leader, "the leader's process has ended; starting an election");
-        let request = TransferLeaderRequest::new(claim.vote, own.0, claim.last);
+        let request = TransferLeaderRequest::new(candidacy.vote, own.0, candidacy.last);
         // Refused if another leads by now.
-        self.raft.handle_transfer_leader(request).await.map(drop)
+        self.participant.raft.handle_transfer_leader(request).await.map(drop)
     }
 
     /// Whether this node accepts `from` as successor: it also finds the leader gone, and is not the better
     /// candidate.
-    pub async fn consents(&self, from: NodeId, claim: &Claim) -> bool {
-        let metrics = metrics(&self.raft);
-        let Some(leader) = self.followed(&metrics).filter(|_| metrics.vote == claim.vote) else {
+    pub async fn consents(&self, from: NodeId, candidacy: &Candidacy) -> bool {
+        let metrics = metrics(&self.participant.raft);
+        let Some(leader) = self.followed(&metrics).filter(|_| metrics.vote == candidacy.vote) else {
             return false;
         };
-        let (own, last) = (self.links.own_node(), self.log.bounds().last);
-        let would_win = self.may_lead() && (last, Reverse(own)) > (claim.last, Reverse(from));
+        let (own, last) = (self.participant.node(), self.participant.local_node.log.bounds().last);
+        let would_win = self.participant.may_lead() && (last, Reverse(own)) > (candidacy.last, Reverse(from));
         let is_silent = self.silence_of(&leader).is_some_and(|silence| silence > self.heartbeat);
-        last <= claim.last && !would_win && is_silent && self.has_ended(&leader).await
+        last <= candidacy.last && !would_win && is_silent && self.has_ended(&leader).await
     }
 
     /// The leader, if it is another node.
     fn followed(&self, metrics: &Metrics) -> Option<Peer> {
-        leader(metrics).filter(|leader| leader.node != self.links.own_node())
+        leader(metrics).filter(|leader| leader.node != self.participant.node())
     }
 
     /// The time since the peer's last message; `None` if there was none.
     fn silence_of(&self, peer: &Peer) -> Option<Duration> {
-        self.links.addresses().silence_of(peer.node)
+        self.participant.transport.addresses().silence_of(peer.node)
     }
 
     /// Whether the machine answers, but refuses the connection.
     async fn has_ended(&self, leader: &Peer) -> bool {
-        let address = self.links.address(leader).into_owned();
+        let address = self.participant.transport.address(leader).into_owned();
         let connected = timeout(ANSWER, TcpStream::connect(address)).await;
         matches!(connected, Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused)
     }

@@ -41,7 +41,9 @@ pub enum RecoverError {
     Start(#[from] StartError),
     #[error("reading {}", .0.display())]
     Read(PathBuf, #[source] io::Error),
-    #[error("writing the directory; run the command again")]
+    #[error(
+        "the recovered data can't be written to the data directory; fix the cause and run the command again"
+    )]
     Write(#[source] io::Error),
     #[error("{} has nothing to recover: controller {node} was never a member of a cluster with it", .dir.display())]
     Pristine { node: NodeId, dir: PathBuf },

@@ -8,53 +8,28 @@ use std::{sync::Arc, time::Duration};
 
 use asterism_model::NodeId;
 use futures::future::join_all;
-use tokio::{
-    task::JoinHandle,
-    time::{MissedTickBehavior, interval},
-};
+use tokio::time::{MissedTickBehavior, interval};
 
-use super::{Peer, Raft, Replica, Role, members::Change, metrics, status::role};
-use crate::{
-    MembershipError,
-    net::Links,
-    types::{Address, TokioTypes},
-};
+use super::{Peer, Replica, Role, metrics, role};
+use crate::{net::Links, participant::Participant, types::TokioTypes};
 
 /// How often silent peers are looked for.
 const PACE: Duration = Duration::from_secs(1);
-/// How long a member's acceptance of this node's data directory stays valid. A process with a copy may have
-/// started since.
-const ACCEPTED: Duration = Duration::from_secs(10);
 /// How long one may take to answer at one address, connection and TLS included.
 const ANSWER: Duration = Duration::from_secs(1);
 
-/// Starts the task that looks for peers.
-pub fn spawn(raft: Raft, links: Arc<Links>) -> JoinHandle<()> {
-    tokio::spawn(async move {
-        let mut looks = interval(PACE);
-        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            looks.tick().await;
-            let metrics = metrics(&raft);
-            ask_silent(&metrics, &links).await;
-            let peers_to_search = peers_to_search(&metrics, &links).into_iter();
-            let seeking = peers_to_search.map(|(node, candidates)| links.seek(node, candidates, ANSWER));
-            join_all(seeking).await;
-        }
-    })
-}
-
-/// Asks members that have not answered lately whether they accept this node's data directory.
-async fn ask_silent(metrics: &openraft::RaftMetrics<TokioTypes>, links: &Links) {
-    let members = metrics.membership_config.nodes().map(|(node, address)| (NodeId(*node), address));
-    let silent = members
-        .filter(|(node, _)| *node != links.own_node() && !links.known_peers().has_answered(*node, ACCEPTED));
-    let asked = silent.map(|(node, address)| async move {
-        let peer = Peer { node, address: address.0.clone() };
-        // The link records the answer.
-        drop(links.describe(&peer, ANSWER).await);
-    });
-    join_all(asked).await;
+/// Looks for peers as long as the replica runs.
+pub async fn search(participant: Arc<Participant<Links>>) {
+    let mut looks = interval(PACE);
+    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        looks.tick().await;
+        let (metrics, links) = (metrics(&participant.raft), &participant.transport);
+        participant.ask_silent(ANSWER).await;
+        let peers_to_search = peers_to_search(&metrics, links).into_iter();
+        let seeking = peers_to_search.map(|(node, candidates)| links.seek(node, candidates, ANSWER));
+        join_all(seeking).await;
+    }
 }
 
 /// The peers to search for, and their possible addresses.
@@ -100,17 +75,5 @@ impl Replica {
     pub fn listed_address(&self) -> Option<String> {
         let membership = metrics(&self.inner.raft).membership_config;
         membership.get_node(&self.inner.config.node.0).map(|address| address.0.clone())
-    }
-
-    /// Writes a member's new address into the list of members. Only one of [`Self::moved`].
-    ///
-    /// # Errors
-    /// As of any change of the members.
-    pub async fn move_member(&self, peer: &Peer, deadline: Duration) -> Result<(), MembershipError> {
-        self.check_running()?;
-        let _alone = self.alone(peer.node)?;
-        self.require_member(peer.node)?;
-        let nodes = [(peer.node.0, Address(peer.address.clone()))].into();
-        self.change(peer.node, Change::SetNodes(nodes), true, deadline).await
     }
 }

@@ -13,7 +13,10 @@ use tokio::{
 };
 
 use super::Raft;
-use crate::types::{Proposal, TokioTypes};
+use crate::{
+    failure::Failure,
+    types::{Proposal, TokioTypes},
+};
 
 /// The number of scheduler rounds that a request takes from its connection to its proposal.
 const ROUNDS: usize = 3;
@@ -28,9 +31,9 @@ pub struct Batches {
 
 impl Batches {
     /// `room` is the maximum number of proposals in flight.
-    pub fn start(raft: Raft, room: usize) -> Self {
+    pub fn start(raft: Raft, failure: &Failure, room: usize) -> Self {
         let (waiting, received) = mpsc::channel(room);
-        Self { waiting, task: tokio::spawn(run(raft, received, room)) }
+        Self { waiting, task: failure.spawn(run(raft, received, room)) }
     }
 
     /// Returns when the proposal is applied here, or refused.

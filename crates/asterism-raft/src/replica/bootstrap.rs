@@ -15,6 +15,7 @@ use super::{Peer, Replica, metrics, rest};
 use crate::{
     InitError,
     net::{self, Description},
+    participant::Transport as _,
     types::Address,
 };
 
@@ -33,7 +34,7 @@ impl Replica {
         deadline: Duration,
     ) -> Result<(), InitError> {
         let start = Instant::now();
-        self.check_running().map_err(InitError::Stopped)?;
+        self.participant().check_running().map_err(InitError::Stopped)?;
         self.check_members(&members)?;
         let wanted = Description {
             members: members.iter().map(|(node, at)| (node.0, at.clone())).collect(),
@@ -108,7 +109,7 @@ impl Replica {
                 problem: error.to_string(),
                 expected: "a list that includes this controller".to_owned(),
             }),
-            Err(RaftError::Fatal(fatal)) => Err(InitError::Stopped(self.stopped(&fatal))),
+            Err(RaftError::Fatal(fatal)) => Err(InitError::Stopped(self.participant().stopped(&fatal))),
         }
     }
 
@@ -118,7 +119,7 @@ impl Replica {
         match elected {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) | Err(_) => {
-                self.check_running().map_err(InitError::Stopped)?;
+                self.participant().check_running().map_err(InitError::Stopped)?;
                 Err(InitError::Deadline { deadline })
             }
         }

@@ -1,41 +1,35 @@
 //! The crate's main API: one replica of the cluster.
 //!
 //! [`Replica::start`] opens the data directory and starts openraft; a separate task monitors it. Each
-//! operation has its own file: `propose`, `read`, `bootstrap`, `transfer`, `members`, `status`.
+//! operation has its own file: `propose`, `read`, `bootstrap`, `transfer`.
 
 mod addresses;
 mod batches;
 mod bootstrap;
 mod depositions;
-mod members;
 mod propose;
 mod read;
-mod renewal;
 mod report;
-mod status;
 mod transfer;
 mod watch;
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
-use asterism_model::chain;
+use asterism_model::{NodeId, chain};
 use batches::Batches;
 use depositions::Depositions;
 pub use report::{Applied, Leadership, MemberStatus, Peer, Proposed, Role, Status, View};
-pub use status::metrics;
 use tokio::{
-    sync::{Mutex, Semaphore, watch as channel},
+    sync::{Semaphore, watch as channel},
     task::JoinHandle,
     time::{Instant, timeout},
 };
-pub use watch::leader;
 
+pub use crate::participant::status::metrics;
 use crate::{
     FatalError, Remedy, ReplicaConfig, StartError,
     blocking::Blocking,
@@ -43,10 +37,15 @@ use crate::{
     failure::Failure,
     log::LogStore,
     machine::StateMachine,
+    membership::RECENT,
     meters::Meters,
     net::{
         Addresses, Links, LocalNode, MAX_MESSAGE_BYTES, Network, PeerConnector, PeerService, ReadRounds,
-        Succession,
+        Refused, Succession,
+    },
+    participant::{
+        Participant,
+        status::{leader, role},
     },
     proto,
     types::TokioTypes,
@@ -88,21 +87,16 @@ struct Inner {
     meters: Meters,
     links: Arc<Links>,
     service: PeerService,
-    failure: Failure,
+    participant: Arc<Participant<Links>>,
     leadership: channel::Receiver<Leadership>,
     depositions: Arc<Depositions>,
     proposals: Semaphore,
     batches: Batches,
-    /// Held during a membership change, since openraft leaves a change incomplete if two run at once.
-    changing_members: Mutex<()>,
-    /// Set on shutdown, so that the stop isn't mistaken for a failure.
-    closing: Arc<AtomicBool>,
     watcher: JoinHandle<()>,
     /// Looks for peers that moved.
     peer_search: JoinHandle<()>,
     /// Monitors the leader.
     follower: JoinHandle<()>,
-    succession: Succession,
 }
 
 impl Replica {
@@ -130,21 +124,19 @@ impl Replica {
             LocalNode::open(data.identity, addresses, &log, &machine, clock, config.timing).await;
         let local_node = local_node.map_err(unreadable)?;
         let local_node = Arc::new(local_node);
-        let links = Arc::new(Links::new(local_node, peers));
+        let links = Arc::new(Links::new(local_node.clone(), peers));
         let network = Network { links: links.clone(), append_deadline: APPEND_DEADLINE };
         let raft = Raft::new(config.node.0, raft_config, network, log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| start_failed(&failure, &error))?;
-        // No elections until the peers have confirmed that this directory is the newest.
-        raft.runtime_config().elect(false);
+        let participant = Participant::new(raft.clone(), local_node, links.clone(), failure.clone());
         let reads = ReadRounds::new(raft.clone());
-        let succession = Succession::new(raft.clone(), links.clone(), log.clone(), config.timing.heartbeat);
-        let service = PeerService::new(raft.clone(), reads.clone(), succession.clone(), links.clone());
-        let batches = Batches::start(raft.clone(), MAX_PROPOSALS);
-        let closing = Arc::new(AtomicBool::new(false));
-        let peer_search = addresses::spawn(raft.clone(), links.clone());
+        let succession = Succession::new(participant.clone(), config.timing.heartbeat);
+        let service = PeerService::new(participant.clone(), reads.clone(), succession.clone());
+        let batches = Batches::start(raft.clone(), &failure, MAX_PROPOSALS);
+        let peer_search = failure.spawn(addresses::search(participant.clone()));
         let depositions = Arc::<Depositions>::default();
         let (leadership, watcher) =
-            watch::spawn(&raft, failure.clone(), closing.clone(), depositions.clone());
+            watch::spawn(&raft, failure.clone(), participant.closing.clone(), depositions.clone());
         tracing::info!(node = %config.node, cluster = %config.cluster, dir = %config.data_dir.display(), "replica started");
         let inner = Inner {
             config,
@@ -155,20 +147,17 @@ impl Replica {
             log,
             links,
             service,
-            failure,
+            participant,
             leadership,
             depositions,
             proposals: Semaphore::new(MAX_PROPOSALS),
             batches,
-            changing_members: Mutex::default(),
-            closing,
             watcher,
             peer_search,
-            follower: tokio::spawn(succession.clone().watch()),
-            succession,
+            follower: failure.spawn(succession.watch()),
         };
         let replica = Self { inner: Arc::new(inner) };
-        replica.ask_for_clearance(replica.inner.config.timing.election_max).await;
+        replica.participant().ask_for_clearance(replica.inner.config.timing.election_max).await;
         Ok(replica)
     }
 
@@ -180,6 +169,38 @@ impl Replica {
         RaftService::new(self.inner.service.clone())
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES)
+    }
+
+    /// Changes the members, and asks them about themselves.
+    pub fn participant(&self) -> &Arc<Participant<Links>> {
+        &self.inner.participant
+    }
+
+    pub fn status(&self) -> Status {
+        self.participant().status()
+    }
+
+    /// Whether openraft's own task takes a question within `deadline`: it is alive, quorum or not.
+    pub async fn is_alive(&self, deadline: Duration) -> bool {
+        let asked = self.inner.raft.with_raft_state(|_| ());
+        matches!(timeout(deadline, asked).await, Ok(Ok(())))
+    }
+
+    /// Why this node takes no part, if its data directory is refused.
+    pub fn refusal(&self) -> Option<String> {
+        self.participant().local_node.gate.refusal()
+    }
+
+    /// The members whose messages this node has refused lately, since their data directories lack something.
+    pub fn refused_members(&self) -> BTreeMap<NodeId, Refused> {
+        self.inner.links.known_peers().refused(RECENT)
+    }
+
+    /// Resolves when the cluster tells this node to restart with an empty directory: after [`Self::shutdown`]
+    /// call [`crate::set_aside`], then start it again.
+    pub async fn renewal(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.participant().renewal().wait_for(|is_wanted| *is_wanted).await;
     }
 
     /// Reports the progress of applying entries.
@@ -206,7 +227,7 @@ impl Replica {
     /// election. Returns after five seconds at the latest, whatever the disk does; a thread that waits for a
     /// disk that hangs stays behind.
     pub async fn shutdown(&self) {
-        self.inner.closing.store(true, Ordering::SeqCst);
+        self.participant().closing.store(true, Ordering::SeqCst);
         if timeout(SHUTDOWN, self.inner.close()).await.is_err() {
             tracing::error!(seconds = SHUTDOWN.as_secs(), "the controller did not close in time");
         }
@@ -216,26 +237,7 @@ impl Replica {
     /// panicked. The process must then print the error and exit with a code that tells its supervisor whether
     /// to restart it. Never resolves after [`Replica::shutdown`].
     pub async fn failed(&self) -> FatalError {
-        self.inner.failure.failed().await
-    }
-
-    /// # Errors
-    /// The replica failed, or was shut down.
-    fn check_running(&self) -> Result<(), FatalError> {
-        match self.inner.failure.get() {
-            Some(fatal) => Err(fatal),
-            None if self.inner.closing.load(Ordering::SeqCst) => {
-                Err(FatalError::new("the controller was shut down", Remedy::Restart))
-            }
-            None => Ok(()),
-        }
-    }
-
-    /// Why openraft stopped; a disk failure takes precedence.
-    fn stopped(&self, error: &dyn std::error::Error) -> FatalError {
-        self.check_running().err().unwrap_or_else(|| {
-            FatalError::new(format!("openraft stopped: {}", chain(error)), Remedy::Restart)
-        })
+        self.participant().failure.failed().await
     }
 }
 

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use asterism_model::{Caller, Command, NodeId, Operation, RequestId, Timestamp};
-use openraft::errors::{ClientWriteError, ForwardReason, ForwardToLeader};
+use asterism_model::{Caller, Command, Operation, RequestId, Timestamp};
+use openraft::errors::{ClientWriteError, ForwardReason};
 use tokio::time::{Instant, timeout};
 
-use super::{Peer, Proposed, Replica, rest};
+use super::{Proposed, Replica, rest};
 use crate::{
     ProposeError,
+    participant::changes::forwarded,
     types::{Proposal, TokioTypes},
 };
 
@@ -62,7 +63,7 @@ impl Replica {
         command: Command,
         deadline: Duration,
     ) -> Result<Proposed, ProposeError> {
-        self.check_running()?;
+        self.participant().check_running()?;
         let max = max_bytes(&command.operation);
         let proposal = Proposal::new(command);
         let size = proposal.stored().len();
@@ -79,8 +80,9 @@ impl Replica {
         };
         // openraft reports proposals that it never accepted, and those that it accepted before it stopped, in
         // the same way.
-        let written =
-            written.map_err(|fatal| ProposeError::Unknown { reason: self.stopped(&fatal).to_string() })?;
+        let written = written.map_err(|fatal| ProposeError::Unknown {
+            reason: self.participant().stopped(&fatal).to_string(),
+        })?;
         let written = written.map_err(|error| self.propose_error(error))?;
         let reply = written.data.0.expect("a command's answer has a reply");
         Ok(Proposed { index: written.log_id.index, reply })
@@ -121,9 +123,4 @@ fn max_bytes(operation: &Operation) -> usize {
     } else {
         MAX_COMMAND_BYTES
     }
-}
-
-pub fn forwarded(forward: &ForwardToLeader<TokioTypes>) -> Option<Peer> {
-    let node = NodeId(forward.leader_id?);
-    Some(Peer { node, address: forward.leader_node.as_ref()?.0.clone() })
 }

@@ -41,7 +41,7 @@ impl Replica {
         let start = Instant::now();
         let mut leadership = self.watch_leadership();
         loop {
-            self.check_running()?;
+            self.participant().check_running()?;
             leadership.mark_unchanged();
             let (leader, reason) = match timeout(rest(start, deadline), self.read_index(deadline)).await {
                 Ok(Ok(Attempt::Index(index))) => return self.applied(index, start, deadline).await,
@@ -58,7 +58,7 @@ impl Replica {
     }
 
     async fn read_index(&self, deadline: Duration) -> Result<Attempt, ReadError> {
-        let own = self.inner.reads.read_index().await.map_err(|fatal| self.stopped(&fatal))?;
+        let own = self.inner.reads.read_index().await.map_err(|fatal| self.participant().stopped(&fatal))?;
         match own {
             ReadIndex::Applied(id) => return Ok(Attempt::Index(id.index)),
             ReadIndex::NoQuorum => return Ok(Attempt::NoQuorum),
@@ -84,7 +84,7 @@ impl Replica {
         match reached {
             Ok(Ok(_)) => Ok(self.read_stale()),
             Ok(Err(_)) | Err(_) => {
-                self.check_running()?;
+                self.participant().check_running()?;
                 Err(late(deadline, &format!("entry {index} to be applied here")))
             }
         }

@@ -79,6 +79,12 @@ pub struct Status {
     pub last_quorum_ack: Option<Duration>,
 }
 
+impl Status {
+    pub fn member(&self, node: NodeId) -> Option<&MemberStatus> {
+        self.members.iter().find(|member| member.peer.node == node)
+    }
+}
+
 #[derive(Debug, Clone)]
 pub struct MemberStatus {
     pub peer: Peer,

@@ -30,13 +30,13 @@ impl Replica {
         tracing::info!(to = %target, "transferring leadership");
         self.inner.depositions.hand_over(self.status().term);
         let trigger = self.inner.raft.trigger();
-        trigger.transfer_leader(target.0).await.map_err(|fatal| self.stopped(&fatal))?;
+        trigger.transfer_leader(target.0).await.map_err(|fatal| self.participant().stopped(&fatal))?;
         let own = self.inner.config.node;
         let mut leadership = self.watch_leadership();
         let is_taken = |leader: &Option<Peer>| leader.as_ref().is_some_and(|leader| leader.node != own);
         let taken = timeout_at(start + deadline, leadership.wait_for(|known| is_taken(&known.leader))).await;
         let Ok(Ok(known)) = taken else {
-            self.check_running()?;
+            self.participant().check_running()?;
             return Err(TransferError::NotTaken { to: target, deadline });
         };
         let leader = known.leader.clone().expect("waited for");
@@ -50,7 +50,7 @@ impl Replica {
     async fn target(&self, to: Option<NodeId>, deadline: Instant) -> Result<NodeId, TransferError> {
         let mut changes = self.inner.raft.metrics();
         loop {
-            self.check_running()?;
+            self.participant().check_running()?;
             let status = self.status();
             if status.role != Role::Leader {
                 return Err(TransferError::NotLeader { leader: status.leader });
@@ -75,7 +75,7 @@ impl Replica {
     /// its restart.
     async fn follows(&self, peer: &Peer) -> bool {
         let deadline = self.inner.config.timing.election_min;
-        if !self.takes_part(peer, deadline).await {
+        if !self.participant().takes_part(peer, deadline).await {
             return false;
         }
         let (asked, mut changes) = (Instant::now(), self.inner.raft.metrics());
@@ -118,7 +118,7 @@ impl Replica {
 }
 
 fn not_ready(node: NodeId, status: &Status) -> TransferError {
-    let lag = status.members.iter().find(|member| member.peer.node == node).and_then(|member| member.lag);
+    let lag = status.member(node).and_then(|member| member.lag);
     let problem = match lag {
         Some(0) => "it doesn't answer".to_owned(),
         Some(lag) => format!("it lacks {lag} entries or doesn't answer"),

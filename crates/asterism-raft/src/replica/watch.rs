@@ -10,7 +10,7 @@ use asterism_model::chain;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::{sync::watch, task::JoinHandle};
 
-use super::{Depositions, Leadership, Peer, Raft, Role, metrics, status::role};
+use super::{Depositions, Leadership, Raft, Role, leader, metrics, role};
 use crate::{failure::Failure, types::TokioTypes};
 
 type Metrics = openraft::RaftMetrics<TokioTypes>;
@@ -23,7 +23,7 @@ pub fn spawn(
     depositions: Arc<Depositions>,
 ) -> (watch::Receiver<Leadership>, JoinHandle<()>) {
     let (sender, receiver) = watch::channel(leadership(&metrics(raft)));
-    (receiver, tokio::spawn(run(raft.clone(), failure, closing, depositions, sender)))
+    (receiver, failure.spawn(run(raft.clone(), failure.clone(), closing, depositions, sender)))
 }
 
 async fn run(
@@ -97,13 +97,6 @@ fn leadership(metrics: &Metrics) -> Leadership {
         Role::Leader | Role::Follower | Role::Candidate | Role::Learner => leader(metrics),
     };
     Leadership { leader, is_leader: role == Role::Leader, term: metrics.current_term }
-}
-
-/// The leader and its address, if it is a member that this node knows.
-pub fn leader(metrics: &Metrics) -> Option<Peer> {
-    let node = metrics.current_leader?;
-    let address = metrics.membership_config.get_node(&node)?;
-    Some(Peer { node: asterism_model::NodeId(node), address: address.0.clone() })
 }
 
 #[cfg(test)]

@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use asterism_api::{ApiError, convert, v1};
 use asterism_model::{Event, EventKind, Invitation, MemberRole, NodeId, Operation, Reply, SettingsChange};
-use asterism_raft::{MemberStatus, Peer};
+use asterism_raft::{MemberStatus, Peer, membership::CAUGHT_UP};
 use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::{
     consensus::Consensus,
     live,
-    members::{CAUGHT_UP, waits_for},
-    renewal,
+    members::waits_for,
     status::{RECENT_LEADERS, Statuses},
 };
 
@@ -125,7 +124,7 @@ impl Health {
                 "its data directory is empty".to_owned()
             }
             Some(_) | None => {
-                let refused = replica.refused_members(renewal::RECENT).remove(&member.peer.node);
+                let refused = replica.refused_members().remove(&member.peer.node);
                 refused.filter(|it| !it.has_rival).map(|it| it.loss.to_string()).unwrap_or_default()
             }
         }

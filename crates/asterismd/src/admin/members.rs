@@ -1,5 +1,5 @@
 //! Changes of the membership that operators request. They are checked here, written to the replicated state,
-//! and carried out by [`crate::members`].
+//! and carried out by [`asterism_raft::membership`].
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -8,14 +8,14 @@ use asterism_model::{
     Caller, HostPort, Invitation, MemberChange, MemberRole, Name, NodeId, Operation, Reply,
     clocks::{CLOCK_TOLERANCE_MS, Gap},
 };
-use asterism_raft::{MemberStatus, MembershipError, Peer, Status, TransferError};
+use asterism_raft::{MemberStatus, MembershipError, Peer, Status, TransferError, membership::VoterSet};
 use tokio::time::{Instant, sleep};
 use v1::change_members_request::Change;
 
 use super::propose::Proposer;
 use crate::{
     consensus::{Consensus, DEADLINE},
-    members::{MAX_VOTERS, VoterSet},
+    members::MAX_VOTERS,
     status::Statuses,
 };
 
@@ -62,7 +62,8 @@ impl Members {
             Step::Propose(change) => self.propose_change(caller, change).await?,
             Step::Demote(node) => {
                 self.hand_over_before_leaving(node).await?;
-                self.consensus.replica.demote(node, DEADLINE).await.map_err(membership_failure)?;
+                let participant = self.consensus.replica.participant();
+                participant.demote(node, DEADLINE).await.map_err(membership_failure)?;
             }
             Step::Remove(node) => {
                 self.hand_over_before_leaving(node).await?;
@@ -114,7 +115,7 @@ impl Members {
         let status = self.consensus.status();
         let view = self.consensus.replica.read_stale();
         let membership = view.state.membership();
-        if let Some(known) = find(&status, node) {
+        if let Some(known) = status.member(node) {
             if replaces.is_none() && self.was_rebuilt(known, &add.address).await {
                 self.check_departure(node, false).await?;
                 let invitation = Invitation { address: add.address.clone(), role, replaces };
@@ -160,8 +161,8 @@ impl Members {
         let Consensus { replica, failover, .. } = &self.consensus;
         let new = Peer { node: known.peer.node, address: address.to_owned() };
         !HostPort::are_same(&known.peer.address, address)
-            && replica.inspect(&known.peer, *failover).await.is_err()
-            && replica.inspect(&new, *failover).await.is_ok_and(|found| found.is_empty)
+            && replica.participant().inspect(&known.peer, *failover).await.is_err()
+            && replica.participant().inspect(&new, *failover).await.is_ok_and(|found| found.is_empty)
     }
 
     /// Whether the request is already fulfilled, as for a retry.
@@ -182,7 +183,7 @@ impl Members {
             );
             return Err(refused(Reason::MemberKnown, problem));
         }
-        match replaces.filter(|old| find(status, *old).is_some()) {
+        match replaces.filter(|old| status.member(*old).is_some()) {
             Some(old) if !self.is_replacing(node, old) => {
                 let problem = format!(
                     "controller {node} is already a member, as is controller {old}; remove controller {old} instead"
@@ -202,7 +203,7 @@ impl Members {
         let status = self.consensus.status();
         let view = self.consensus.replica.read_stale();
         let invited = view.state.membership().invited().get(&node);
-        let address = match (find(&status, node), invited) {
+        let address = match (status.member(node), invited) {
             (Some(member), _) if member.voter => {
                 return Ok((Step::None, vec![format!("controller {node} is already a voter")]));
             }
@@ -222,7 +223,7 @@ impl Members {
 
     async fn check_demotion(&self, node: NodeId, force: bool) -> Checked {
         let status = self.consensus.status();
-        let member = find(&status, node).ok_or_else(|| unknown(&status, node))?;
+        let member = status.member(node).ok_or_else(|| unknown(&status, node))?;
         if !member.voter {
             return Ok((Step::None, vec![format!("controller {node} is already a learner")]));
         }
@@ -234,7 +235,7 @@ impl Members {
         let view = self.consensus.replica.read_stale();
         let membership = view.state.membership();
         let is_invited = membership.invited().contains_key(&node);
-        let Some(member) = find(&status, node) else {
+        let Some(member) = status.member(node) else {
             if membership.retired().contains(&node) {
                 return Ok((Step::None, vec![format!("controller {node} is already removed")]));
             }
@@ -251,10 +252,10 @@ impl Members {
     async fn wait_until_gone(&self, node: NodeId) -> Result<(), ApiError> {
         let start = Instant::now();
         loop {
-            if find(&self.consensus.status(), node).is_none() {
+            if self.consensus.status().member(node).is_none() {
                 return Ok(());
             }
-            match self.consensus.replica.remove_member(node, DEADLINE).await {
+            match self.consensus.replica.participant().remove_member(node, DEADLINE).await {
                 Ok(()) => return Ok(()),
                 Err(MembershipError::Refused { .. }) if start.elapsed() < REMOVAL => {
                     sleep(POLL_INTERVAL).await
@@ -292,10 +293,10 @@ impl Members {
     ) -> Result<v1::TransferLeadershipResponse, ApiError> {
         let to = to.map(NodeId);
         let status = self.consensus.status();
-        let taken = match find(&status, self.consensus.node) {
+        let taken = match status.member(self.consensus.node) {
             Some(own) if to == Some(self.consensus.node) => own.peer.clone(),
             Some(_) | None => {
-                if let Some(member) = to.and_then(|to| find(&status, to)) {
+                if let Some(member) = to.and_then(|to| status.member(to)) {
                     self.check_clock(&member.peer).await?;
                 }
                 self.consensus.replica.transfer_leadership(to, HAND_OVER).await.map_err(transfer_failure)?
@@ -349,7 +350,7 @@ impl Members {
 
     /// Whether the others keep a quorum without it.
     async fn check_departure(&self, node: NodeId, force: bool) -> Result<Vec<String>, ApiError> {
-        let voter_set = VoterSet::ask(&self.consensus.replica, self.consensus.failover).await;
+        let voter_set = VoterSet::ask(self.consensus.replica.participant(), self.consensus.failover).await;
         match voter_set.after(None, &BTreeSet::from([node])) {
             Ok(after) => Ok(even(after.voters.len()).into_iter().collect()),
             Err(problem) if force => Ok(vec![problem]),
@@ -367,12 +368,8 @@ impl Members {
     }
 }
 
-fn find(status: &Status, node: NodeId) -> Option<&MemberStatus> {
-    status.members.iter().find(|member| member.peer.node == node)
-}
-
 fn require_voter(status: &Status, node: NodeId) -> Result<&MemberStatus, ApiError> {
-    let member = find(status, node).ok_or_else(|| unknown(status, node))?;
+    let member = status.member(node).ok_or_else(|| unknown(status, node))?;
     if member.voter {
         return Ok(member);
     }

@@ -16,10 +16,7 @@ use asterism_model::NodeId;
 use asterism_ovsdb::TlsConfig as OvsdbTls;
 use asterism_pki::{Certificate, Holder, PrivateKey, token};
 use asterism_raft::{ConnectError, TlsPeers};
-use tokio::{
-    sync::watch,
-    time::{Instant, interval},
-};
+use tokio::{sync::watch, time::Instant};
 use tokio_rustls::rustls::{
     ServerConfig,
     crypto::ring,
@@ -28,7 +25,7 @@ use tokio_rustls::rustls::{
 };
 use tracing::{info, warn};
 
-use crate::{clock::Clock, peers::PeerClients, pools::HostIdentity, secrets::Keyring};
+use crate::{clock::Clock, peers::PeerClients, pools::HostIdentity, secrets::Keyring, tasks::Ticks};
 
 pub use files::{CredentialFiles, CredentialTexts, HostFiles, TlsTexts};
 
@@ -192,12 +189,13 @@ impl CredentialState {
     /// Problems that need an operator. `now` is in seconds since the Unix epoch.
     pub fn alarms(&self, now: i64) -> Vec<String> {
         let mut alarms = self.credentials.warnings(now);
-        alarms.extend(
-            self.problem
-                .iter()
-                .map(|problem| format!("newer certificates or keys are not in use: {problem}")),
-        );
+        alarms.extend(self.not_loaded());
         alarms
+    }
+
+    /// Why newer files are not in use, if there are any.
+    pub fn not_loaded(&self) -> Option<String> {
+        self.problem.as_ref().map(|problem| format!("newer certificates or keys are not in use: {problem}"))
     }
 }
 
@@ -214,15 +212,11 @@ pub struct Reloader {
 
 impl Reloader {
     /// Reloads the credentials until `stopped`.
-    pub async fn run(self, mut stopped: watch::Receiver<bool>) {
-        let mut looks = interval(self.every);
+    pub async fn run(self, stopped: watch::Receiver<bool>) {
+        let mut ticks = Ticks::new(self.every, stopped);
         let mut warned: Option<Instant> = None;
         let mut suspected = None;
-        loop {
-            tokio::select! {
-                _ = looks.tick() => {}
-                _ = stopped.wait_for(|stopped| *stopped) => return,
-            }
+        while ticks.tick().await {
             let problem = self.reload().await.err().map(|error| format!("{error:#}"));
             // Files are replaced one by one, so a mismatch counts only if the next check finds it too.
             let is_lasting = problem == suspected;

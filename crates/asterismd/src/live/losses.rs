@@ -7,11 +7,7 @@ use asterism_model::{Host, NetworkState, NodeId, StateVersion};
 use asterism_planner::LaneStatus;
 use asterism_raft::Replica;
 
-use crate::{
-    leader::{LeaderView, LeadingView},
-    members::is_member,
-    renewal::RECENT,
-};
+use crate::leader::{LeaderView, LeadingView};
 
 /// Changes that hosts have; `None` if there are none, or this replica does not lead.
 pub fn on_hosts(state: &NetworkState, view: &LeaderView) -> Option<v1::LostChanges> {
@@ -31,8 +27,8 @@ pub fn on_replicas(replica: &Replica, state: &NetworkState) -> Option<v1::LostCh
 pub fn versions_of_replicas(replica: &Replica, state: &NetworkState) -> BTreeMap<NodeId, StateVersion> {
     let status = replica.status();
     let belongs =
-        |node: &NodeId| is_member(&status, *node) || state.membership().renewing().contains_key(node);
-    let refused = replica.refused_members(RECENT).into_iter().filter(|(node, _)| belongs(node));
+        |node: &NodeId| status.member(*node).is_some() || state.membership().renewing().contains_key(node);
+    let refused = replica.refused_members().into_iter().filter(|(node, _)| belongs(node));
     let versions = refused.filter_map(|(node, refused)| Some((node, refused.other_changes?)));
     versions.filter(|(_, version)| state.lacks(version)).collect()
 }

@@ -12,7 +12,6 @@ use crate::{
     credentials::CredentialState,
     leader::LeaderWatch,
     live::{self, losses},
-    renewal,
     secrets::Keyring,
     vitals::{Process, Vitals},
 };
@@ -36,7 +35,7 @@ impl LocalStatus {
         let standing = self.credentials.borrow().clone();
         let certificate_ends = u64::try_from(standing.credentials.ends()).unwrap_or(0);
         let (shown, leads) = (self.view.borrow().clone(), status.role == Role::Leader);
-        let refused = self.replica.refused_members(renewal::RECENT).into_iter();
+        let refused = self.replica.refused_members().into_iter();
         v1::ReplicaStatus {
             role: match status.role {
                 Role::Leader => v1::Role::Leader,
@@ -69,7 +68,7 @@ impl LocalStatus {
             certificate_ends_ms: certificate_ends.saturating_mul(1000),
             certificate_days_left: (standing.credentials.ends() - now).div_euclid(asterism_pki::DAY),
             certificate_alarms: standing.alarms(now),
-            vitals: Some(self.own_vitals()),
+            vitals: Some(self.own_vitals(&standing)),
             lost_changes: losses::on_hosts(&view.state, &shown),
             other_history: shown
                 .leading
@@ -91,11 +90,15 @@ impl LocalStatus {
         }
     }
 
-    fn own_vitals(&self) -> v1::Vitals {
+    fn own_vitals(&self, standing: &CredentialState) -> v1::Vitals {
         let process = Process::now();
         let now = self.clock.machine();
         let ends = self.vitals.certificates().into_iter();
         v1::Vitals {
+            credential_files: Some(v1::CredentialFiles {
+                exposed: standing.credentials.exposed().to_vec(),
+                not_loaded: standing.not_loaded(),
+            }),
             now_ms: now.0,
             disk: self.vitals.disk().map(|disk| v1::Disk {
                 size_bytes: disk.size,

@@ -64,6 +64,20 @@ fn faulty() -> Facts {
 }
 
 #[test]
+fn problems_with_credential_files_are_found_with_newer_and_older_servers() {
+    let mut facts = healthy();
+    let files = v1::CredentialFiles { exposed: vec!["a".into()], not_loaded: Some("b".into()) };
+    status(&mut facts, 1).vitals.as_mut().unwrap().credential_files = Some(files);
+    let older =
+        ["a.key can be read by others", "newer certificates or keys are not in use", "tls.ca has expired"];
+    status(&mut facts, 2).certificate_alarms = older.map(String::from).into();
+    let found = examine(&facts);
+    let found =
+        Vec::from_iter(found.iter().map(|symptom| (symptom.what.as_str(), symptom.remedy.is_empty())));
+    assert_eq!(found, [("a", true), ("b", false), (older[0], true), (older[1], false)]);
+}
+
+#[test]
 fn a_healthy_cluster_has_no_symptoms() {
     check(
         &healthy(),

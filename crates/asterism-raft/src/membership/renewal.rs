@@ -9,38 +9,33 @@
 use std::time::Duration;
 
 use asterism_model::{Invitation, MemberChange, MemberRole, Membership, NodeId};
-use asterism_raft::{Inspection, MemberStatus, Peer, Refused, Status};
 use tracing::{info, warn};
 
-use crate::members::{LoggedProblems, MembershipTask, STEP, VoterSet, is_member, log_once};
+use super::{Controller, MembershipTask, STEP, VoterSet};
+use crate::{Inspection, MemberStatus, Peer, Refused, Status, Transport};
 
 /// A duplicate process that was last refused longer ago than this may have stopped.
 pub const RECENT: Duration = Duration::from_secs(10);
 /// A second process with the same id is detected within this time.
 const DUPLICATE_WAIT: Duration = Duration::from_secs(2);
 
-impl MembershipTask {
+impl<T: Transport, C: Controller> MembershipTask<T, C> {
     /// One step for each member that lost data, also while it is joining.
-    pub(crate) async fn renew_members(
-        &self,
-        status: &Status,
-        membership: &Membership,
-        logged: &mut LoggedProblems,
-    ) {
-        for (node, refused) in self.replica.refused_members(RECENT) {
+    pub(super) async fn renew_members(&mut self, status: &Status, membership: &Membership) {
+        for (node, refused) in self.participant.local_node.known_peers.refused(RECENT) {
             if membership.renewing().contains_key(&node) {
                 continue;
             }
-            let member = status.members.iter().find(|member| member.peer.node == node);
+            let member = status.member(node);
             // A joining node is a learner for now, whatever its invitation says.
             let invitation = membership.invited().get(&node).cloned().or_else(|| member.map(invitation_of));
             let Some(invitation) = invitation else { continue };
             let problem = self.begin_renewal(node, invitation, &refused).await.err();
-            log_once(logged, node, problem);
+            self.log_once(node, problem);
         }
         for (node, invitation) in membership.renewing() {
             let problem = self.readmit(*node, invitation, status).await.err();
-            log_once(logged, *node, problem);
+            self.log_once(*node, problem);
         }
     }
 
@@ -58,7 +53,7 @@ impl MembershipTask {
         }
         // A message from before its last start may have come late.
         let peer = Peer { node, address: invitation.address.clone() };
-        let found = self.replica.inspect(&peer, self.failover).await;
+        let found = self.participant.inspect(&peer, self.failover).await;
         let found = found.map_err(|why| format!("controller {node} lost data and does not answer: {why}"))?;
         if found.loss.is_none() && found.refused.is_none() {
             return Ok(());
@@ -66,33 +61,33 @@ impl MembershipTask {
         require_no_other_changes(node, &found)?;
         self.check_without(node).await?;
         warn!(%node, problem = %refused.loss, "a member lost data: it will restart with an empty data directory");
-        self.propose(MemberChange::Renew { node, invitation }).await
+        self.controller.propose(MemberChange::Renew { node, invitation }).await
     }
 
     async fn readmit(&self, node: NodeId, invitation: &Invitation, status: &Status) -> Result<(), String> {
-        if is_member(status, node) {
+        if status.member(node).is_some() {
             self.check_without(node).await?;
-            return self.replica.remove_member(node, STEP).await.map_err(|error| error.to_string());
+            return self.participant.remove_member(node, STEP).await.map_err(|error| error.to_string());
         }
         let peer = Peer { node, address: invitation.address.clone() };
-        let found = self.replica.inspect(&peer, self.failover).await;
+        let found = self.participant.inspect(&peer, self.failover).await;
         let found = found.map_err(|why| {
             format!("controller {node} must restart with an empty data directory, but does not answer: {why}")
         })?;
         require_no_other_changes(node, &found)?;
         // A node that has lost nothing keeps its directory.
         if found.refused.is_some() || !found.is_empty && found.loss.is_some() {
-            let renewed = self.replica.renew_member(&peer, found.loss.as_deref(), STEP).await;
+            let renewed = self.participant.transport.renew(&peer, found.loss.as_deref(), STEP).await;
             return renewed.map_err(|why| {
                 format!("controller {node} must restart with an empty data directory: {why}")
             });
         }
         info!(%node, directory = %found.directory, is_empty = found.is_empty, "member readmitted");
-        self.propose(MemberChange::Readmit { node, directory: found.directory }).await
+        self.controller.propose(MemberChange::Readmit { node, directory: found.directory }).await
     }
 
     async fn check_without(&self, node: NodeId) -> Result<(), String> {
-        VoterSet::ask(&self.replica, self.failover).await.after(None, &[node].into()).map(drop)
+        VoterSet::ask(&self.participant, self.failover).await.after(None, &[node].into()).map(drop)
     }
 }
 

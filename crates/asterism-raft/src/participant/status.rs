@@ -1,40 +1,32 @@
 //! What this node knows of itself and, while it leads, of the others.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use asterism_model::NodeId;
-use openraft::{Instant as _, ServerState, async_runtime::watch::WatchReceiver as _};
-use tokio::time::timeout;
+use openraft::{AsyncRuntime, Instant as _, ServerState, async_runtime::watch::WatchReceiver as _};
 
-use super::{MemberStatus, Peer, Raft, Replica, Role, Status, watch::leader};
-use crate::types::TokioTypes;
+use super::{Participant, Transport};
+use crate::{MemberStatus, Peer, Role, Status, machine::StateMachine, types::Types};
 
-type Metrics = openraft::RaftMetrics<TokioTypes>;
+type Metrics<R> = openraft::RaftMetrics<Types<R>>;
 
 /// openraft's own report. Copied out, since a held borrow stops openraft.
-pub fn metrics(raft: &Raft) -> Metrics {
+pub fn metrics<R: AsyncRuntime>(raft: &openraft::Raft<Types<R>, StateMachine>) -> Metrics<R> {
     raft.metrics().borrow_watched().clone()
 }
 
-impl Replica {
-    /// Whether openraft's own task takes a question within `deadline`: it is alive, quorum or not.
-    pub async fn is_alive(&self, deadline: Duration) -> bool {
-        let asked = self.inner.raft.with_raft_state(|_| ());
-        matches!(timeout(deadline, asked).await, Ok(Ok(())))
-    }
-
+impl<T: Transport> Participant<T> {
     pub fn status(&self) -> Status {
-        let metrics = metrics(&self.inner.raft);
+        let metrics = metrics(&self.raft);
         let role = if self.check_running().is_ok() { role(&metrics) } else { Role::Stopped };
         let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
         let members = metrics.membership_config.nodes();
         let members = members.map(|(node, address)| {
-            let peer = Peer { node: NodeId(*node), address: address.0.clone() };
-            let address = self.inner.links.address(&peer).into_owned();
-            member(&metrics, Peer { address, ..peer }, voters.contains(node))
+            let address = self.local_node.addresses.current(NodeId(*node), &address.0).into_owned();
+            member(&metrics, Peer { node: NodeId(*node), address }, voters.contains(node))
         });
         Status {
-            node: self.inner.config.node,
+            node: self.node(),
             role,
             term: metrics.current_term,
             leader: if role == Role::Stopped { None } else { leader(&metrics) },
@@ -49,7 +41,7 @@ impl Replica {
     }
 }
 
-fn member(metrics: &Metrics, peer: Peer, voter: bool) -> MemberStatus {
+fn member<R: AsyncRuntime>(metrics: &Metrics<R>, peer: Peer, voter: bool) -> MemberStatus {
     let node = peer.node.0;
     let replication = metrics.replication.as_ref().and_then(|of| of.get(&node));
     let matched = replication.map(|matched| matched.map(|id| id.index));
@@ -67,7 +59,7 @@ fn member(metrics: &Metrics, peer: Peer, voter: bool) -> MemberStatus {
 }
 
 /// A replica that stopped by an error still reports its last role; we don't.
-pub fn role(metrics: &Metrics) -> Role {
+pub fn role<R: AsyncRuntime>(metrics: &Metrics<R>) -> Role {
     if metrics.running_state.is_err() {
         return Role::Stopped;
     }
@@ -78,4 +70,11 @@ pub fn role(metrics: &Metrics) -> Role {
         ServerState::Learner => Role::Learner,
         ServerState::Shutdown => Role::Stopped,
     }
+}
+
+/// The leader and its address, if it is a member that this node knows.
+pub fn leader<R: AsyncRuntime>(metrics: &Metrics<R>) -> Option<Peer> {
+    let node = metrics.current_leader?;
+    let address = metrics.membership_config.get_node(&node)?;
+    Some(Peer { node: NodeId(node), address: address.0.clone() })
 }

@@ -25,13 +25,13 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The layer that answers all requests except those of gRPC.
 #[derive(Clone)]
-pub struct Gateway {
+pub struct HttpApi {
     api: Api,
     gate: Gate,
     stopped: watch::Receiver<bool>,
 }
 
-impl Gateway {
+impl HttpApi {
     pub fn new(gate: Gate, request_bytes: usize, stopped: watch::Receiver<bool>) -> Self {
         Self { api: Api::new(request_bytes), gate, stopped }
     }
@@ -60,22 +60,22 @@ impl Gateway {
     }
 }
 
-impl<S> Layer<S> for Gateway {
-    type Service = WithGateway<S>;
+impl<S> Layer<S> for HttpApi {
+    type Service = WithHttpApi<S>;
 
-    fn layer(&self, grpc: S) -> WithGateway<S> {
-        WithGateway { gateway: self.clone(), grpc }
+    fn layer(&self, grpc: S) -> WithHttpApi<S> {
+        WithHttpApi { http_api: self.clone(), grpc }
     }
 }
 
 /// The gRPC services and the HTTP API.
 #[derive(Clone)]
-pub struct WithGateway<S> {
-    gateway: Gateway,
+pub struct WithHttpApi<S> {
+    http_api: HttpApi,
     grpc: S,
 }
 
-impl<S> Service<Request<Body>> for WithGateway<S>
+impl<S> Service<Request<Body>> for WithHttpApi<S>
 where
     S: Service<Request<Body>, Response = Response<Body>> + Clone + Send + Sync + 'static,
     S::Error: Into<BoxError>,
@@ -93,7 +93,7 @@ where
         if is_grpc(&request) {
             return Either::Left(self.grpc.call(request));
         }
-        let response = self.gateway.clone().respond(client::channel(self.grpc.clone()), request);
+        let response = self.http_api.clone().respond(client::channel(self.grpc.clone()), request);
         Either::Right(Box::pin(async { Ok(response.await) }))
     }
 }

@@ -9,38 +9,35 @@ use std::{
 };
 
 use asterism_model::{HostPort, NodeId};
-use futures::future::join_all;
 use openraft::{
-    ChangeMembers,
-    errors::{ClientWriteError, ForwardReason, RaftError},
+    AsyncRuntime, ChangeMembers, Instant as _,
+    errors::{ClientWriteError, ForwardReason, ForwardToLeader, RaftError},
 };
-use tokio::{
-    sync::MutexGuard,
-    time::{Instant, timeout},
-};
+use tokio::sync::MutexGuard;
 
-use super::{Peer, Replica, metrics, propose::forwarded, rest};
+use super::{InstantOf, Participant, Transport, TypesOf, status::metrics};
 use crate::{
-    MembershipError,
+    MembershipError, Peer,
     net::Description,
-    types::{Address, TokioTypes},
+    types::{Address, Types},
 };
 
-type ChangeError = RaftError<TokioTypes, ClientWriteError<TokioTypes>>;
-pub(super) type Change = ChangeMembers<u64, Address>;
+type ChangeError<T> = RaftError<TypesOf<T>, ClientWriteError<TypesOf<T>>>;
+type Change = ChangeMembers<u64, Address>;
 
-impl Replica {
+impl<T: Transport> Participant<T> {
     /// Adds a node under an id that was never used before, as a learner. Returns once that is committed; the
     /// log follows.
     ///
     /// # Errors
     /// The node doesn't answer, or took part in a cluster already. After [`MembershipError::Unknown`] it may
-    /// be a learner: see [`Replica::status`], and ask again.
+    /// be a learner: see [`Self::status`], and ask again.
     pub async fn add_learner(&self, peer: &Peer, deadline: Duration) -> Result<(), MembershipError> {
         self.check_running()?;
-        let start = Instant::now();
+        let start = InstantOf::<T>::now();
+        let rest = || deadline.saturating_sub(start.elapsed());
         let _alone = self.alone(peer.node)?;
-        if self.read_stale().state.membership().retired().contains(&peer.node) {
+        if self.local_node.machine.read(|state| state.membership().retired().contains(&peer.node)) {
             return Err(refused(
                 peer.node,
                 "it was removed, and its id can't be used again".to_owned(),
@@ -48,22 +45,22 @@ impl Replica {
             ));
         }
         let (node, address) = (peer.node.0, Address(peer.address.clone()));
-        match metrics(&self.inner.raft).membership_config.get_node(&node) {
+        match metrics(&self.raft).membership_config.get_node(&node) {
             Some(known) if *known == address => return Ok(()),
             Some(known) => {
                 return Err(refused(peer.node, format!("it is a member at {known}"), "a new node id"));
             }
-            None => self.require_pristine(peer, rest(start, deadline)).await?,
+            None => self.require_pristine(peer, rest()).await?,
         }
-        let learn = self.inner.raft.add_learner(node, address, false);
-        self.changed(peer.node, timeout(rest(start, deadline), learn).await, deadline)
+        let learn = self.raft.add_learner(node, address, false);
+        self.changed(peer.node, T::Runtime::timeout(rest(), learn).await, deadline)
     }
 
     /// Promotes a learner to voter, and removes `replaced` in the same step. A majority of both the old and
     /// the new membership must agree.
     ///
     /// # Errors
-    /// The node is not a member. After [`MembershipError::Unknown`] see [`Replica::status`], and ask
+    /// The node is not a member. After [`MembershipError::Unknown`] see [`Self::status`], and ask
     /// again.
     pub async fn promote(
         &self,
@@ -75,7 +72,7 @@ impl Replica {
         let _alone = self.alone(node)?;
         self.require_member(node)?;
         let mut steps = vec![Change::AddVoterIds(BTreeSet::from([node.0]))];
-        let membership = metrics(&self.inner.raft).membership_config;
+        let membership = metrics(&self.raft).membership_config;
         if let Some(replaced) = replaced
             && membership.get_node(&replaced.0).is_some()
         {
@@ -88,7 +85,7 @@ impl Replica {
     ///
     /// # Errors
     /// The node is not a member, or is the only voter. After [`MembershipError::Unknown`] see
-    /// [`Replica::status`], and ask again.
+    /// [`Self::status`], and ask again.
     pub async fn demote(&self, node: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         self.check_running()?;
         let _alone = self.alone(node)?;
@@ -101,14 +98,26 @@ impl Replica {
     ///
     /// # Errors
     /// The node is not a member, or is the only voter. After [`MembershipError::Unknown`] see
-    /// [`Replica::status`], and ask again.
+    /// [`Self::status`], and ask again.
     pub async fn remove_member(&self, node: NodeId, deadline: Duration) -> Result<(), MembershipError> {
         self.check_running()?;
         let _alone = self.alone(node)?;
         self.require_member(node)?;
         self.require_other_voter(node)?;
-        let is_voter = metrics(&self.inner.raft).membership_config.voter_ids().any(|voter| voter == node.0);
+        let is_voter = metrics(&self.raft).membership_config.voter_ids().any(|voter| voter == node.0);
         self.change(node, leave(node, is_voter), false, deadline).await
+    }
+
+    /// Writes a member's new address into the list of members. Only one of [`crate::Replica::moved`].
+    ///
+    /// # Errors
+    /// As of any change of the members.
+    pub async fn move_member(&self, peer: &Peer, deadline: Duration) -> Result<(), MembershipError> {
+        self.check_running()?;
+        let _alone = self.alone(peer.node)?;
+        self.require_member(peer.node)?;
+        let nodes = [(peer.node.0, Address(peer.address.clone()))].into();
+        self.change(peer.node, Change::SetNodes(nodes), true, deadline).await
     }
 
     /// Completes a change that an earlier leader left unfinished, if there is one.
@@ -119,7 +128,7 @@ impl Replica {
         if !self.is_left_half_done() {
             return Ok(());
         }
-        let own = self.inner.config.node;
+        let own = self.node();
         let _alone = self.alone(own)?;
         // Moves to the change's target membership, and changes nothing else.
         self.change(own, Change::AddVoters(BTreeMap::new()), true, deadline).await
@@ -127,40 +136,16 @@ impl Replica {
 
     /// Whether a change is half done: two sets of voters count.
     pub fn is_changing(&self) -> bool {
-        metrics(&self.inner.raft).membership_config.membership().get_joint_config().len() > 1
+        metrics(&self.raft).membership_config.membership().get_joint_config().len() > 1
     }
 
     /// Whether the previous leader left a change unfinished: it is committed, and no task is completing it.
     /// An uncommitted change still waits for its voters.
-    pub fn is_left_half_done(&self) -> bool {
-        let metrics = metrics(&self.inner.raft);
+    fn is_left_half_done(&self) -> bool {
+        let metrics = metrics(&self.raft);
         let applied = metrics.last_applied.map(|id| id.index);
         let changed = metrics.membership_config.log_id().as_ref().map(|id| id.index);
         self.is_changing() && changed <= applied
-    }
-
-    /// The voters that answer now, including this node. An earlier answer may predate a node's failure, and a
-    /// change that needs its vote would wait for ever.
-    pub async fn answering_voters(&self, deadline: Duration) -> BTreeSet<NodeId> {
-        let own = self.inner.config.node;
-        let voters = self.status().members.into_iter().filter(|member| member.voter);
-        let asked = voters.map(|member| async move {
-            let peer = member.peer;
-            let answers = peer.node == own || self.takes_part(&peer, deadline).await;
-            answers.then_some(peer.node)
-        });
-        join_all(asked).await.into_iter().flatten().collect()
-    }
-
-    /// Whether the peer answers now, and is not refused.
-    pub async fn takes_part(&self, peer: &Peer, deadline: Duration) -> bool {
-        self.inner.links.describe(peer, deadline).await.is_ok_and(|it| it.refused.is_none())
-    }
-
-    /// Whether this node stands for election when the leader is lost. It votes in any case. Not stored over a
-    /// restart.
-    pub fn allow_election(&self, is_allowed: bool) {
-        self.inner.succession.allow(is_allowed);
     }
 
     /// Whether a node answers under its name, and knows of no members yet.
@@ -168,7 +153,7 @@ impl Replica {
     /// # Errors
     /// A message that describes the problem.
     async fn require_pristine(&self, peer: &Peer, deadline: Duration) -> Result<(), MembershipError> {
-        let asked = self.inner.links.describe(peer, deadline).await;
+        let asked = self.transport.describe(peer, deadline).await;
         let Description { members, .. } = asked.map_err(|error| {
             refused(peer.node, format!("at {}: {error}", peer.address), "a node that answers")
         })?;
@@ -184,12 +169,12 @@ impl Replica {
 
     /// Whether all other members that the node knows are members of this cluster.
     fn is_of_ours(&self, members: &BTreeMap<u64, String>) -> bool {
-        let own = &self.inner.config;
-        members.get(&own.node.0).is_some_and(|address| HostPort::are_same(address, &own.advertise))
+        let own = self.local_node.addresses.own();
+        members.get(&self.node().0).is_some_and(|address| HostPort::are_same(address, own))
     }
 
-    pub(super) fn require_member(&self, node: NodeId) -> Result<(), MembershipError> {
-        let membership = metrics(&self.inner.raft).membership_config;
+    fn require_member(&self, node: NodeId) -> Result<(), MembershipError> {
+        let membership = metrics(&self.raft).membership_config;
         if membership.get_node(&node.0).is_some() {
             return Ok(());
         }
@@ -199,36 +184,36 @@ impl Replica {
     }
 
     fn require_other_voter(&self, node: NodeId) -> Result<(), MembershipError> {
-        let membership = metrics(&self.inner.raft).membership_config;
+        let membership = metrics(&self.raft).membership_config;
         if membership.voter_ids().any(|voter| voter != node.0) {
             return Ok(());
         }
         Err(refused(node, "it is the only voter".to_owned(), "another voter to be added first"))
     }
 
-    pub(super) async fn change(
+    async fn change(
         &self,
         node: NodeId,
         change: Change,
         retain: bool,
         deadline: Duration,
     ) -> Result<(), MembershipError> {
-        let changed = timeout(deadline, self.inner.raft.change_membership(change, retain)).await;
+        let changed = T::Runtime::timeout(deadline, self.raft.change_membership(change, retain)).await;
         self.changed(node, changed, deadline)
     }
 
-    pub(super) fn alone(&self, node: NodeId) -> Result<MutexGuard<'_, ()>, MembershipError> {
-        self.inner.changing_members.try_lock().map_err(|_| MembershipError::Refused {
+    fn alone(&self, node: NodeId) -> Result<MutexGuard<'_, ()>, MembershipError> {
+        self.changing_members.try_lock().map_err(|_| MembershipError::Refused {
             node,
             problem: "another change of the members is in progress".to_owned(),
             expected: "one change at a time".to_owned(),
         })
     }
 
-    fn changed<T, E>(
+    fn changed<A, E>(
         &self,
         node: NodeId,
-        change: Result<Result<T, ChangeError>, E>,
+        change: Result<Result<A, ChangeError<T>>, E>,
         deadline: Duration,
     ) -> Result<(), MembershipError> {
         match change {
@@ -264,4 +249,9 @@ fn leave(node: NodeId, is_voter: bool) -> Change {
 
 fn refused(node: NodeId, problem: String, expected: &str) -> MembershipError {
     MembershipError::Refused { node, problem, expected: expected.to_owned() }
+}
+
+pub fn forwarded<R: AsyncRuntime>(forward: &ForwardToLeader<Types<R>>) -> Option<Peer> {
+    let node = NodeId(forward.leader_id?);
+    Some(Peer { node, address: forward.leader_node.as_ref()?.0.clone() })
 }

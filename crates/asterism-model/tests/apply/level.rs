@@ -46,13 +46,7 @@ const RAISES: &str = "RaiseLevel";
 
 #[test]
 fn every_operation_that_older_versions_do_not_know_has_a_gate() {
-    let declared = include_str!("../../src/command.rs");
-    let (_, body) = declared.split_once("pub enum Operation {").unwrap();
-    let (body, _) = body.split_once("\n}\n").unwrap();
-    let variants = body.lines().filter_map(|line| line.strip_prefix("    "));
-    let variants = variants.filter(|line| line.starts_with(|first: char| first.is_ascii_uppercase()));
-    let first_word = |line: &str| line.split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap().to_owned();
-    let declared: BTreeSet<String> = variants.map(first_word).collect();
+    let declared = crate::stored::variants_of(include_str!("../../src/command.rs"), "Operation");
     let known: BTreeSet<String> = OF_LEVEL_1.iter().chain(&[RAISES]).map(|name| (*name).to_owned()).collect();
     assert!(known.is_subset(&declared), "{known:?}");
     let gates = include_str!("../../src/level.rs");

@@ -1,4 +1,4 @@
-//! Pools come and go.
+//! Tests when a pool's CA counts as contested.
 
 use asterism_model::{NetworkState, PoolAuthority, Timestamp, pool_report::WINDOW_MS};
 use asterism_testkit::model::{World, script};

@@ -1,19 +1,11 @@
-//! Time, sessions and epochs.
+//! Tests the limits of sessions and events.
 
 use asterism_model::{Command, Effect, Operation, Reply, RequestId, SessionId, Timestamp};
 use asterism_testkit::model::World;
 
 #[test]
 fn the_session_unused_for_longest_makes_room() {
-    let mut world = World::of("@1 init lab");
-    for at in 2..=1025 {
-        world.apply(&Command {
-            caller: None,
-            request: None,
-            at: Timestamp(at),
-            operation: Operation::OpenSession,
-        });
-    }
+    let mut world = full_of_sessions();
     // The first one is used, so that the second is the oldest.
     let request = |session, sequence| Some(RequestId { session: SessionId(session), sequence });
     let add = |name: &str| Operation::AddPool { name: name.parse().unwrap() };
@@ -30,15 +22,7 @@ fn the_session_unused_for_longest_makes_room() {
 
 #[test]
 fn a_session_that_made_room_for_the_one_it_opened_is_gone() {
-    let mut world = World::of("@1 init lab");
-    for at in 2..=1025 {
-        world.apply(&Command {
-            caller: None,
-            request: None,
-            at: Timestamp(at),
-            operation: Operation::OpenSession,
-        });
-    }
+    let mut world = full_of_sessions();
     let request = Some(RequestId { session: SessionId(1), sequence: 1 });
     let open = Command { caller: None, request, at: Timestamp(2000), operation: Operation::OpenSession };
     let opened = Reply::Applied { revision: 0, effect: Effect::Session(SessionId(1025)) };
@@ -55,4 +39,17 @@ fn only_the_last_thousand_events_are_kept() {
     }
     let events = world.state.events();
     assert_eq!((events.len(), events[0].sequence, events[999].sequence), (1000, 202, 1201));
+}
+
+fn full_of_sessions() -> World {
+    let mut world = World::of("@1 init lab");
+    for at in 2..=1025 {
+        world.apply(&Command {
+            caller: None,
+            request: None,
+            at: Timestamp(at),
+            operation: Operation::OpenSession,
+        });
+    }
+    world
 }

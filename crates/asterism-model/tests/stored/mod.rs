@@ -138,16 +138,7 @@ fn commands_of_version_1_are_read_and_written_byte_for_byte() {
 
 #[test]
 fn every_kind_of_operation_is_kept() {
-    let declared = include_str!("../../src/command.rs");
-    let (_, body) = declared.split_once("pub enum Operation {").unwrap();
-    let (body, _) = body.split_once("\n}\n").unwrap();
-    let is_variant = |line: &&str| line.starts_with(|first: char| first.is_ascii_uppercase());
-    let variants: BTreeSet<String> = body
-        .lines()
-        .filter_map(|line| line.strip_prefix("    "))
-        .filter(is_variant)
-        .map(first_word)
-        .collect();
+    let variants = variants_of(include_str!("../../src/command.rs"), "Operation");
     let operations = COMMANDS.iter().map(|(_, line)| format!("{:?}", command_of(line).operation));
     let kept: BTreeSet<String> = operations.map(|operation| first_word(&operation)).collect();
     assert!(variants.len() >= 14);
@@ -187,67 +178,67 @@ const STATES: [Kept; 17] = [
     },
     Kept {
         file: "state_distrusted.json",
-        history: distrusted_state,
+        history: || model::World::of(DISTRUSTED).state,
         digest: "26d8436ae3009e87a32607ed5656fe2acedcfaca3c73a6b7562c68c2bbb2452b",
     },
     Kept {
         file: "state_updated.json",
-        history: updated_state,
+        history: || with_refusals(UPDATED, 1, REFUSED_UPDATES),
         digest: "b2e4971730aedab899a7852679b84a4ee162c8476f7c50dfb75edad31f247dc2",
     },
     Kept {
         file: "state_certified.json",
-        history: certified_state,
+        history: || model::World::of(CERTIFIED).state,
         digest: "31274204aea40d6b584602bb6485e376d051129f0b45eaaa0fb1a04e7c096983",
     },
     Kept {
         file: "state_encrypted.json",
-        history: encrypted_state,
+        history: || model::World::of(ENCRYPTED).state,
         digest: "c57af849e1fdc1fc0c042e36b6c41bd1ad44e514d06d242142d692f7996d259f",
     },
     Kept {
         file: "state_level_2.json",
-        history: raised_state,
+        history: || model::World::of(RAISED).state,
         digest: "961de2fb083a4e056f3f2c76a823a6a3386e139a00804affa0bcfdd68939a646",
     },
     Kept {
         file: "state_level_3.json",
-        history: corrected_state,
+        history: || model::World::of(CORRECTED).state,
         digest: "5ca298fc89e15e0670a4b84f3377c684058813f725cc6838e6f2222b2aac1320",
     },
     Kept {
         file: "state_members.json",
-        history: membered_state,
+        history: || with_refusals(MEMBERS, (2 << 32) + 1, REFUSED_MEMBERS),
         digest: "4b29175589bd2d2e7218a367aecfda5cf4c94ef24d72656f70ab910fb1975e0d",
     },
     Kept {
         file: "state.json",
-        history: rich_state,
+        history: || with_refusals(HISTORY, 6, REFUSED),
         digest: "f2da138e2a46a2c94d2e81b9de887076f595a85e72191970ddaf9bc5bd1c0c77",
     },
     Kept {
         file: "state_moves.json",
-        history: moved_state,
+        history: || with_refusals(MOVES, 3, REFUSED_MOVES),
         digest: "e9ac26d4270ba62cf8cec250991785139045c00600b2843c53bd6e9d0ddd058c",
     },
     Kept {
         file: "state_xapi.json",
-        history: xapi_state,
+        history: || with_refusals(XAPI, 2, REFUSED_XAPI),
         digest: "9f780df5666577826b7b9b50a3b09d2ce5119d9c31717bb9c30056e6f9f8317c",
     },
     Kept {
         file: "state_audit.json",
-        history: audited_state,
+        history: || with_refusals(AUDITED, 2, &["by=bob:operator@fd00::9 pool p1"]),
         digest: "41794ece5c050b01ef09449468d38ab50cb3db1dc91cccbf03dca1767a140ad2",
     },
     Kept {
         file: "state_adopted.json",
-        history: adopted_state,
+        history: || with_refusals(ADOPTED, 1, REFUSED_ADOPTED),
         digest: "62716b1a705c04453388f64c6a71670f2faa81fb52a09f4fa0ea4f8b59b837c9",
     },
     Kept {
         file: "state_diverged.json",
-        history: diverged_state,
+        history: || model::World::of(DIVERGED).state,
         digest: "ed1bedd78cd190b891b2d86015f496f28f59908182982e40a8f33a8e5e0985c5",
     },
 ];
@@ -285,16 +276,7 @@ fn refusals_of_version_1_keep_their_text() {
 
 #[test]
 fn the_kept_states_have_every_kind_of_event() {
-    let declared = include_str!("../../src/event.rs");
-    let (_, body) = declared.split_once("pub enum EventKind {").unwrap();
-    let (body, _) = body.split_once("\n}\n").unwrap();
-    let is_variant = |line: &&str| line.starts_with(|first: char| first.is_ascii_uppercase());
-    let variants: BTreeSet<String> = body
-        .lines()
-        .filter_map(|line| line.strip_prefix("    "))
-        .filter(is_variant)
-        .map(first_word)
-        .collect();
+    let variants = variants_of(include_str!("../../src/event.rs"), "EventKind");
     let mut met = BTreeSet::new();
     for Kept { file, .. } in STATES {
         let state = decode_state(&kept(file)).unwrap();
@@ -381,79 +363,14 @@ fn damage_is_refused_by_name() {
     }
 }
 
-fn rich_state() -> NetworkState {
-    let mut world = model::World::of(HISTORY);
-    // The last session of the history is the first of these.
-    refuse_each(&mut world, 6, REFUSED);
-    world.state
-}
-
-fn moved_state() -> NetworkState {
-    let mut world = model::World::of(MOVES);
-    refuse_each(&mut world, 3, REFUSED_MOVES);
-    world.state
-}
-
-fn xapi_state() -> NetworkState {
-    let mut world = model::World::of(XAPI);
-    refuse_each(&mut world, 2, REFUSED_XAPI);
-    world.state
-}
-
-fn audited_state() -> NetworkState {
-    let mut world = model::World::of(AUDITED);
-    refuse_each(&mut world, 2, &["by=bob:operator@fd00::9 pool p1"]);
-    world.state
-}
-
-fn adopted_state() -> NetworkState {
-    let mut world = model::World::of(ADOPTED);
-    refuse_each(&mut world, 1, REFUSED_ADOPTED);
-    world.state
-}
-
-fn encrypted_state() -> NetworkState {
-    model::World::of(ENCRYPTED).state
-}
-
-fn certified_state() -> NetworkState {
-    model::World::of(CERTIFIED).state
-}
-
-fn diverged_state() -> NetworkState {
-    model::World::of(DIVERGED).state
-}
-
-fn distrusted_state() -> NetworkState {
-    model::World::of(DISTRUSTED).state
-}
-
-fn corrected_state() -> NetworkState {
-    model::World::of(CORRECTED).state
-}
-
-fn updated_state() -> NetworkState {
-    let mut world = model::World::of(UPDATED);
-    refuse_each(&mut world, 1, REFUSED_UPDATES);
-    world.state
-}
-
-fn raised_state() -> NetworkState {
-    model::World::of(RAISED).state
-}
-
-fn membered_state() -> NetworkState {
-    let mut world = model::World::of(MEMBERS);
-    refuse_each(&mut world, (2 << 32) + 1, REFUSED_MEMBERS);
-    world.state
-}
-
-/// Each in a session of its own, the first of which gets that number.
-fn refuse_each(world: &mut model::World, first: u64, refused: &[&str]) {
+/// The state after a history and refused commands. Each of these has its own session, numbered from `first`.
+fn with_refusals(history: &str, first: u64, refused: &[&str]) -> NetworkState {
+    let mut world = model::World::of(history);
     for (session, line) in (first..).zip(refused) {
         world.apply(&script::parse("session", &world.state));
         world.apply(&script::parse(&format!("s{session}#1 {line}"), &world.state));
     }
+    world.state
 }
 
 /// The command of a line, with what the kept state has where the line leaves something out.
@@ -472,6 +389,14 @@ fn directory() -> PathBuf {
 
 fn text(bytes: &[u8]) -> &str {
     std::str::from_utf8(bytes).unwrap()
+}
+
+/// The names of an enum's variants in source code.
+pub fn variants_of(source: &str, name: &str) -> BTreeSet<String> {
+    let (_, body) = source.split_once(&format!("pub enum {name} {{")).unwrap();
+    let (body, _) = body.split_once("\n}\n").unwrap();
+    let is_variant = |line: &&str| line.starts_with(|first: char| first.is_ascii_uppercase());
+    body.lines().filter_map(|line| line.strip_prefix("    ")).filter(is_variant).map(first_word).collect()
 }
 
 fn first_word(text: impl AsRef<str>) -> String {

@@ -54,6 +54,7 @@ fn keep_every_promise(name: &str, faults: &[&str], duration_s: u64) -> Result<()
     let keep = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos").join(name);
     let run_report = run(&options, None, &keep, &mut |text| eprintln!("{text}"))?;
     eprintln!("{run_report}");
+    run_report.write(&keep).unwrap();
     assert!(run_report.count(Outcome::Installed) > 0);
     assert!(run_report.has_kept_all(), "a promise was broken; logs and databases are in {}", keep.display());
     Ok(())

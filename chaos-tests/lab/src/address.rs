@@ -22,7 +22,7 @@ pub const POOLS_MAX: u8 = 249;
 pub const HOSTS_MAX: u8 = 254;
 
 /// A pool number and a host number, written `p1/h2`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct HostName {
     pub pool: u8,
     pub host: u8,

@@ -1,8 +1,8 @@
 //! Deliberate bugs that test the oracles of process runs. None of them changes the product.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, str::FromStr, time::Duration};
 
-use asterism_lab::{Host, LabError, Result};
+use asterism_lab::{Host, LabError, Result, wait};
 use serde::{Deserialize, Serialize};
 
 use super::{disk::Behavior, setup, world::World};
@@ -25,6 +25,8 @@ pub enum Breakage {
     ForeignTouched,
     /// A VM of a XAPI pool loses its interface there.
     InterfaceLost,
+    /// A host drops all frames of a network for half a second.
+    FramesDropped,
 }
 
 impl Breakage {
@@ -36,6 +38,7 @@ impl Breakage {
         Self::NetworksJoined,
         Self::ForeignTouched,
         Self::InterfaceLost,
+        Self::FramesDropped,
     ];
 
     fn name(self) -> &'static str {
@@ -47,6 +50,7 @@ impl Breakage {
             Self::NetworksJoined => "networks-joined",
             Self::ForeignTouched => "foreign-touched",
             Self::InterfaceLost => "interface-lost",
+            Self::FramesDropped => "frames-dropped",
         }
     }
 
@@ -59,7 +63,8 @@ impl Breakage {
             | Self::FramesTwice
             | Self::NetworksJoined
             | Self::ForeignTouched
-            | Self::InterfaceLost => &[],
+            | Self::InterfaceLost
+            | Self::FramesDropped => &[],
         }
     }
 
@@ -95,6 +100,12 @@ impl Breakage {
                 let flow = format!("priority=9,dl_dst=ff:ff:ff:ff:ff:ff,actions=NORMAL{copies}");
                 let bridge = bridge(world, host, setup::MAIN)?;
                 host.ofctl("add-flow", &bridge, &flow).map(drop)
+            }
+            Self::FramesDropped => {
+                let bridge = bridge(world, host, setup::MAIN)?;
+                host.ofctl("add-flow", &bridge, "cookie=9,priority=9,actions=drop")?;
+                wait::pause(Duration::from_millis(500));
+                host.ofctl("del-flows", &bridge, "cookie=9/-1").map(drop)
             }
             Self::NetworksJoined => {
                 let (one, other) = (bridge(world, host, setup::MAIN)?, bridge(world, host, setup::OTHER)?);

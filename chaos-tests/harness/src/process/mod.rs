@@ -26,12 +26,13 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use asterism_lab::{
     AllRows, Lab, Result,
-    probe::{Mark, Probe, ProbePlan},
+    probe::{DEVICE_CHANGE_GAP, Mark, Probe, ProbePlan},
     scenario::Broadcasters,
 };
 
 pub use breakage::Breakage;
 pub use options::Options;
+pub use oracle::{Effect, Fault, Timeline};
 pub use plan::Planned;
 pub use record::{Call, CallOutcome, RoleSpan, Violation};
 pub use run_report::{FaultRecord, Outcome, Promise, RunReport, Silence, Waited};
@@ -42,7 +43,7 @@ use traffic::Traffic;
 use world::World;
 
 /// Probe interval of a pair.
-const PROBE_INTERVAL: Duration = Duration::from_millis(20);
+const PROBE_INTERVAL_MS: u64 = 20;
 /// How long nothing may be lost before the first fault.
 const CALM: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -94,22 +95,22 @@ fn execute(
     // A run with a deliberate bug need not recover.
     let waited = match options.broken {
         Some(_) => Vec::new(),
-        None => rest::reach(world, &monitors.probe)?,
+        None => rest::reach(world, &monitors.probe, &monitors.broadcasters)?,
     };
     let ended_ms = record.now_ms();
     traffic.end();
     let evidence = oracle::Evidence {
         rows: &monitors.rows,
-        gaps: monitors.probe.gaps(monitors.since, oracle::WORTH_TELLING),
+        gaps: monitors.probe.gaps(monitors.since, DEVICE_CHANGE_GAP),
         probed_from_ms: monitors.since_ms,
         calls: monitors.broadcasters.tally(),
-        stall: monitors.broadcasters.take_stall(),
-        faults: &faults,
+        stalls: monitors.broadcasters.take_stalls(),
         faults_ms: (faults_from_ms, healed_ms),
     };
-    let (promises, silences) = oracle::judge(world, &evidence)?;
+    let timeline = oracle::timeline(world, &evidence)?;
+    let promises = oracle::judge(world, &evidence)?;
     let seen = record.seen();
-    Ok(RunReport {
+    let report = RunReport {
         options: options.clone(),
         version: env!("CARGO_PKG_VERSION").into(),
         began_unix_ms: record.began_unix_ms,
@@ -121,9 +122,11 @@ fn execute(
         waited,
         sightings: seen.sightings.clone(),
         calls: seen.calls.clone(),
-        silences,
+        silences: Vec::new(),
+        timeline: Some(timeline),
         promises,
-    })
+    };
+    Ok(report.with_gaps_judged())
 }
 
 /// The requested faults that this machine supports. Prints why the others are unavailable.
@@ -175,7 +178,9 @@ impl Monitors {
     fn start(world: &World) -> Result<Self> {
         let lab: &Lab = &world.lab;
         let machines = || lab.office().into_iter().chain(lab.vms());
-        let probe = lab.probe(&ProbePlan::new().batched().all_pairs(machines(), PROBE_INTERVAL))?;
+        let probe = lab.probe(
+            &ProbePlan::new().batched().all_pairs(machines(), Duration::from_millis(PROBE_INTERVAL_MS)),
+        )?;
         let broadcasters = Broadcasters::start(machines())?;
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, |_| true)?;
         let (rows, since) = (lab.rows()?, probe.mark());

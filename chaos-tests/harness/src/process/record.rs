@@ -9,6 +9,7 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+use super::{Effect, Fault};
 use crate::history::{History, Moment, Names, Register};
 
 /// A failed check.
@@ -68,6 +69,8 @@ pub(super) struct Seen {
     pub budget: Register,
     pub networks: Names,
     pub calls: Vec<Call>,
+    /// A fault that still lasts ends at `u64::MAX`.
+    faults: Vec<Fault>,
     pub sightings: Vec<RoleSpan>,
     pub violations: Vec<Violation>,
     /// The text of each event, by position.
@@ -88,6 +91,7 @@ impl Record {
             budget: Register::new(budget),
             networks: Names::default(),
             calls: Vec::new(),
+            faults: Vec::new(),
             sightings: Vec::new(),
             violations: Vec::new(),
             events: BTreeMap::new(),
@@ -104,6 +108,37 @@ impl Record {
 
     pub fn now_ms(&self) -> u64 {
         to_ms(self.now())
+    }
+
+    pub fn ms_at(&self, instant: Instant) -> u64 {
+        u64::try_from(instant.saturating_duration_since(self.began).as_millis()).unwrap_or(u64::MAX)
+    }
+
+    /// Records the start of a fault.
+    pub fn begin(&self, effect: Effect) {
+        self.seen().faults.push(Fault { effect, from_ms: self.now_ms(), until_ms: u64::MAX });
+    }
+
+    /// Records the end of a fault.
+    pub fn end(&self, effect: Effect) {
+        let is_open = |fault: &&mut Fault| fault.effect == effect && fault.until_ms == u64::MAX;
+        if let Some(fault) = self.seen().faults.iter_mut().find(is_open) {
+            fault.until_ms = self.now_ms();
+        }
+    }
+
+    /// Records a fault that has just ended.
+    pub fn passed(&self, effect: Effect, from_ms: u64) {
+        self.seen().faults.push(Fault { effect, from_ms, until_ms: self.now_ms() });
+    }
+
+    /// All faults up to now.
+    pub fn faults(&self) -> Vec<Fault> {
+        let seen = self.seen();
+        seen.faults
+            .iter()
+            .map(|fault| Fault { until_ms: fault.until_ms.min(self.now_ms()), ..*fault })
+            .collect()
     }
 
     pub fn seen(&self) -> MutexGuard<'_, Seen> {

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use asterism_api::v1::{self, Consistency, GetClusterStatusRequest, SaveSnapshotRequest, replica};
-use asterism_lab::{HostName, Result, probe::Probe, wait};
+use asterism_lab::{HostName, Result, probe::Probe, scenario::Broadcasters, wait};
 use asterism_model::{NetworkState, backup::Backup};
 use asterism_planner::Targets;
 
@@ -24,7 +24,7 @@ const QUIET: Duration = Duration::from_secs(3);
 ///
 /// # Errors
 /// When the laboratory itself fails.
-pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
+pub(super) fn reach(world: &mut World, probe: &Probe, broadcasters: &Broadcasters) -> Result<Vec<Waited>> {
     let mut waited: Vec<Waited> = Vec::new();
     let whole = wait::until_every("the cluster is healthy", TIMEOUT, POLL_INTERVAL, || {
         let from_ms = world.record.now_ms();
@@ -41,7 +41,13 @@ pub(super) fn reach(world: &mut World, probe: &Probe) -> Result<Vec<Waited>> {
     world.record.judge("all pairs", calm.map(drop).map_err(|error| error.chain()));
     let steered = wait::until_every("no host takes a detour", TIMEOUT, POLL_INTERVAL, || is_steered(world));
     world.record.judge("stars", steered.map_err(|error| error.chain()));
-    let quiet = wait::until_every("no more writes occur", TIMEOUT, POLL_INTERVAL, || is_quiet(world));
+    let mut first_at_rest = 0;
+    let quiet = wait::until_every("no more writes occur", TIMEOUT, POLL_INTERVAL, || {
+        first_at_rest = broadcasters.tally().calls();
+        is_quiet(world)
+    });
+    let duplicates = broadcasters.tally().since(first_at_rest, |_| true).worst;
+    world.record.judge("frames once", duplicates.map_or(Ok(()), |worst| Err(format!("at rest, {worst}"))));
     world.record.judge("rests", quiet.map_err(|error| error.chain()));
     let targets = has_targets(world);
     world.record.judge("targets", targets);

@@ -7,13 +7,15 @@ use asterism_file::{Existing, Readers};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Options, Planned,
+    Options, Planned, Timeline,
     plan::seconds,
     record::{Call, RoleSpan, Violation},
 };
 
 /// File name of the report.
 const FILE: &str = "run.json";
+/// Number of violations that are printed for a promise.
+const SHOWN: usize = 3;
 
 /// One run. Times are milliseconds since the laboratory was ready.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +36,8 @@ pub struct RunReport {
     pub sightings: Vec<RoleSpan>,
     pub calls: Vec<Call>,
     pub silences: Vec<Silence>,
+    /// What `silences` follows from. Reports of older versions lack it.
+    pub timeline: Option<Timeline>,
     pub promises: Vec<Promise>,
 }
 
@@ -72,6 +76,11 @@ pub struct Silence {
     pub until_ms: u64,
     /// Longer than the faults explain.
     pub is_too_long: bool,
+    #[serde(default)]
+    pub limit_ms: u64,
+    /// The promise from which the limit follows.
+    #[serde(default)]
+    pub promise: String,
 }
 
 /// A promise, and whether it was kept.
@@ -84,12 +93,15 @@ pub struct Promise {
 }
 
 impl RunReport {
+    /// Reads a report, and judges its gaps by the limits of this version.
+    ///
     /// # Errors
     /// When the directory holds no run, or one of another form.
     pub fn read(dir: &Path) -> anyhow::Result<Self> {
         let file = dir.join(FILE);
         let text = fs::read_to_string(&file).with_context(|| format!("reading {}", file.display()))?;
         serde_json::from_str(&text)
+            .map(Self::with_gaps_judged)
             .with_context(|| format!("{} is not a run of this version", file.display()))
     }
 
@@ -106,6 +118,14 @@ impl RunReport {
             Existing::Replace,
         )
         .with_context(|| format!("writing {}", file.display()))
+    }
+
+    pub(super) fn with_gaps_judged(mut self) -> Self {
+        let promise = self.promises.iter_mut().find(|promise| promise.name == "silences");
+        if let (Some(timeline), Some(promise)) = (&self.timeline, promise) {
+            (self.silences, promise.broken) = timeline.judge();
+        }
+        self
     }
 
     pub fn has_kept_all(&self) -> bool {
@@ -129,8 +149,11 @@ impl fmt::Display for RunReport {
         for Promise { name, of, broken } in &self.promises {
             let verdict = if broken.is_empty() { "kept" } else { "BROKEN" };
             writeln!(f, "{verdict:<7} {name:<22} {of}")?;
-            for Violation { at_ms, what, .. } in broken.iter().take(3) {
+            for Violation { at_ms, what, .. } in broken.iter().take(SHOWN) {
                 writeln!(f, "        {:>7.1} s {what}", seconds(*at_ms))?;
+            }
+            if broken.len() > SHOWN {
+                writeln!(f, "        and {} more in {FILE}", broken.len() - SHOWN)?;
             }
         }
         let (installed, skipped) = (self.count(Outcome::Installed), self.count(Outcome::Skipped));

@@ -65,7 +65,7 @@ pub(super) fn site(lab: &Lab) -> Site {
         |text: String| text.split_once(':').map(|(pool, name)| (pool.to_owned(), name.to_owned()));
     Site {
         transports: attachments.filter_map(transport).collect(),
-        hosts: lab.hosts().map(|host| host.name().to_string()).collect(),
+        hosts: lab.hosts().map(|host| host.name()).collect(),
         network: MAIN.into(),
     }
 }
@@ -94,7 +94,7 @@ fn create(lab: &Lab, network: &str, pools: u8) -> Result<()> {
 
 /// Half of the runs with all faults have a gateway. It is in the last pool, which must be a static one.
 fn has_gateway(options: &Options) -> bool {
-    let is_named = |names: &Vec<String>| names.iter().any(|name| name == nemesis::CARRIER.name);
+    let is_named = |names: &Vec<String>| names.iter().any(|name| name == nemesis::LINK.name);
     options.pools > options.xapi_pools && options.faults.as_ref().map_or(options.seed % 2 == 1, is_named)
 }
 

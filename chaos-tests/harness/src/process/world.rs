@@ -1,4 +1,4 @@
-//! The state of a process run: the laboratory, the targets of active faults, and host outages.
+//! The state of a process run: the laboratory and the targets of active faults.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,17 +9,8 @@ use std::{
 use asterism_api::{Class, client::Unary};
 use asterism_lab::{ControllerState, HostName, Lab, LabError, Result, rows::Journal};
 
-use super::{Options, client_pool::ClientPool, disk::Disk, record::Record};
+use super::{Effect, Options, client_pool::ClientPool, disk::Disk, record::Record};
 use crate::sim::Rng;
-
-/// A period in which a host and its VMs were unavailable.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct HostOutage {
-    pub host: HostName,
-    pub from_ms: u64,
-    /// Until its VMs were plugged in again; absent while it lasts.
-    pub until_ms: Option<u64>,
-}
 
 /// A period in which a controller had a fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,7 +38,6 @@ pub(super) struct World {
     pub damaged: BTreeSet<u8>,
     busy_controllers: BTreeSet<u8>,
     busy_hosts: BTreeSet<HostName>,
-    pub outages: Vec<HostOutage>,
     /// Number of requests to convert the second network.
     pub conversions: usize,
     pub fault_windows: Vec<FaultWindow>,
@@ -86,7 +76,6 @@ impl World {
             damaged: BTreeSet::new(),
             busy_controllers: BTreeSet::new(),
             busy_hosts: BTreeSet::new(),
-            outages: Vec::new(),
             conversions: 0,
             fault_windows: Vec::new(),
             rejoining: BTreeSet::new(),
@@ -272,18 +261,6 @@ impl World {
 
     // Hosts.
 
-    /// Records the start of a host outage.
-    pub fn absent(&mut self, host: HostName) {
-        let from_ms = self.record.now_ms();
-        self.outages.push(HostOutage { host, from_ms, until_ms: None });
-    }
-
-    pub fn present(&mut self, host: HostName) {
-        let now = self.record.now_ms();
-        let open = self.outages.iter_mut().filter(|outage| outage.host == host && outage.until_ms.is_none());
-        open.for_each(|outage| outage.until_ms = Some(now));
-    }
-
     /// Saves a host's transaction log before a fault that may destroy it.
     ///
     /// # Errors
@@ -327,7 +304,7 @@ impl World {
             if self.lab.can_replug_vms(host)? {
                 self.lab.replug_vms(host)?;
                 self.unplugged.remove(&host);
-                self.present(host);
+                self.record.end(Effect::HostDown(host));
             }
         }
         Ok(())

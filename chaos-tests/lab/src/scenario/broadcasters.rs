@@ -28,8 +28,8 @@ const PERIOD: Duration = Duration::from_millis(50);
 /// Limit on delivered copies per second. Copies grow with the square of the number of VMs: 32 VMs that send
 /// every 50 ms would overload the switches.
 const COPIES_PER_SECOND: u32 = 2000;
-/// Longest sleep of the thread. Any additional time per iteration counts as a stall.
-const TURN: Duration = Duration::from_millis(5);
+/// Longest sleep of the thread. An iteration that takes twice as long counts as a stall.
+const SLEEP: Duration = Duration::from_millis(5);
 /// `ASTC`, sender, number.
 const MAGIC: [u8; 4] = *b"ASTC";
 const LENGTH: usize = 12;
@@ -38,7 +38,7 @@ const LENGTH: usize = 12;
 #[derive(Debug)]
 struct Shared {
     tally: Tally,
-    stall: Duration,
+    stalls: Vec<(Instant, Duration)>,
 }
 
 /// Sends and counts broadcasts in a set of VMs until dropped.
@@ -65,7 +65,7 @@ impl Broadcasters {
             sockets.push(Broadcaster { socket: open(&Endpoint::from(vm), PORT)?, to });
             names.push((name, vm.spec().network.clone()));
         }
-        let shared = Arc::new(Mutex::new(Shared { tally: Tally::new(names), stall: Duration::ZERO }));
+        let shared = Arc::new(Mutex::new(Shared { tally: Tally::new(names), stalls: Vec::new() }));
         let ending = Arc::new(AtomicBool::new(false));
         let (held, end) = (Arc::clone(&shared), Arc::clone(&ending));
         let thread = thread::Builder::new()
@@ -75,9 +75,9 @@ impl Broadcasters {
         Ok(Self { shared, ending, thread: Some(thread) })
     }
 
-    /// The thread's longest scheduling stall since the last call.
-    pub fn take_stall(&self) -> Duration {
-        std::mem::take(&mut self.shared.lock().unwrap_or_else(PoisonError::into_inner).stall)
+    /// The end and the length of each scheduling stall of the thread since the last call.
+    pub fn take_stalls(&self) -> Vec<(Instant, Duration)> {
+        std::mem::take(&mut self.shared.lock().unwrap_or_else(PoisonError::into_inner).stalls)
     }
 
     /// The counts so far.
@@ -107,13 +107,16 @@ fn run(sockets: &[Broadcaster], shared: &Mutex<Shared>, ending: &AtomicBool) {
             }
             number += 1;
         }
-        let ready = readable(sockets.iter().map(|broadcaster| &broadcaster.socket), TURN);
+        let ready = readable(sockets.iter().map(|broadcaster| &broadcaster.socket), SLEEP);
         let mut shared = shared.lock().unwrap_or_else(PoisonError::into_inner);
         if is_due {
             shared.tally.record_sent();
         }
         receive(sockets, &ready, &mut shared.tally);
-        shared.stall = shared.stall.max(last.elapsed().saturating_sub(TURN));
+        let stall = last.elapsed().saturating_sub(SLEEP);
+        if stall >= SLEEP {
+            shared.stalls.push((Instant::now(), stall));
+        }
         last = Instant::now();
     }
 }

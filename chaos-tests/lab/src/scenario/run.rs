@@ -133,7 +133,7 @@ impl Run<'_> {
         let stays = self.staying(measure, &before.living)?;
         // Let the load from the queries above subside.
         probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, &stays)?;
-        monitors.broadcasters.take_stall();
+        monitors.broadcasters.take_stalls();
 
         let hosts = measure.steps.iter().filter_map(|step| self.testbed.meant(&step.verb)).collect();
         let (mark, start, began) = (probe.mark(), Instant::now(), time_of_day()?);
@@ -152,7 +152,7 @@ impl Run<'_> {
         }
         probe.wait_until_calm(probe.mark(), CALM, TIMEOUT, &stays)?;
         let report = probe.report_of(mark, &stays);
-        let (stall, took) = (monitors.broadcasters.take_stall(), start.elapsed());
+        let (stalls, took) = (monitors.broadcasters.take_stalls(), start.elapsed());
         let calls = monitors.broadcasters.tally();
         let vms = vms_of(&self.testbed.lab, &before.living);
         let received = calls.since(monitors.counted, |vm| vms.contains(vm));
@@ -177,7 +177,7 @@ impl Run<'_> {
             broadcasts: received,
             rows,
             settled_ms,
-            stall_ms: milliseconds(stall),
+            stall_ms: stalls.into_iter().map(|(_, length)| milliseconds(length)).max().unwrap_or(0),
             switch_percent: before.switch_percent(&self.testbed, took),
             control_lost: report.control_lost,
             ..Measured::default()

@@ -6,7 +6,7 @@ use super::{
     super::{setup::OTHER, world::World},
     Injected, Installed, Nemesis, always,
 };
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
 pub(super) const CONVERT: Nemesis = Nemesis {
     name: "convert",
@@ -21,11 +21,12 @@ fn inject(world: &mut World, _: &mut Rng) -> Result<Injected> {
     let shape = ["mesh", "stars"][world.conversions % 2];
     world.conversions += 1;
     let what = format!("{OTHER} is converted to {shape}");
-    Ok(
-        match world.lab.ctl(&format!("network update {OTHER} --shape {shape} --wait committed --timeout 3s"))
-        {
-            Ok(_) => Injected::Installed(Installed::passed(what)),
-            Err(error) => Injected::Indeterminate(Installed::passed(format!("{what}: {error}"))),
-        },
-    )
+    let from_ms = world.record.now_ms();
+    let answer =
+        world.lab.ctl(&format!("network update {OTHER} --shape {shape} --wait committed --timeout 3s"));
+    world.record.passed(Effect::Conversion, from_ms);
+    Ok(match answer {
+        Ok(_) => Injected::Installed(Installed::passed(what)),
+        Err(error) => Injected::Indeterminate(Installed::passed(format!("{what}: {error}"))),
+    })
 }

@@ -3,7 +3,7 @@
 use asterism_lab::{Daemons, HostName, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
 pub(super) const DEATH: Nemesis = Nemesis {
     name: "host-death",
@@ -44,7 +44,7 @@ pub(super) const HANG: Nemesis = Nemesis {
 fn kill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host = target!(world.pick_host(rng));
     world.keep_journal(host)?;
-    world.absent(host);
+    world.record.begin(Effect::HostDown(host));
     world.lab.kill_host(host)?;
     let heal = move |world: &mut World| {
         world.lab.revive_host(host)?;
@@ -56,7 +56,7 @@ fn kill(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 fn reboot(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host = target!(world.pick_host(rng));
     world.keep_journal(host)?;
-    world.absent(host);
+    world.record.begin(Effect::HostDown(host));
     world.lab.reboot_host(host)?;
     world.came_back_empty(host);
     Ok(Injected::Installed(Installed::passed(format!("{host} rebooted"))))
@@ -64,11 +64,11 @@ fn reboot(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 
 fn freeze(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host = target!(world.pick_host(rng));
-    world.absent(host);
+    world.record.begin(Effect::HostDown(host));
     world.lab.freeze(host, Daemons::Both)?;
     let heal = move |world: &mut World| {
         world.lab.thaw(host)?;
-        world.present(host);
+        world.record.end(Effect::HostDown(host));
         Ok(())
     };
     Ok(Installed::of_host(host, format!("{host} hangs"), heal))
@@ -77,7 +77,8 @@ fn freeze(world: &mut World, rng: &mut Rng) -> Result<Injected> {
 fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let host = target!(world.pick_host(rng));
     world.lab.freeze(host, Daemons::Ovsdb)?;
-    Ok(Installed::of_host(host, format!("{host}'s database hangs"), move |world| world.lab.thaw(host)))
+    Ok(Installed::of_host(host, format!("{host}'s database hangs"), move |world| world.lab.thaw(host))
+        .with_effect(world, Effect::Unmanaged(host)))
 }
 
 /// A host of a static pool has its VMs at once; one of a XAPI pool starts with an empty database.
@@ -85,7 +86,7 @@ fn came_back(world: &mut World, host: HostName) -> Result<()> {
     if world.lab.is_behind_xapi(host.pool) {
         world.came_back_empty(host);
     } else {
-        world.present(host);
+        world.record.end(Effect::HostDown(host));
     }
     Ok(())
 }

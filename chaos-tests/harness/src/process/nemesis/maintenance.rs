@@ -4,7 +4,7 @@
 use asterism_lab::{HostName, HostState, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, pool, target};
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
 pub(super) const RESTORE: Nemesis = Nemesis {
     name: "vm-restore",
@@ -124,7 +124,8 @@ fn disable(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Installed::of_host(host, format!("{host} is disabled"), move |_| {
         xapi.set_enabled(&name, true);
         Ok(())
-    }))
+    })
+    .with_effect(world, Effect::Disabled(host)))
 }
 
 fn protect(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -141,6 +142,7 @@ fn restart(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let hosts = running(world, pool::pick(world, rng));
     let host = target!(rng.pick(&hosts).ok_or_else(|| "no host of the pool runs".to_owned()));
     world.lab.xapi(host.pool)?.simulator().restart_toolstack(&host.host_name());
+    world.record.passed(Effect::XapiDown(host.pool), world.record.now_ms());
     Ok(Injected::Installed(Installed::passed(format!("the toolstack of {host} restarted"))))
 }
 
@@ -153,6 +155,7 @@ fn forget(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     }
     let xapi = world.lab.xapi(pool)?.simulator().clone();
     xapi.restart_master_with_backup();
+    world.record.passed(Effect::XapiDown(pool), world.record.now_ms());
     let database = xapi.database();
     world.guests.retain(|(of, vm)| *of != pool || database.has("VM", vm));
     Ok(Injected::Installed(Installed::passed(format!("the database of p{pool} has lost its last minutes"))))

@@ -3,7 +3,7 @@
 use asterism_lab::{Loss, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, always, target};
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
 pub(super) const CUT: Nemesis = Nemesis {
     name: "management",
@@ -28,7 +28,8 @@ fn cut(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let silence = Loss::To { node: host.flat(), underlay: Underlay::Management };
     world.lab.lose(silence.clone())?;
     let heal = move |world: &mut World| world.lab.end_losses(|loss| *loss == silence);
-    Ok(Installed::of_host(host, format!("controllers don't reach {host}"), heal))
+    Ok(Installed::of_host(host, format!("controllers don't reach {host}"), heal)
+        .with_effect(world, Effect::Unmanaged(host)))
 }
 
 fn hold_back(world: &mut World, rng: &mut Rng) -> Result<Injected> {

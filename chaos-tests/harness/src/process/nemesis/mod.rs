@@ -1,7 +1,6 @@
 //! The fault types. Each defines its prerequisites, its injection and its repair.
 
 mod blackout;
-mod carrier;
 mod certificate;
 mod clock;
 mod conversion;
@@ -9,6 +8,7 @@ mod damage;
 mod disk;
 mod host;
 mod kill;
+mod link;
 mod lossy;
 mod maintenance;
 mod management;
@@ -29,7 +29,7 @@ use std::{collections::BTreeSet, fmt};
 
 use asterism_lab::{HostName, Result};
 
-use super::world::World;
+use super::{Effect, world::World};
 use crate::sim::Rng;
 
 /// One kind of fault.
@@ -101,7 +101,7 @@ pub const ALL: &[&Nemesis] = &[
     &host::FREEZE,
     &host::HANG,
     &path::PATH,
-    &CARRIER,
+    &LINK,
     &conversion::CONVERT,
     &pool::HANG,
     &pool::AWAY,
@@ -126,6 +126,18 @@ pub(super) fn find(name: &str) -> Result<&'static Nemesis, String> {
 impl fmt::Debug for Nemesis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name)
+    }
+}
+
+impl Injected {
+    /// Records the effect from now until the fault has been repaired.
+    fn with_effect(mut self, world: &World, effect: Effect) -> Self {
+        if let Self::Installed(installed) = &mut self {
+            world.record.begin(effect);
+            let heal = std::mem::replace(&mut installed.heal, Box::new(|_| Ok(())));
+            installed.heal = Box::new(move |world| heal(world).map(|()| world.record.end(effect)));
+        }
+        self
     }
 }
 
@@ -176,8 +188,8 @@ macro_rules! target {
 }
 use target;
 
-pub(super) use carrier::CARRIER;
 pub(super) use clock::prepare as prepare_clock;
+pub(super) use link::LINK;
 pub(super) use members::replace;
 pub(super) use revert::await_readmissions;
 

@@ -3,7 +3,7 @@
 use asterism_lab::{HostName, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
 pub(super) const PATH: Nemesis = Nemesis {
     name: "path",
@@ -20,11 +20,11 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     let other =
         target!(rng.pick(&others).ok_or_else(|| format!("all hosts except {one} already have a fault")));
     let hosts = [one, other];
+    world.record.begin(Effect::PathCut(one, other));
     world.lab.cut_path(one, other)?;
-    hosts.into_iter().for_each(|host| world.absent(host));
     let heal = move |world: &mut World| {
         world.lab.restore_path(one, other)?;
-        hosts.into_iter().for_each(|host| world.present(host));
+        world.record.end(Effect::PathCut(one, other));
         Ok(())
     };
     let what = format!("nothing passes between {one} and {other}");

@@ -3,7 +3,7 @@
 use asterism_lab::{HostName, Result};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
 pub(super) const HANG: Nemesis = Nemesis {
     name: "xapi-hang",
@@ -46,7 +46,8 @@ fn hang(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Installed::of_host(master, format!("the XAPI of p{} hangs", master.pool), move |world| {
         world.lab.xapi(master.pool)?.simulator().thaw_host(&master.host_name());
         Ok(())
-    }))
+    })
+    .with_effect(world, Effect::XapiDown(master.pool)))
 }
 
 fn leave(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -55,7 +56,8 @@ fn leave(world: &mut World, rng: &mut Rng) -> Result<Injected> {
     Ok(Installed::of_host(master, format!("the XAPI of p{} is down", master.pool), move |world| {
         world.lab.xapi(master.pool)?.simulator().start_toolstack(&master.host_name());
         Ok(())
-    }))
+    })
+    .with_effect(world, Effect::XapiDown(master.pool)))
 }
 
 fn change_master(world: &mut World, rng: &mut Rng) -> Result<Injected> {
@@ -65,6 +67,7 @@ fn change_master(world: &mut World, rng: &mut Rng) -> Result<Injected> {
         return Ok(Injected::Skipped(format!("no host in p{pool} can be master")));
     };
     world.lab.xapi(pool)?.simulator().hand_over_mastership(&next.host_name());
+    world.record.passed(Effect::XapiDown(pool), world.record.now_ms());
     Ok(Injected::Installed(Installed::passed(format!("{next} is master of p{pool}"))))
 }
 

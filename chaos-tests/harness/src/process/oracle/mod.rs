@@ -11,17 +11,21 @@ mod records;
 mod service;
 mod silences;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use asterism_lab::{AllRows, Result, probe::Gap, scenario::Tally};
 
 use super::{
     record::{Seen, Violation},
-    run_report::{FaultRecord, Promise, Silence},
+    run_report::Promise,
     world::World,
 };
 
-pub(super) use silences::LEAST as WORTH_TELLING;
+pub(super) use silences::timeline;
+pub use silences::{Effect, Fault, Timeline};
 
 /// Copies of one frame at one VM that indicate a loop rather than an uplink change.
 const RING: u8 = 5;
@@ -34,18 +38,17 @@ pub(super) struct Evidence<'a> {
     /// When the probing began, on the record's clock.
     pub probed_from_ms: u64,
     pub calls: Tally,
-    /// The longest scheduling stall of a monitor.
-    pub stall: Duration,
-    pub faults: &'a [FaultRecord],
+    /// The end and the length of each scheduling stall of a monitor.
+    pub stalls: Vec<(Instant, Duration)>,
     /// Between the first fault and the last healing.
     pub faults_ms: (u64, u64),
 }
 
-/// Runs the remaining checks and lists every promise with its coverage.
+/// Runs the remaining checks, except that of the [`Timeline`], and lists every promise with its coverage.
 ///
 /// # Errors
 /// When a host or a log can't be read.
-pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<(Vec<Promise>, Vec<Silence>)> {
+pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<Vec<Promise>> {
     for host in world.lab.hosts().map(|host| host.name()).collect::<Vec<_>>() {
         world.keep_journal(host)?;
     }
@@ -59,20 +62,11 @@ pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<(Vec<P
     };
     let bounds = bounds::judge(world);
     let records = records::judge(world)?;
-    let silences = silences::judge(world, evidence, &delays::read(world)?);
-    let too_long = silences.iter().find(|silence| silence.is_too_long);
-    let verdict = match too_long {
-        Some(silence) => {
-            Err(format!("{} silent for {} ms", silence.pair, silence.until_ms - silence.from_ms))
-        }
-        None => Ok(()),
-    };
     let service = service::judge(world, evidence.faults_ms);
     let heard = evidence.calls.since(0, |_| true);
     let record = std::sync::Arc::clone(&world.record);
     let at_ms = record.now_ms();
     let mut seen = record.seen();
-    seen.judge("silences", too_long.map_or(at_ms, |silence| silence.from_ms), verdict);
     for (oracle, verdict) in [
         ("fences", fences.1),
         ("foreign rows", foreign),
@@ -97,7 +91,7 @@ pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<(Vec<P
     seen.judge("linearizable", at_ms, order);
     seen.judge("linearizable", at_ms, budget);
     let frames = format!("{} broadcasts received, {} twice", heard.heard, heard.twice);
-    Ok((promises(&seen, &frames, (fences.0, records.0), world), silences))
+    Ok(promises(&seen, &frames, (fences.0, records.0), world))
 }
 
 /// Every promise, in the order of the table in chaos-tests/README.md.

@@ -15,7 +15,7 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-use asterism_lab::{LabError, Result};
+use asterism_lab::{HostName, LabError, Result};
 use tokio::task::{JoinSet, LocalSet};
 
 use super::{client_pool::ClientPool, record::Record};
@@ -34,8 +34,7 @@ const OPERATORS: u8 = 3;
 pub(super) struct Site {
     /// By pool, the transport that networks use.
     pub transports: Vec<(String, String)>,
-    /// `pool/host`.
-    pub hosts: Vec<String>,
+    pub hosts: Vec<HostName>,
     /// The network that all VMs are in.
     pub network: String,
 }

@@ -7,7 +7,7 @@ use super::{
     Site,
     caller::{Caller, Written},
 };
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
 pub(super) struct NetworkOperator {
     caller: Caller,
@@ -69,10 +69,14 @@ impl NetworkOperator {
 
     /// Refused where that host is dead, or the network moves already.
     async fn move_center(&mut self) {
-        let host = self.site.hosts[self.rng.index(self.site.hosts.len())].clone();
+        let host = self.site.hosts[self.rng.index(self.site.hosts.len())];
         let network = self.site.network.clone();
         let what = format!("move the center of {network} to {host}");
-        let operation = Operation::MoveCenter(v1::MoveCenter { network, host });
-        self.caller.write(what, operation, &mut self.rng).await;
+        let operation = Operation::MoveCenter(v1::MoveCenter { network, host: host.to_string() });
+        let from_ms = self.caller.record.now_ms();
+        match self.caller.write(what, operation, &mut self.rng).await.0 {
+            Written::Done { .. } | Written::Unknown => self.caller.record.passed(Effect::Move(host), from_ms),
+            Written::Not => {}
+        }
     }
 }

@@ -3,9 +3,9 @@
 use asterism_lab::{HostName, Result, Underlay};
 
 use super::{super::world::World, Injected, Installed, Nemesis, target};
-use crate::sim::Rng;
+use crate::{process::Effect, sim::Rng};
 
-pub(in crate::process) const CARRIER: Nemesis = Nemesis {
+pub(in crate::process) const LINK: Nemesis = Nemesis {
     name: "carrier",
     about: "a host loses the VLAN of the gateway",
     weight: 5,
@@ -19,10 +19,10 @@ fn inject(world: &mut World, rng: &mut Rng) -> Result<Injected> {
         world.free_hosts().into_iter().filter(|it| it.pool == world.options.pools).collect();
     let host =
         target!(rng.pick(&hosts).ok_or_else(|| "all hosts with the VLAN already have a fault".to_owned()));
-    world.absent(host);
+    world.record.begin(Effect::LinkDown(host));
     world.lab.cut(host, Underlay::Site)?;
     let heal = move |world: &mut World| {
-        world.present(host);
+        world.record.end(Effect::LinkDown(host));
         world.lab.fabric().put_back(&host.flat(), Underlay::Site)
     };
     Ok(Installed::of_host(host, format!("{host} lost the VLAN"), heal))

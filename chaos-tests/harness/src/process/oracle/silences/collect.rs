@@ -1,0 +1,82 @@
+//! Gaps, faults, stalls and leaders are observed in different places. This module puts them on one timeline.
+
+use std::time::{Duration, Instant};
+
+use asterism_lab::{OFFICE, Result, probe};
+
+use super::{BFD_STALL_MS, Effect, Fault, Gap, Timeline};
+use crate::process::{
+    oracle::{Evidence, delays},
+    setup::OTHER,
+    world::World,
+};
+
+/// The precision of the periods without a leader.
+const STEP_MS: u64 = 50;
+
+/// # Errors
+/// When the log of a switch can't be read.
+pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Result<Timeline> {
+    let mut faults = world.record.faults();
+    for delay in delays::read(world)? {
+        let stall = stall(delay.until_ms, delay.length_ms);
+        let is_frozen = faults.iter().any(|fault| {
+            fault.effect == Effect::HostDown(delay.host) && fault.overlaps(stall.from_ms, stall.until_ms)
+        });
+        // Short stalls add up, so only the monitor reports them.
+        if !is_frozen && delay.length_ms >= BFD_STALL_MS {
+            faults.push(stall);
+        }
+    }
+    let of_monitor = |(end, length): &(Instant, Duration)| stall(world.record.ms_at(*end), ms(*length));
+    faults.extend(evidence.stalls.iter().map(of_monitor));
+    faults.extend(without_leader(world, evidence.faults_ms.0));
+    faults.sort_by_key(|fault| fault.from_ms);
+
+    let gap = |gap: &probe::Gap| {
+        let vms = [&gap.from, &gap.to].into_iter().filter(|name| *name != OFFICE);
+        let from_ms = evidence.probed_from_ms + ms(gap.after);
+        Ok(Gap {
+            pair: format!("{} - {}", gap.from, gap.to),
+            hosts: vms.map(|name| Ok(world.lab.vm(name)?.host())).collect::<Result<_>>()?,
+            is_main: !gap.from.starts_with(OTHER),
+            from_ms,
+            until_ms: from_ms + ms(gap.length),
+        })
+    };
+    let mut gaps = evidence.gaps.iter().map(gap).collect::<Result<Vec<_>>>()?;
+    gaps.sort_by_key(|gap| gap.from_ms);
+    let gateway_pool = world.lab.office().map(|_| world.options.pools);
+    Ok(Timeline { hosts_per_pool: world.options.hosts, gateway_pool, faults, gaps })
+}
+
+fn without_leader(world: &World, from_ms: u64) -> Vec<Fault> {
+    let seen = world.record.seen();
+    let has_leader = |at: u64| {
+        let is_healthy = |node: u8| {
+            let mut windows = world.fault_windows.iter().filter(|window| window.node == node);
+            !windows.any(|window| (window.from_ms..window.until_ms.unwrap_or(u64::MAX)).contains(&at))
+        };
+        let Some((_, members)) = world.rosters.iter().rfind(|(since, _)| *since <= at) else { return false };
+        let mut spans = seen.sightings.iter().filter(|span| (span.from_ms..=span.until_ms).contains(&at));
+        2 * members.iter().filter(|node| is_healthy(**node)).count() > members.len()
+            && spans.any(|span| span.role == "leader" && is_healthy(span.node))
+    };
+    let mut periods: Vec<Fault> = Vec::new();
+    let times = (from_ms / STEP_MS..world.record.now_ms() / STEP_MS).map(|step| step * STEP_MS);
+    for at in times.filter(|at| !has_leader(*at)) {
+        match periods.last_mut().filter(|last| last.until_ms == at) {
+            Some(last) => last.until_ms += STEP_MS,
+            None => periods.push(Fault { effect: Effect::NoLeader, from_ms: at, until_ms: at + STEP_MS }),
+        }
+    }
+    periods
+}
+
+fn stall(until_ms: u64, length_ms: u64) -> Fault {
+    Fault { effect: Effect::Stall, from_ms: until_ms.saturating_sub(length_ms), until_ms }
+}
+
+fn ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,228 @@
+//! Faults overlap in a run, so each gap in the traffic has a limit of its own. This module derives it from
+//! the table "How long traffic pauses" of docs/FAILURES.md. Pure, except for [`collect`].
+//!
+//! The faults that are active when a gap begins set its limit. A later fault extends the limit only if it
+//! begins before the limit has passed. Faults of controllers excuse no gap: they only delay a repair that
+//! needs the leader.
+
+mod collect;
+#[cfg(test)]
+mod tests;
+mod timeline;
+
+use asterism_lab::HostName;
+
+use crate::process::{Silence, Violation};
+
+pub(in crate::process) use collect::timeline;
+pub use timeline::{Effect, Fault, Gap, Timeline};
+
+/// Each end of a gap is known to one probe interval.
+const PRECISION_MS: u64 = 2 * crate::process::PROBE_INTERVAL_MS;
+/// A planned move, or a bond's return to its first uplink.
+const PLANNED_MS: u64 = 250;
+/// BFD notices a failure.
+const DETECTION_MS: u64 = 300;
+/// The switches fail over by themselves.
+const FAILOVER_MS: u64 = 500;
+/// With a gateway, some hosts notice a failed root after 600 ms, and the standby may learn 100 ms late.
+const GATEWAY_FAILOVER_MS: u64 = 700;
+/// A BFD session goes down, and comes up again with one packet a second.
+const BFD_RESTART_MS: u64 = 2_500;
+/// A new leader waits 3 s for a host, an election takes 1 s, and the new tunnels 2 s.
+const REPAIR_MS: u64 = 6_000;
+/// The leader gives up on a host that no peer reports on, or whose new tunnels don't come up.
+const GIVE_UP_MS: u64 = 10_000;
+/// The longest pause between two attempts to connect. No pause is longer than the outage before it.
+const RECONNECT_MS: u64 = 10_000;
+/// A master that starts shows all hosts as disabled, so the leader ignores that field for this time.
+const XAPI_START_MS: u64 = 10_000;
+/// The shortest stall that can fail a BFD session: two intervals of a gateway's standby.
+const BFD_STALL_MS: u64 = 120;
+
+/// The time by which a gap must have ended, and the row of the table that says so.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Limit {
+    until_ms: u64,
+    promise: &'static str,
+}
+
+impl Timeline {
+    /// Returns all gaps with their limits, and a violation for each that is too long.
+    pub fn judge(&self) -> (Vec<Silence>, Vec<Violation>) {
+        let (mut silences, mut violations) = (Vec::new(), Vec::new());
+        for gap in &self.gaps {
+            let case = Case::new(self, gap);
+            let limit = case.limit();
+            let Gap { pair, from_ms, until_ms, .. } = gap.clone();
+            let is_too_long = until_ms > limit.until_ms + PRECISION_MS;
+            if is_too_long {
+                violations.push(Violation {
+                    oracle: "silences".into(),
+                    at_ms: from_ms,
+                    what: case.describe(limit),
+                });
+            }
+            let (limit_ms, promise) = (limit.until_ms - from_ms, limit.promise.into());
+            silences.push(Silence { pair, from_ms, until_ms, is_too_long, limit_ms, promise });
+        }
+        (silences, violations)
+    }
+}
+
+/// One gap, with the faults of its network that began before it ended.
+struct Case<'a> {
+    gap: &'a Gap,
+    faults: Vec<Fault>,
+    gateway_pool: Option<u8>,
+    has_standbys: bool,
+}
+
+impl<'a> Case<'a> {
+    fn new(timeline: &Timeline, gap: &'a Gap) -> Self {
+        let is_of_other_network = |effect| match gap.is_main {
+            true => effect == Effect::Conversion,
+            false => matches!(effect, Effect::Move(_) | Effect::LinkDown(_)),
+        };
+        let mut faults = timeline.faults.clone();
+        faults.retain(|fault| fault.from_ms <= gap.until_ms && !is_of_other_network(fault.effect));
+        let gateway_pool = timeline.gateway_pool.filter(|_| gap.is_main);
+        Self { gap, faults, gateway_pool, has_standbys: timeline.hosts_per_pool > 1 }
+    }
+
+    fn limit(&self) -> Limit {
+        let mut limit = Limit { until_ms: self.gap.from_ms + PLANNED_MS, promise: "no failure" };
+        for fault in self.active() {
+            if fault.from_ms > limit.until_ms {
+                break;
+            }
+            if fault.effect == Effect::Stall && fault.length_ms() < BFD_STALL_MS {
+                limit.until_ms += fault.until_ms.saturating_sub(fault.from_ms.max(self.gap.from_ms));
+            } else if let Some(own) = self.limit_of(fault) {
+                limit = limit.max(own);
+            }
+        }
+        limit
+    }
+
+    /// The faults from which the network had not recovered when the gap began, and the later ones.
+    fn active(&self) -> impl Iterator<Item = &Fault> {
+        self.faults.iter().filter(|fault| self.gap.from_ms <= self.recovered_at(fault))
+    }
+
+    /// The limit if this fault is the cause. `None` if it interrupts no traffic.
+    fn limit_of(&self, fault: &Fault) -> Option<Limit> {
+        let start = self.gap.from_ms.max(fault.from_ms);
+        let is_own = |host| self.gap.hosts.contains(&host);
+        let with_leader = |length_ms| self.postponed(start, start + length_ms, fault);
+        let may_be_mesh =
+            self.faults.iter().any(|other| other.effect == Effect::Conversion && other.from_ms <= start);
+        let is_only_path = |one: HostName, other: HostName| {
+            // The root's standby has one uplink, unless the VLAN is its second.
+            let may_be_single = self.gateway_pool.is_none() && one.pool == other.pool || !self.has_standbys;
+            may_be_single && (is_own(one) || is_own(other)) || may_be_mesh && is_own(one) && is_own(other)
+        };
+        let (until_ms, promise) = match fault.effect {
+            Effect::HostDown(host) if is_own(host) => (self.recovered_at(fault), "the VM's own host fails"),
+            Effect::PathCut(one, other) if is_only_path(one, other) => {
+                let own = Limit { until_ms: fault.until_ms + BFD_RESTART_MS, promise: "the only path fails" };
+                return Some(own.max(self.failover(fault, start)));
+            }
+            Effect::HostDown(_) | Effect::PathCut(..) => return Some(self.failover(fault, start)),
+            Effect::LinkDown(_) => {
+                let own = Limit { until_ms: with_leader(BFD_RESTART_MS), promise: "the root loses the VLAN" };
+                return Some(own.max(self.failover(fault, start)));
+            }
+            Effect::Move(host) if self.gateway_pool == Some(host.pool) => {
+                (with_leader(FAILOVER_MS), "a gateway's root is moved")
+            }
+            Effect::Conversion => (with_leader(BFD_RESTART_MS), "a network is converted"),
+            Effect::Stall => (fault.until_ms + BFD_RESTART_MS, "a switch gets no CPU"),
+            Effect::Move(_) | Effect::Disabled(_) => return None,
+            Effect::Unmanaged(_) | Effect::XapiDown(_) | Effect::NoLeader => return None,
+        };
+        Some(Limit { until_ms, promise })
+    }
+
+    /// The limit for traffic that passed through a failed host or path at `start`.
+    fn failover(&self, failure: &Fault, start: u64) -> Limit {
+        let is_in_pool = |pool| failure.effect.unfit_hosts().iter().any(|host| host.pool == pool);
+        let affects_standby = |other: &&Fault| {
+            other.effect == Effect::Conversion
+                || matches!(other.effect, Effect::Move(host) if is_in_pool(host.pool))
+                || other.effect.unfit_hosts().iter().any(|host| is_in_pool(host.pool))
+        };
+        let others = self.faults.iter().filter(|other| *other != failure && other.from_ms <= start);
+        let others: Vec<&Fault> =
+            others.filter(affects_standby).filter(|other| start <= self.recovered_at(other)).collect();
+        let is_over = start > failure.until_ms + BFD_RESTART_MS;
+        if is_over || self.has_standbys && others.is_empty() {
+            let length_ms = if self.gateway_pool.is_some() { GATEWAY_FAILOVER_MS } else { FAILOVER_MS };
+            return Limit { until_ms: start + length_ms, promise: "a host or path fails" };
+        }
+        // The leader may elect a host that has failed too.
+        let all_fit_at = others.iter().map(|other| other.until_ms).max().unwrap_or(start);
+        let elected_at = all_fit_at.clamp(start, start + GIVE_UP_MS);
+        let until_ms = self.postponed(start, elected_at + REPAIR_MS, failure);
+        Limit { until_ms, promise: "a host or path fails while no standby is ready" }
+    }
+
+    /// When all roles, tunnels and bonds must be in order again.
+    fn recovered_at(&self, fault: &Fault) -> u64 {
+        match fault.effect {
+            // Probes wait in the queues of a stalled switch. They get lost only when BFD has failed.
+            Effect::Stall => fault.until_ms + DETECTION_MS,
+            Effect::NoLeader | Effect::Unmanaged(_) | Effect::XapiDown(_) => noticed_at(fault),
+            Effect::HostDown(_)
+            | Effect::PathCut(..)
+            | Effect::LinkDown(_)
+            | Effect::Disabled(_)
+            | Effect::Move(_)
+            | Effect::Conversion => self.postponed(fault.until_ms, noticed_at(fault) + REPAIR_MS, fault),
+        }
+    }
+
+    /// The deadline of the leader's work on `cause`. The work starts again after each fault that blocks it
+    /// before it is due.
+    fn postponed(&self, start: u64, mut due: u64, cause: &Fault) -> u64 {
+        for fault in self.faults.iter().filter(|fault| *fault != cause) {
+            let blocks = match fault.effect {
+                Effect::NoLeader | Effect::Unmanaged(_) | Effect::HostDown(_) => true,
+                Effect::Stall => fault.length_ms() >= BFD_STALL_MS,
+                Effect::XapiDown(pool) => cause.effect.unfit_hosts().iter().any(|host| host.pool == pool),
+                // These wait for their new tunnels.
+                Effect::PathCut(..) => matches!(cause.effect, Effect::Move(_) | Effect::Conversion),
+                Effect::LinkDown(_) | Effect::Disabled(_) | Effect::Move(_) | Effect::Conversion => false,
+            };
+            if blocks && fault.from_ms <= due && start <= noticed_at(fault) {
+                due = due.max(noticed_at(fault) + REPAIR_MS);
+            }
+        }
+        due
+    }
+
+    fn describe(&self, limit: Limit) -> String {
+        let Gap { pair, from_ms, until_ms, .. } = self.gap;
+        let (length_ms, limit_ms) = (until_ms - from_ms, limit.until_ms - from_ms);
+        let faults: Vec<String> = self.active().map(Fault::to_string).collect();
+        let faults = if faults.is_empty() { "none".into() } else { faults.join(", ") };
+        format!(
+            "{pair} silent for {length_ms} ms from {from_ms} ms; promised: {limit_ms} ms ({}); faults: {faults}",
+            limit.promise
+        )
+    }
+}
+
+/// When the leader must have noticed that a fault has ended.
+fn noticed_at(fault: &Fault) -> u64 {
+    let delay_ms = match fault.effect {
+        Effect::HostDown(_) | Effect::Unmanaged(_) => fault.length_ms().min(RECONNECT_MS),
+        Effect::XapiDown(_) => XAPI_START_MS,
+        // The tunnel that was cut, or those of a new standby, must come up.
+        Effect::PathCut(..) | Effect::Move(_) => BFD_RESTART_MS,
+        Effect::LinkDown(_) | Effect::Disabled(_) | Effect::Conversion | Effect::NoLeader | Effect::Stall => {
+            0
+        }
+    };
+    fault.until_ms + delay_ms
+}

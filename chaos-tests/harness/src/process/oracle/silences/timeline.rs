@@ -1,0 +1,102 @@
+//! A gap can be judged only together with what happened around it. The timeline has both, and is saved in
+//! `run.json`. Times are on the record's clock.
+
+use std::fmt;
+
+use asterism_lab::HostName;
+use serde::{Deserialize, Serialize};
+
+/// All inputs of the judgement.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Timeline {
+    pub hosts_per_pool: u8,
+    /// The pool with the gateway of the main network.
+    pub gateway_pool: Option<u8>,
+    /// Ordered by their start.
+    pub faults: Vec<Fault>,
+    pub gaps: Vec<Gap>,
+}
+
+/// A time in which one machine did not reach another.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Gap {
+    pub pair: String,
+    /// The hosts of the VMs. The machine on the VLAN has none.
+    pub hosts: Vec<HostName>,
+    /// Only the main network is moved and has a gateway. Only the other one is converted.
+    pub is_main: bool,
+    pub from_ms: u64,
+    pub until_ms: u64,
+}
+
+/// Something that can interrupt traffic, or delay its repair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fault {
+    pub effect: Effect,
+    pub from_ms: u64,
+    pub until_ms: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    /// The host is dead or frozen, or its VMs have not been started since it booted.
+    HostDown(HostName),
+    PathCut(HostName, HostName),
+    /// The host has no link to the gateway's VLAN.
+    LinkDown(HostName),
+    /// The host forwards, but can't be written.
+    Unmanaged(HostName),
+    /// Its pool has disabled the host, which drains it.
+    Disabled(HostName),
+    /// The XAPI of this pool does not show which hosts are enabled.
+    XapiDown(u8),
+    /// An operator requests that this host become a center.
+    Move(HostName),
+    /// An operator requests another shape.
+    Conversion,
+    /// No controller without a fault leads a majority without faults.
+    NoLeader,
+    /// A monitor or a switch got no CPU time.
+    Stall,
+}
+
+impl Fault {
+    pub fn length_ms(&self) -> u64 {
+        self.until_ms - self.from_ms
+    }
+
+    pub fn overlaps(&self, from_ms: u64, until_ms: u64) -> bool {
+        self.from_ms <= until_ms && from_ms <= self.until_ms
+    }
+}
+
+impl Effect {
+    /// The hosts that can't hold a role meanwhile.
+    pub fn unfit_hosts(self) -> Vec<HostName> {
+        match self {
+            Self::HostDown(host) | Self::LinkDown(host) | Self::Disabled(host) => vec![host],
+            Self::PathCut(one, other) => vec![one, other],
+            Self::Unmanaged(_) | Self::XapiDown(_) | Self::NoLeader => Vec::new(),
+            Self::Move(_) | Self::Conversion | Self::Stall => Vec::new(),
+        }
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{} ms ", self.from_ms, self.until_ms)?;
+        match self.effect {
+            Effect::HostDown(host) => write!(f, "{host} is down"),
+            Effect::PathCut(one, other) => write!(f, "no path between {one} and {other}"),
+            Effect::LinkDown(host) => write!(f, "{host} has no link to the VLAN"),
+            Effect::Unmanaged(host) => write!(f, "{host} can't be written"),
+            Effect::Disabled(host) => write!(f, "{host} is disabled"),
+            Effect::XapiDown(pool) => write!(f, "the XAPI of p{pool} is down"),
+            Effect::Move(host) => write!(f, "a move to {host} is requested"),
+            Effect::Conversion => write!(f, "a conversion is requested"),
+            Effect::NoLeader => write!(f, "no healthy leader"),
+            Effect::Stall => write!(f, "this machine stalls"),
+        }
+    }
+}

@@ -32,7 +32,11 @@ pub enum LabError {
     #[error("{what}: timed out after {deadline:?}; last seen: {last}")]
     Deadline { what: String, deadline: Duration, last: String },
 
-    /// A check failed while the control pair lost probes too, so the failure proves nothing.
+    /// Probes were lost or late, or the leader reacted as it does to lost BFD packets.
+    #[error("{what}")]
+    Loss { what: String },
+
+    /// A loss or timeout occurred while the control pair lost probes too, so it proves nothing.
     #[error("{NOT_MEASURED}; the control pair lost {lost} probes ({what})")]
     Busy { what: String, lost: u64 },
 
@@ -76,6 +80,14 @@ impl LabError {
     /// An I/O failure, with what was being done.
     pub fn io(doing: impl Into<String>, source: impl Into<io::Error>) -> Self {
         Self::Io { doing: doing.into(), source: source.into() }
+    }
+
+    /// Whether a busy machine can cause this error.
+    pub fn is_late_or_lost(&self) -> bool {
+        matches!(
+            self,
+            Self::Loss { .. } | Self::Deadline { .. } | Self::CommandDeadline { .. } | Self::Busy { .. }
+        )
     }
 
     /// Formats the error and all its causes on one line.

@@ -52,11 +52,8 @@ fn exclusive_probes_see_a_pulled_cable_only_on_the_pairs_that_use_it() {
             let start = probe.mark();
             probe.wait_until_calm(start, Duration::from_millis(500), SOON, |_| true)?;
             let calm = probe.report(start);
-            probe.judge(start, || {
-                assert_eq!((calm.flows.len(), calm.lost(), calm.duplicates()), (3, 0, 0), "{calm}");
-                assert!(calm.sent() >= 150, "{calm}");
-                Ok(())
-            })?;
+            assert_eq!((calm.flows.len(), calm.duplicates()), (3, 0), "{calm}");
+            calm.check_gaps(Duration::ZERO)?;
 
             let pulled = probe.mark();
             lab.cut(HostName::new(1, 3), Underlay::Transport)?;
@@ -65,14 +62,8 @@ fn exclusive_probes_see_a_pulled_cable_only_on_the_pairs_that_use_it() {
             let back = probe.mark();
             probe.wait_until_calm(back, Duration::from_millis(300), SOON, |_| true)?;
             let report = probe.report(pulled);
-            probe.judge(pulled, || {
-                for flow in &report.flows {
-                    let uses_it = flow.flow.from == "v3" || flow.flow.to == "v3";
-                    assert_eq!(flow.lost() > 0, uses_it, "{report}");
-                    assert_eq!(flow.longest_gap > Duration::ZERO, uses_it, "{report}");
-                }
-                Ok(())
-            })
+            assert_eq!(report.clone().only(|flow| flow.to == "v3").worst(3).len(), 2, "{report}");
+            report.only(|flow| flow.to != "v3").check_gaps(Duration::ZERO)
         },
         LAB
     );
@@ -95,8 +86,10 @@ fn exclusive_a_loss_fails_a_check_unless_the_control_pair_lost_probes_too() {
             let switch = std::fs::read_to_string(lab.dir().join("control1/ovs-vswitchd.pid")).unwrap();
             kill(Pid::from_raw(switch.trim().parse().unwrap()), Signal::SIGSTOP).unwrap();
             assert!(check().to_string().starts_with("not measured: this machine is too busy"));
-            assert!(matches!(probe.judge::<()>(cut, || panic!("a loss")), Err(LabError::Busy { .. })));
-            probe.judge(cut, || Ok(()))
+            assert!(matches!(probe.report(cut).check_gaps(TICK), Err(LabError::Busy { .. })));
+            let wrong = Err(LabError::Invalid { what: "a wrong row".into() });
+            assert!(matches!(probe.excuse_if_busy::<()>(cut, wrong), Err(LabError::Invalid { .. })));
+            Ok(())
         },
         LAB
     );
@@ -129,10 +122,7 @@ fn exclusive_an_unreachable_vm_costs_the_others_no_probe() {
             })?;
             let report = probe.report(start);
             assert!(report.flows[0].lost() > 0, "{report}");
-            probe.judge(start, || {
-                assert_eq!(report.flows[1].lost(), 0, "{report}");
-                Ok(())
-            })
+            report.only(|flow| flow.to == "v2").check_gaps(Duration::ZERO)
         },
         LAB
     );

@@ -37,6 +37,7 @@ scenarios! {
     root_and_star_center_die_without_controllers: "root-and-center-die",
     standbys_die: "standby-dies",
     a_leaf_uses_the_standby_when_its_path_is_cut: "leaf-path",
+    hosts_return_from_detours: "detour",
     a_dead_star_center_is_replaced_and_returns: "center-replaced",
     a_dead_root_is_replaced_and_returns: "root-replaced",
     root_and_star_center_are_replaced_and_return: "both-replaced",

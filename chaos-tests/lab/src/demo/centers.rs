@@ -1,17 +1,12 @@
 //! Demo steps in which a star-center and the root fail and recover.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result};
-use asterism_lab::HostName;
+use asterism_lab::{HostName, probe::FAILOVER};
 
 use super::{
     report::StepResult,
     testbed::{BLUE, GREEN_POOL, TIMEOUT, Testbed, announce},
 };
-
-/// Time limit for the switches to fail over by themselves.
-pub(super) const HEALED_WITHIN: Duration = Duration::from_millis(500);
 
 /// Kills the star-center of a pool other than the root's.
 pub(super) fn kill_star_center(testbed: &mut Testbed) -> Result<StepResult> {
@@ -72,7 +67,7 @@ fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepRes
     Ok(StepResult::new(&probes)
         .no_row_changed(&needless)
         .rows_needed(needed)
-        .took("surviving VMs reachable", healed, Some(HEALED_WITHIN))
+        .took("surviving VMs reachable", healed, Some(FAILOVER))
         .note(format!("{host} was killed")))
 }
 

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::{
     report::StepResult,
-    testbed::{Baseline, TIMEOUT, Testbed},
+    testbed::{TIMEOUT, Testbed},
 };
 
 /// How soon a new leader must accept writes.
@@ -20,7 +20,7 @@ pub(super) fn kill_leader(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.controller_mut(leader)?.kill()?;
     let writable = time_to_write(testbed, "spare-a")?;
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
-    let step = untouched(testbed, &before)?;
+    let step = testbed.check_untouched(&before)?;
     testbed.lab.controller_mut(leader)?.start()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
     Ok(step.took("writes accepted", writable, Some(WRITES_WITHIN)).note(format!("the leader was c{leader}")))
@@ -43,7 +43,7 @@ pub(super) fn kill_all(testbed: &mut Testbed) -> Result<StepResult> {
     let led = start.elapsed();
     testbed.lab.wait_for_new_epoch(&fences, TIMEOUT)?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    Ok(untouched(testbed, &before)?.took("leader elected", led, None))
+    Ok(testbed.check_untouched(&before)?.took("leader elected", led, None))
 }
 
 /// Pauses the leader until another is elected. The old leader resumes unaware that it was deposed.
@@ -57,7 +57,7 @@ pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
     let claimed = testbed.lab.fences()?;
     testbed.lab.controller_mut(old)?.resume()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    let step = untouched(testbed, &before)?;
+    let step = testbed.check_untouched(&before)?;
     let after = testbed.lab.fences()?;
     let backward =
         claimed.iter().filter(|(host, fence)| after.get(host).is_none_or(|now| now.epoch < fence.epoch));
@@ -75,11 +75,4 @@ fn time_to_write(testbed: &Testbed, pool: &str) -> Result<Duration> {
     let took = start.elapsed();
     testbed.lab.asterctl_ok(&["pool", "remove", pool, "--wait", "committed"])?;
     Ok(took)
-}
-
-/// Checks that no packet was lost and no row written.
-fn untouched(testbed: &Testbed, before: &Baseline) -> Result<StepResult> {
-    testbed.wait_until_calm(before)?;
-    let written = testbed.written_since(before)?;
-    Ok(StepResult::new(&testbed.probes_since(before)?).nothing_lost().no_row_changed(&written))
 }

@@ -1,10 +1,13 @@
 //! A machine on a VLAN reaches VMs through a gateway, also when its host fails.
 
 use anyhow::Result;
-use asterism_lab::{Cidr, OFFICE, probe::ProbePlan};
+use asterism_lab::{
+    Cidr, OFFICE,
+    probe::{FAILOVER, ProbePlan},
+};
 
 use super::{
-    centers::{HEALED_WITHIN, root},
+    centers::root,
     report::StepResult,
     testbed::{BLUE, TICK, Testbed, announce},
 };
@@ -33,6 +36,6 @@ pub(super) fn kill_gateway(testbed: &mut Testbed) -> Result<StepResult> {
     let strays = lab.stray_frames()?;
     Ok(StepResult::new(&probes)
         .invariant(strays == 0, || format!("the site got {strays} BPDUs or frames of other VLANs"))
-        .took("gap from the VLAN", probes.longest_gap(), Some(HEALED_WITHIN))
+        .took("gap from the VLAN", probes.longest_gap(), Some(FAILOVER))
         .note(format!("{host} was killed")))
 }

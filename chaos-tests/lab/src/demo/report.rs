@@ -4,7 +4,10 @@
 
 use std::{fmt::Write as _, time::Duration};
 
-use asterism_lab::probe::{NOT_MEASURED, ProbeReport, ProbeTotals};
+use asterism_lab::{
+    LabError,
+    probe::{NOT_MEASURED, ProbeReport, ProbeTotals},
+};
 
 use super::testbed::TICK;
 
@@ -70,7 +73,7 @@ impl StepResult {
     #[must_use]
     pub(super) fn no_row_changed(mut self, changes: &[String]) -> Self {
         self.rows_needless = changes.len();
-        self.promise(changes.is_empty(), || format!("unexpected row changes: {}", changes.join("; ")))
+        self.invariant(changes.is_empty(), || format!("unexpected row changes: {}", changes.join("; ")))
     }
 
     /// Rows that had to change.
@@ -109,7 +112,8 @@ impl StepResult {
 
     #[must_use]
     pub(super) fn stopped_by(self, error: &anyhow::Error) -> Self {
-        Self { has_stopped: true, ..self.promise(false, || format!("{error:#}")) }
+        let is_unsafe = !error.downcast_ref().is_some_and(LabError::is_late_or_lost);
+        Self { has_stopped: true, is_unsafe, ..self.promise(false, || format!("{error:#}")) }
     }
 
     fn verdict(&self) -> Verdict {
@@ -301,6 +305,6 @@ mod tests {
         assert_eq!(conclusion([busy(), calm(0)]), "all checks passed");
         assert_eq!(conclusion([busy(), calm(1)]), "steps: 1 failed");
         assert_eq!(conclusion([calm(1), calm(0)]), "steps: 1 failed");
-        assert_eq!(conclusion([busy().invariant(false, String::new), calm(0)]), "steps: 1 failed");
+        assert_eq!(conclusion([busy().no_row_changed(&["a row".into()]), calm(0)]), "steps: 1 failed");
     }
 }

@@ -62,7 +62,7 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
         lab.intruder().send_vxlan(host.name().transport(), vni, &frame, 3)?;
     }
     let received = broadcast_probe.listen(QUIET, TIMEOUT)?;
-    let (mut wrong, mut leaks) = (Vec::new(), Vec::new());
+    let (mut lost, mut unwanted) = (Vec::new(), Vec::new());
     for to in lab.vms() {
         for from in lab.vms() {
             let payload = format!("from {}", from.name()).into_bytes();
@@ -70,19 +70,19 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
             let same = to.spec().network == from.spec().network;
             // It does not matter whether a VM receives its own broadcast.
             if copies != usize::from(same) && to.name() != from.name() {
-                let list = if same { &mut wrong } else { &mut leaks };
+                let list = if copies == 0 { &mut lost } else { &mut unwanted };
                 list.push(format!("{} received the broadcast of {} {copies} times", to.name(), from.name()));
             }
         }
         if received[to.name()].contains_key(b"from an intruder".as_slice()) {
-            leaks.push(format!("{} received the intruder's frame", to.name()));
+            unwanted.push(format!("{} received the intruder's frame", to.name()));
         }
     }
     let probes = testbed.probes_since(&before)?;
     Ok(StepResult::new(&probes)
         .nothing_lost()
-        .promise(wrong.is_empty(), || wrong.join("; "))
-        .invariant(leaks.is_empty(), || leaks.join("; ")))
+        .promise(lost.is_empty(), || lost.join("; "))
+        .invariant(unwanted.is_empty(), || unwanted.join("; ")))
 }
 
 fn create(testbed: &Testbed, name: &str, encapsulation: &str, pools: &[u8]) -> Result<()> {

@@ -123,16 +123,16 @@ impl Testbed {
         Ok(report.only(|flow| living(flow) && which(flow)))
     }
 
-    /// Describes each row change and transaction since `before`, excluding fences.
-    pub(super) fn written_since(&self, before: &Baseline) -> Result<Vec<String>> {
-        let rows = self.lab.rows_changed_since(&before.rows)?;
-        let changed = rows.iter().flat_map(RowDiff::with_host);
-        let mut written: Vec<String> = changed.map(|(host, row)| format!("{host}: {row}")).collect();
-        if written.is_empty() {
-            let writes = self.lab.writes_since(&before.journals)?;
-            written.extend(writes.iter().map(|(host, entry)| format!("{host}: redundant write: {entry}")));
-        }
-        Ok(written)
+    /// Checks that no packet was lost or duplicated, and that only fences were written.
+    pub(super) fn check_untouched(&self, before: &Baseline) -> Result<StepResult> {
+        self.wait_until_calm(before)?;
+        let probes = self.probes_since(before)?;
+        let writes = self.lab.writes_since(&before.journals)?;
+        Ok(StepResult::new(&probes)
+            .nothing_lost()
+            .invariant(probes.duplicates() == 0, || "packets arrived twice".into())
+            .no_row_changed(&self.rows_since(before, |_| false)?.1)
+            .promise(writes.is_empty(), || format!("unexpected writes: {writes:?}")))
     }
 
     /// Counts the expected row changes, including MAC flushes, and describes the unexpected ones.

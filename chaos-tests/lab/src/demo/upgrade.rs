@@ -73,7 +73,7 @@ fn open(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.probe_all()?;
     let before = testbed.before()?;
     let versions = testbed.lab.asterctl_ok(&["upgrade", "status"])?;
-    untouched(testbed, &before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
+    testbed.check_untouched(&before).map(|step| step.note(versions.trim_end().replace('\n', "\n   ")))
 }
 
 /// Restarts the replicas one by one with `program`. In each mix of versions, both versions lead once and
@@ -132,7 +132,7 @@ fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
     testbed.wait_until_calm(&before)?;
     // After finalization, the tunnels' own BFD is distinguished from that of guests.
-    let written = testbed.written_since(&before)?.into_iter();
+    let written = testbed.rows_since(&before, |_| false)?.1.into_iter();
     let (needed, others): (Vec<String>, Vec<String>) =
         written.partition(|change| change.contains("bfd_remote_dst_mac"));
     let step = StepResult::new(&testbed.probes_since(&before)?).nothing_lost().no_row_changed(&others);
@@ -160,12 +160,5 @@ fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Resul
     controller.install(newer.to_owned());
     controller.start()?;
     testbed.lab.wait_for_all_replicas(TIMEOUT)?;
-    untouched(testbed, &before).map(|step| step.note(format!("last output: {last}")))
-}
-
-/// Checks that no packet was lost and no row written.
-fn untouched(testbed: &Testbed, before: &super::testbed::Baseline) -> Result<StepResult> {
-    testbed.wait_until_calm(before)?;
-    let written = testbed.written_since(before)?;
-    Ok(StepResult::new(&testbed.probes_since(before)?).nothing_lost().no_row_changed(&written))
+    testbed.check_untouched(&before).map(|step| step.note(format!("last output: {last}")))
 }

@@ -51,8 +51,8 @@ impl FlowLog {
         let index = usize::try_from(sequence).unwrap_or(usize::MAX);
         let Some(record) = self.records.get_mut(index) else { return };
         let round_trip = at.saturating_sub(record.sent);
+        record.answers += 1;
         if round_trip <= if self.is_control { CONTROL_GRACE } else { GRACE } {
-            record.answers += 1;
             record.round_trip.get_or_insert(round_trip);
         }
     }
@@ -91,11 +91,16 @@ impl FlowLog {
     }
 
     /// Start of the current loss-free period at or after `from`, if it has lasted `calm`. Probes in flight
-    /// (unanswered and younger than [`GRACE`]) count as lost here.
+    /// (unanswered and younger than [`GRACE`]) neither end nor extend it.
     pub(super) fn calm_since(&self, from: Duration, calm: Duration) -> Option<Duration> {
         let start = self.records.partition_point(|record| record.sent < from);
         let records = &self.records[start..];
         let last = records.iter().rposition(|record| record.round_trip.is_some())?;
+        if let [oldest, .., newest] = &records[last + 1..]
+            && newest.sent - oldest.sent > GRACE
+        {
+            return None;
+        }
         let records = &records[..=last];
         let first = records.iter().rposition(|record| record.round_trip.is_none()).map_or(0, |lost| lost + 1);
         let (first, last) = (records[first].sent, records[last].sent);
@@ -177,11 +182,18 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_after_the_grace_is_a_loss() {
+    fn an_answer_after_the_grace_is_a_loss_and_can_still_be_a_duplicate() {
         let mut log = log("");
         let sequence = log.sent(ms(0));
         log.answered(sequence, GRACE + ms(1));
         assert_eq!(log.report((ms(0), ms(1))).lost(), 1);
+        log.answered(sequence, GRACE + ms(2));
+        assert_eq!(log.report((ms(0), ms(1))).duplicates, 1);
+    }
+
+    #[test]
+    fn a_flow_that_has_stopped_answering_is_not_calm() {
+        assert_eq!(log(&format!("xxxxxx{}", ".".repeat(102))).calm_since(ms(0), ms(50)), None);
     }
 
     #[test]

@@ -4,8 +4,9 @@
 //! leaves the CPU to the switches. A probe is a UDP datagram and its answer. Probes that the prober itself
 //! was too late to send are counted as *skipped*, never as lost.
 //!
-//! A plan can add the *control pair*, which Asterism does not manage. A failed check counts only if that pair
-//! lost nothing. Otherwise the step is repeated, and after [`ATTEMPTS`] it is reported as [`NOT_MEASURED`].
+//! A plan can add the *control pair*, which Asterism does not manage. A loss or timeout counts only if that
+//! pair lost nothing. Otherwise the step is repeated, and after [`ATTEMPTS`] it is reported as
+//! [`NOT_MEASURED`]. Every other failure counts under any load.
 
 mod engine;
 mod flow_log;
@@ -14,7 +15,6 @@ mod sockets;
 
 use std::{
     net::Ipv4Addr,
-    panic::{self, AssertUnwindSafe},
     sync::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -32,7 +32,7 @@ use crate::{
 
 use engine::{Engine, EngineFlow};
 use flow_log::FlowLog;
-pub use report::{DEVICE_CHANGE_GAP, FlowReport, OUTAGE, ProbeReport, ProbeTotals};
+pub use report::{DEVICE_CHANGE_GAP, FAILOVER, FlowReport, OUTAGE, ProbeReport, ProbeTotals};
 pub(crate) use sockets::{open, readable};
 
 /// Number of flows in a batch. Their probes must fit into a socket's default buffer several times.
@@ -139,11 +139,6 @@ impl ProbePlan {
 
     pub fn flows(&self) -> &[Flow] {
         &self.flows
-    }
-
-    /// Packets a second that this puts on the private networks, answers included.
-    pub fn packets_per_second(&self) -> f64 {
-        self.flows.iter().map(|flow| 2.0 / flow.interval.as_secs_f64()).sum()
     }
 }
 
@@ -255,20 +250,17 @@ impl Probe {
         ProbeReport { flows, control_lost: control_lost.sum() }
     }
 
-    /// Runs checks of what happened since the mark.
+    /// Passes on the outcome of a wait or of a check of losses since the mark.
     ///
     /// # Errors
-    /// [`LabError::Busy`] in place of their error or panic, if the control pair lost probes in that time.
-    pub fn judge<T>(&self, since: Mark, checks: impl FnOnce() -> Result<T>) -> Result<T> {
-        let outcome = panic::catch_unwind(AssertUnwindSafe(checks));
+    /// [`LabError::Busy`] in place of a timeout or loss, if the control pair lost probes in that time.
+    pub fn excuse_if_busy<T>(&self, since: Mark, outcome: Result<T>) -> Result<T> {
         let lost = self.report_between(since, self.mark()).control_lost;
         match outcome {
-            Ok(Ok(value)) => Ok(value),
-            Ok(Err(error @ LabError::Busy { .. })) => Err(error),
-            Ok(Err(error)) if lost > 0 => Err(LabError::Busy { what: error.chain(), lost }),
-            Err(_) if lost > 0 => Err(LabError::Busy { what: "an assertion failed".into(), lost }),
-            Ok(Err(error)) => Err(error),
-            Err(panic) => panic::resume_unwind(panic),
+            Err(error) if lost > 0 && error.is_late_or_lost() => {
+                Err(LabError::Busy { what: error.chain(), lost })
+            }
+            other => other,
         }
     }
 
@@ -313,7 +305,7 @@ impl Probe {
             }
             Ok(worst.saturating_sub(from))
         };
-        self.judge(since, || until("all chosen pairs answer one another", deadline, is_calm))
+        self.excuse_if_busy(since, until("all chosen pairs answer one another", deadline, is_calm))
     }
 
     fn offset(&self, mark: Mark) -> Duration {

@@ -7,10 +7,14 @@ use std::{fmt, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use super::Flow;
+use crate::error::{LabError, Result};
 
 /// Shortest gap that counts as an outage. A tunnel failure costs this much, because BFD detects it after two
 /// to three intervals of 100 ms.
 pub const OUTAGE: Duration = Duration::from_millis(250);
+
+/// Time limit for the switches to fail over by themselves.
+pub const FAILOVER: Duration = Duration::from_millis(500);
 
 /// Longest gap that a new, changed or removed network device may cause in the tunnels of its host.
 ///
@@ -96,6 +100,24 @@ impl ProbeReport {
     /// The worst of all pairs.
     pub fn longest_gap(&self) -> Duration {
         self.flows.iter().map(|flow| flow.longest_gap).max().unwrap_or_default()
+    }
+
+    /// # Errors
+    /// [`LabError::Loss`] if a pair lost probes for `limit` or longer, or [`LabError::Busy`] if the control pair
+    /// lost probes too. A limit of zero allows no loss.
+    ///
+    /// # Panics
+    /// When no probe was sent, since the check would prove nothing.
+    pub fn check_gaps(&self, limit: Duration) -> Result<()> {
+        assert!(self.sent() > 0, "no probe was sent");
+        if self.lost() == 0 || self.longest_gap() < limit {
+            return Ok(());
+        }
+        let what = format!("a gap has reached the limit of {limit:?}:\n{self}");
+        Err(match self.control_lost {
+            0 => LabError::Loss { what },
+            lost => LabError::Busy { what, lost },
+        })
     }
 
     /// The pairs that lost most, worst first.

@@ -39,6 +39,11 @@ pub struct RowDiff {
 }
 
 impl RowDiff {
+    /// Whether all changes are MAC flushes, which leave the configuration as it was.
+    pub fn only_flushes(&self) -> bool {
+        self.rows.iter().all(RowChange::only_forgets)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }

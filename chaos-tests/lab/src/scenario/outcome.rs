@@ -42,7 +42,7 @@ pub struct Measured {
     pub switch_percent: f64,
     /// Promises that did not hold, as text.
     pub broken: Vec<String>,
-    /// Promises that did not hold while the control pair lost probes too.
+    /// Limits of time or loss that were missed while the control pair lost probes too.
     #[serde(default)]
     pub not_measured: Vec<String>,
     #[serde(default)]
@@ -60,6 +60,8 @@ impl Measured {
 pub(super) struct Writes {
     /// Rows that differ, as text.
     pub(super) rows: Vec<(HostName, String)>,
+    /// The hosts on which a row differs in more than a MAC flush.
+    pub(super) reconfigured: Vec<HostName>,
     /// Transactions of others than the switch, as text.
     pub(super) transactions: Vec<(HostName, String)>,
 }
@@ -99,9 +101,19 @@ pub(super) fn judge(
             Promise::NoLoop => duplicates(seen, seen.broadcasts.most >= LOOP_COPIES),
         }
     };
-    let violated = measure.promises.iter().filter_map(violation).collect();
-    *(if seen.control_lost > 0 { &mut seen.not_measured } else { &mut seen.broken }) = violated;
-    // No load excuses this.
+    let is_excused = |promise: &&Promise| {
+        let is_loss = match promise {
+            Promise::Gap { .. } | Promise::Settled { .. } | Promise::Lost { .. } => true,
+            // The leader must flush ports after a switch without CPU time has lost BFD packets.
+            Promise::NoRows => writes.reconfigured.is_empty(),
+            Promise::RowsOnlyOf(places) => writes.reconfigured.iter().all(|host| concerned(places, *host)),
+            Promise::BroadcastsOnce | Promise::NoLoop => false,
+        };
+        is_loss && seen.control_lost > 0
+    };
+    let (excused, strict): (Vec<_>, Vec<_>) = measure.promises.iter().partition(is_excused);
+    [seen.not_measured, seen.broken] =
+        [excused, strict].map(|promises| promises.into_iter().filter_map(violation).collect());
     if let strange @ 1.. = seen.broadcasts.strange {
         seen.broken.push(format!("{strange} broadcasts were received in another network"));
     }
@@ -153,14 +165,26 @@ mod tests {
     }
 
     #[test]
+    fn a_busy_machine_excuses_a_flush_but_no_duplicate_and_no_wrong_row() {
+        let busy = Measured { control_lost: 1, answered_twice: 1, ..Measured::default() };
+        let host = HostName::new(3, 1);
+        let flush = Writes { rows: vec![(host, String::new())], ..Writes::default() };
+        let wrong = Writes { reconfigured: vec![host], ..flush.clone() };
+        assert_eq!(judge(Promise::BroadcastsOnce, &busy, &flush).len(), 1);
+        for promise in [Promise::NoRows, Promise::RowsOnlyOf(Vec::new())] {
+            assert_eq!([&flush, &wrong].map(|writes| judge(promise.clone(), &busy, writes).len()), [0, 1]);
+        }
+    }
+
+    #[test]
     fn rows_are_needless_where_nothing_was_to_change() {
         let row = |host: &str| (host.parse().unwrap(), "Port x: deleted".to_owned());
-        let writes = Writes { rows: vec![row("p2/h1"), row("p3/h1")], transactions: Vec::new() };
+        let writes = Writes { rows: vec![row("p2/h1"), row("p3/h1")], ..Writes::default() };
         assert_eq!(
             judge(Promise::RowsOnlyOf(Vec::new()), &Measured::default(), &writes),
             ["1 unexpected writes: p3/h1: Port x: deleted"]
         );
-        let rewritten = Writes { rows: Vec::new(), transactions: writes.rows };
+        let rewritten = Writes { transactions: writes.rows, ..Writes::default() };
         assert_eq!(judge(Promise::NoRows, &Measured::default(), &rewritten).len(), 1, "rewritten as it was");
         assert!(judge(Promise::NoRows, &Measured::default(), &Writes::default()).is_empty());
     }

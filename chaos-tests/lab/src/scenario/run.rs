@@ -57,7 +57,13 @@ pub fn run(
     if let Some(to) = &options.keep {
         run.testbed.lab.keep_files(to)?;
     }
-    taken.map(|()| run.measured)
+    match taken {
+        // A repetition would hide the promise that was broken before.
+        Err(LabError::Busy { .. }) if run.measured.iter().any(|seen| !seen.broken.is_empty()) => {
+            Ok(run.measured)
+        }
+        other => other.map(|()| run.measured),
+    }
 }
 
 struct Run<'a> {
@@ -145,7 +151,7 @@ impl Run<'_> {
             self.testbed.lab.cut(host, Underlay::Transport)?;
         }
         for step in &measure.steps {
-            probe.judge(mark, || self.testbed.take(&step.verb))?;
+            probe.excuse_if_busy(mark, self.testbed.take(&step.verb))?;
             if step.verb == Verb::WaitSettled {
                 settled_ms = Some(milliseconds(start.elapsed()));
             }
@@ -251,7 +257,8 @@ impl Baseline {
         let rows = diffs.iter().flat_map(RowDiff::with_host).map(|(host, row)| (host, row.to_string()));
         let written = lab.writes_since(&self.journals)?;
         let transactions = written.iter().map(|(host, entry)| (*host, entry.to_string())).collect();
-        Ok(Writes { rows: rows.collect(), transactions })
+        let reconfigured = diffs.iter().filter(|diff| !diff.only_flushes()).map(|diff| diff.host).collect();
+        Ok(Writes { rows: rows.collect(), reconfigured, transactions })
     }
 
     fn switch_percent(&self, testbed: &Testbed, took: Duration) -> f64 {

@@ -27,9 +27,9 @@ fn a_dead_star_center_and_a_dead_root_are_replaced_with_minimal_writes() {
         let center = lab.star_centers(NETWORK)?.into_values().find(other).ok_or_else(no_center)?;
         // Its successor loses one tunnel's direction and gains two tunnels, its leaf and the root change one
         // each.
-        probe.judge(probe.mark(), || kill_and_check(&mut lab, &probe, id, center, 3))?;
+        kill_and_check(&mut lab, &probe, id, center, 3)?;
         // Its successor takes over two: a leaf of its own pool, and the other pool's star-center.
-        probe.judge(probe.mark(), || kill_and_check(&mut lab, &probe, id, root, 3))
+        kill_and_check(&mut lab, &probe, id, root, 3)
     });
 }
 

@@ -19,8 +19,7 @@ fn exclusive_a_leader_failure_loses_no_packet_and_writes_no_row() {
         lab.asterctl_ok(&["pool", "add", "spare", "--wait", "committed"])?;
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
         probe.wait_until_calm(killed, CALM, PATIENCE, |_| true)?;
-        stage::assert_nothing_lost(&probe, killed)?;
-        probe.judge(killed, || before.assert_untouched(&lab))
+        before.assert_undisturbed(&lab, &probe, killed)
     });
 }
 
@@ -49,8 +48,7 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
         assert_eq!(lab.wait_for_all_replicas(PATIENCE)?, revision, "the revision is unchanged");
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-        stage::assert_nothing_lost(&probe, killed)?;
-        probe.judge(killed, || before.assert_untouched(&lab))
+        before.assert_undisturbed(&lab, &probe, killed)
     });
 }
 

@@ -31,7 +31,6 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
         })?;
         let refused = lab.asterctl(&["pool", "add", "p9"])?;
         assert_ne!(refused.status.code(), Some(0), "{}", refused.stdout);
-        probe.judge(reverted, || before.assert_untouched(&lab))?;
 
         let shown = lab.asterctl(&["cluster", "accept-data-loss"])?;
         assert!(shown.stdout.contains("--yes") || shown.stderr.contains("--yes"), "{shown:?}");
@@ -39,9 +38,8 @@ fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
             shown.stderr.contains("VMs lose the network with id 2: vm-lost-p1h1 on p1/h1\n"),
             "{shown:?}"
         );
-        probe.judge(reverted, || before.assert_untouched(&lab))?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-        stage::assert_nothing_lost(&probe, reverted)?;
+        before.assert_undisturbed(&lab, &probe, reverted)?;
 
         lab.asterctl_ok(&["cluster", "accept-data-loss", "--yes"])?;
         lab.asterctl_ok(&["pool", "add", "p9", "--wait", "committed"])?;

@@ -64,8 +64,7 @@ fn exclusive_membership_changes_and_a_restore_lose_no_packet_and_write_no_row() 
         assert_eq!(voters(&lab)?, [last]);
         lab.asterctl_ok(&["pool", "add", "spare", "--wait", "committed"])?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
-        stage::assert_nothing_lost(&probe, began)?;
-        probe.judge(began, || before.assert_untouched(&lab))
+        before.assert_undisturbed(&lab, &probe, began)
     });
 }
 

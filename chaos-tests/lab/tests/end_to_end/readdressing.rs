@@ -28,9 +28,7 @@ fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
             let began = probe.mark();
             update(&lab, *host, &["--transport", &format!("{TRANSPORT}={now}"), "--wait", "verified"])?;
             lab.host_mut(*host)?.remove_address(host.transport())?;
-            stage::assert_report(&probe, began, |report| {
-                assert!(report.longest_gap() < LONGEST, "{report}")
-            })?;
+            probe.report(began).check_gaps(LONGEST)?;
         }
         assert_eq!(lab.star_centers(NETWORK)?, centers, "nobody was replaced");
         let all: Vec<Ipv4Addr> = hosts.iter().map(|host| moved(*host)).collect();
@@ -56,7 +54,7 @@ fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
             &["--ovsdb", &format!("tcp:{place}"), "--transport", &transport, "--wait", "verified"],
         )?;
         lab.host_mut(host)?.remove_address(moved(host))?;
-        stage::assert_report(&probe, began, |report| assert!(report.longest_gap() < LONGEST, "{report}"))?;
+        probe.report(began).check_gaps(LONGEST)?;
         let shown = lab.asterctl_ok(&["host", "show", &host.to_string()])?;
         assert!(shown.contains(&place), "{shown}");
         Ok(())

@@ -29,9 +29,6 @@ fn a_network_with_slow_bfd_leaves_a_dead_center_before_the_election() {
         let killed = probe.mark();
         lab.kill_host(lab.star_centers(&last)?["p1"])?;
         probe.wait_until_calm(killed, CALM, PATIENCE, stage::living(&lab))?;
-        stage::assert_report(&probe, killed, |report| {
-            let report = report.only(stage::living(&lab));
-            assert!(report.longest_gap() < LONGEST, "{report}");
-        })
+        probe.report_of(killed, stage::living(&lab)).check_gaps(LONGEST)
     });
 }

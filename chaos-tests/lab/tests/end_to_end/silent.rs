@@ -88,9 +88,7 @@ fn silent_vms_pause_under_half_a_second_while_their_star_center_is_drained() {
             lab.ctl(&format!("host drain {center}"))?;
             lab.ctl(&format!("host undrain {center} --wait verified"))?;
         }
-        stage::assert_report(&probe, mark, |report| {
-            assert!(report.longest_gap() < stage::SILENT_MOVE_GAP, "{report}")
-        })
+        probe.report(mark).check_gaps(stage::SILENT_MOVE_GAP)
     });
 }
 

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan, ProbeReport};
-use asterism_lab::rows::Journal;
+use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan};
+use asterism_lab::rows::{Journal, RowDiff};
 use asterism_lab::sandbox::cannot_run;
 use asterism_lab::{
-    AllRows, BridgeRef, Cidr, Fence, Host, HostName, HostState, Lab, LabBuilder, Result, TRANSPORT, Tool,
-    VmSpec, find_program, wait,
+    AllRows, BridgeRef, Cidr, Fence, Host, HostName, HostState, Lab, LabBuilder, LabError, Result, TRANSPORT,
+    Tool, VmSpec, find_program, wait,
 };
 
 pub(crate) const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
@@ -210,12 +210,22 @@ impl Before {
         self.assert_fences_kept(lab)
     }
 
-    /// Asserts that only fences were written, and that no fence decreased. Rewriting a value counts as a
-    /// write.
+    /// Asserts that only fences were written, and that no fence decreased. Writes that leave the configuration
+    /// as it was are a [`LabError::Loss`]: the leader must flush ports after lost BFD packets.
     pub(crate) fn assert_untouched(&self, lab: &Lab) -> Result<()> {
-        assert_eq!(lab.rows_changed_since(&self.rows)?, []);
-        assert_eq!(lab.writes_since(&self.journals)?, []);
-        self.assert_fences_kept(lab)
+        let (diffs, writes) = (lab.rows_changed_since(&self.rows)?, lab.writes_since(&self.journals)?);
+        assert!(diffs.iter().all(RowDiff::only_flushes), "{diffs:?}");
+        self.assert_fences_kept(lab)?;
+        if diffs.is_empty() && writes.is_empty() {
+            return Ok(());
+        }
+        Err(LabError::Loss { what: format!("unexpected writes: {writes:?} {diffs:?}") })
+    }
+
+    /// Both [`Self::assert_untouched`] and [`assert_nothing_lost`]. Neither's excuse hides the other's failure.
+    pub(crate) fn assert_undisturbed(&self, lab: &Lab, probe: &Probe, since: Mark) -> Result<()> {
+        let rows = probe.excuse_if_busy(since, self.assert_untouched(lab));
+        rows.and(assert_nothing_lost(probe, since))
     }
 
     pub(crate) fn assert_fences_kept(&self, lab: &Lab) -> Result<()> {
@@ -234,7 +244,9 @@ impl Before {
 /// [`DEVICE_CHANGE_GAP`](asterism_lab::probe::DEVICE_CHANGE_GAP).
 pub(crate) fn assert_nothing_lost(probe: &Probe, since: Mark) -> Result<()> {
     assert!(is_exclusive(), "the name of a test that asserts zero loss must start with `exclusive_`");
-    assert_report(probe, since, |report| assert_eq!((report.lost(), report.duplicates()), (0, 0), "{report}"))
+    let report = probe.report(since);
+    assert_eq!(report.duplicates(), 0, "{report}");
+    report.check_gaps(Duration::ZERO)
 }
 
 /// The selected pairs had no [`OUTAGE`] and saw no forwarding loop.
@@ -250,17 +262,7 @@ pub(crate) fn assert_gaps_below(
     which: impl Fn(&Flow) -> bool,
 ) -> Result<()> {
     const DUPLICATES_MAX: u64 = 10;
-    probe.judge(since, || {
-        let report = probe.report_of(since, which);
-        assert!(report.longest_gap() < limit && report.duplicates() < DUPLICATES_MAX, "{report}");
-        Ok(())
-    })
-}
-
-/// Checks the probes since the mark. The test is repeated if a check fails on a machine that is too busy.
-pub(crate) fn assert_report(probe: &Probe, since: Mark, check: impl FnOnce(ProbeReport)) -> Result<()> {
-    probe.judge(since, || {
-        check(probe.report(since));
-        Ok(())
-    })
+    let report = probe.report_of(since, which);
+    assert!(report.duplicates() < DUPLICATES_MAX, "{report}");
+    report.check_gaps(limit)
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use asterism_lab::probe::{Flow, Mark, Probe};
+use asterism_lab::probe::{FAILOVER, Flow};
 use asterism_lab::{HostName, Lab, Result, TRANSPORT_BRIDGE, wait};
 
 use super::stage::{self, Before, CALM, PATIENCE, end_to_end};
@@ -93,14 +93,6 @@ fn writes(lab: &Lab, pool: u8) -> Result<Vec<String>> {
     Ok(calls.into_iter().map(|call| call.method).filter(|method| !is_read(method)).collect())
 }
 
-/// Prints the longest gap and the greatest loss of the selected pairs.
-fn print_losses(event: &str, probe: &Probe, since: Mark, which: impl Fn(&Flow) -> bool) {
-    let report = probe.report_of(since, which);
-    let lost = report.flows.iter().map(|flow| flow.lost()).max().unwrap_or(0);
-    let gap = report.longest_gap();
-    eprintln!("XAPI EVENT {event}: longest gap {} ms, {lost} lost of a pair at most", gap.as_millis());
-}
-
 fn not_of(host: HostName) -> impl Fn(&Flow) -> bool {
     let vm = format!("{BLUE}-{}", host.flat());
     move |flow| flow.from != vm && flow.to != vm
@@ -125,8 +117,7 @@ fn exclusive_a_leader_failure_loses_no_packet_and_changes_no_xapi_object() {
         lab.controller_mut(leader)?.kill()?;
         lab.wait_for_new_epoch(&before.fences, PATIENCE)?;
         probe.wait_until_calm(calm, CALM, PATIENCE, |_| true)?;
-        probe.judge(calm, || before.assert_untouched(&lab))?;
-        stage::assert_nothing_lost(&probe, calm)?;
+        before.assert_undisturbed(&lab, &probe, calm)?;
         for pool in [1, 2] {
             assert_eq!(writes(&lab, pool)?, Vec::<String>::new(), "p{pool}");
         }
@@ -173,13 +164,14 @@ fn a_host_that_reboots_is_plugged_and_joined_again() {
         let mut lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let centers = lab.star_centers(BLUE)?;
-        for (what, host) in [("center reboots", centers["p1"]), ("leaf reboots", other_of(centers["p2"]))] {
+        for host in [centers["p1"], other_of(centers["p2"])] {
+            lab.wait_until_steered(BLUE)?;
             let mark = probe.mark();
             lab.reboot_host(host)?;
             // Its VMs are started at once, which plugs the network: before or after the controllers do.
             lab.replug_vms(host)?;
             probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-            print_losses(&format!("{what}, others"), &probe, mark, not_of(host));
+            stage::assert_gaps_below(FAILOVER, &probe, mark, not_of(host))?;
             Objects::whole(2).wait(&lab, host.pool)?;
         }
         Ok(())
@@ -195,24 +187,18 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         let start = probe.mark();
         let before = Before::look(&lab)?;
 
-        let quiet = |lab: &Lab, event: &str, mark: Mark| -> Result<()> {
-            Objects::whole(2).wait(lab, 1)?;
-            probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-            print_losses(event, &probe, mark, |_| true);
-            Ok(())
+        let wait_until_calm = || {
+            Objects::whole(2).wait(&lab, 1)?;
+            probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)
         };
         let xapi = lab.xapi(1)?.simulator().clone();
-        let mark = probe.mark();
         xapi.restart_toolstack("h1");
-        quiet(&lab, "toolstack of the master restarts", mark)?;
-        let mark = probe.mark();
+        wait_until_calm()?;
         xapi.expire_sessions();
-        quiet(&lab, "sessions expire", mark)?;
-        let mark = probe.mark();
+        wait_until_calm()?;
         xapi.hand_over_mastership("h2");
-        quiet(&lab, "planned change of master", mark)?;
-        probe.judge(start, || before.assert_untouched(&lab))?;
-        stage::assert_nothing_lost(&probe, start)?;
+        wait_until_calm()?;
+        before.assert_undisturbed(&lab, &probe, start)?;
 
         // A second network, which the backup does not know; then a slave seizes the mastership with that
         // backup.
@@ -223,7 +209,6 @@ fn exclusive_toolstack_restarts_and_master_changes_lose_no_packet() {
         xapi.seize_mastership("h1");
         xapi.recover_slaves();
         Objects { networks: 2, tunnels: 4, active: 4, plugged: 4, controllers: 1 }.wait(&lab, 1)?;
-        print_losses("a slave seizes the mastership with an old database", &probe, mark, |_| true);
         stage::assert_no_outage(&probe, mark, |_| true)?;
         lab.asterctl_ok(&["network", "delete", "green"])?;
         Ok(())
@@ -263,8 +248,7 @@ fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
         lab.kill_host(center)?;
         let living = stage::living(&lab);
         probe.wait_until_calm(mark, CALM, PATIENCE, |flow| living(flow))?;
-        print_losses("the center dies while XAPI is away", &probe, mark, stage::living(&lab));
-        Ok(())
+        stage::assert_gaps_below(FAILOVER, &probe, mark, living)
     });
 }
 
@@ -286,10 +270,7 @@ fn a_transport_that_gets_another_address_is_followed() {
         xapi.set_address(&label, network, None);
         xapi.set_address(&label, network, Some((new.into(), 16)));
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-        print_losses("a transport gets another address, others", &probe, mark, not_of(leaf));
-        print_losses("a transport gets another address, its own VM", &probe, mark, |flow| {
-            !not_of(leaf)(flow)
-        });
+        stage::assert_no_outage(&probe, mark, not_of(leaf))?;
         Objects::whole(2).wait(&lab, 1)?;
         Ok(())
     });
@@ -301,20 +282,12 @@ fn a_vm_moves_within_its_pool_and_to_others() {
         let mut lab = cluster(1)?;
         let probe = stage::probe(&lab)?;
         let vm = format!("{BLUE}-p1h1");
-        for (what, to) in [
-            ("within its pool", HostName::new(1, 2)),
-            ("to another pool behind a XAPI", HostName::new(2, 1)),
-            ("to a static pool", HostName::new(3, 2)),
-        ] {
+        // Within its pool, to another pool behind a XAPI, and to a static pool.
+        for to in [HostName::new(1, 2), HostName::new(2, 1), HostName::new(3, 2)] {
             let mark = probe.mark();
             lab.move_vm(&vm, to)?;
             probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-            print_losses(&format!("a VM moves {what}, its own pairs"), &probe, mark, |flow| {
-                flow.from == vm || flow.to == vm
-            });
-            print_losses(&format!("a VM moves {what}, others"), &probe, mark, |flow| {
-                flow.from != vm && flow.to != vm
-            });
+            stage::assert_no_outage(&probe, mark, |flow| flow.from != vm && flow.to != vm)?;
         }
         Ok(())
     });
@@ -339,7 +312,7 @@ fn external_changes_are_repaired() {
         })?;
         lab.replug_vms(leaf)?;
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-        print_losses("a PIF is unplugged, others", &probe, mark, not_of(leaf));
+        stage::assert_no_outage(&probe, mark, not_of(leaf))?;
         Objects::whole(2).wait(&lab, 1)?;
 
         let mark = probe.mark();
@@ -353,9 +326,6 @@ fn external_changes_are_repaired() {
             lab.replug_vms(host)?;
         }
         probe.wait_until_calm(mark, CALM, PATIENCE, |_| true)?;
-        print_losses("the network is destroyed in XAPI, pair of other pools", &probe, mark, |flow| {
-            !flow.from.contains("p1h") && !flow.to.contains("p1h")
-        });
         Ok(())
     });
 }
@@ -370,7 +340,6 @@ fn hosts_join_and_are_ejected() {
         Objects::whole(3).wait(&lab, 1)?;
         stage::add_vms(&mut lab, BLUE, &[joined])?;
         lab.wait_for_ping(&format!("{BLUE}-{}", joined.flat()), &format!("{BLUE}-p3h1"), PATIENCE)?;
-        print_losses("a host joins", &probe, mark, |_| true);
         stage::assert_no_outage(&probe, mark, |_| true)?;
 
         let mark = probe.mark();
@@ -381,8 +350,7 @@ fn hosts_join_and_are_ejected() {
         })?;
         Objects::whole(2).wait(&lab, 1)?;
         probe.wait_until_calm(mark, Duration::from_secs(2), PATIENCE, |_| true)?;
-        print_losses("a host is ejected", &probe, mark, |_| true);
-        Ok(())
+        stage::assert_no_outage(&probe, mark, |_| true)
     });
 }
 

@@ -4,7 +4,7 @@ use std::{fs, time::Duration};
 
 use asterism_lab::{
     Cidr, Daemons, HostName, Lab, OFFICE, Result, Underlay, VmSpec,
-    probe::{Flow, ProbePlan},
+    probe::{FAILOVER, Flow, ProbePlan},
     wait,
 };
 
@@ -12,6 +12,11 @@ use super::{
     super::stage::{self, CALM, PATIENCE, TICK, end_to_end},
     BLUE, FAR, joined, plan, settle, vm_on,
 };
+
+/// The laboratory's `max-revalidator`. A standby with cached flows learns addresses so much later (ADR 45).
+const REVALIDATION: Duration = Duration::from_millis(100);
+/// Root and standby exchange roles, and BFD between them may have to restart.
+const LINK_LOSS: Duration = Duration::from_millis(2_500);
 
 type Action = fn(&mut Lab, HostName) -> Result<()>;
 
@@ -41,24 +46,23 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
         for (has_controller, (fault, inject, repair)) in
             [true, false].into_iter().flat_map(|it| FAULTS.map(|fault| (it, fault)))
         {
-            let [root, standby, _] = settle(&lab, &probe)?;
-            // The flows of the previous fault would expire only after 10 s, and delay learning (ADR 45).
-            stage::shell(lab.host(standby)?, "ovs-appctl revalidator/purge").run("clearing flows")?;
+            let [root, ..] = settle(&lab, &probe)?;
             if !has_controller {
                 lab.controller_mut(1)?.kill()?;
             }
             let (mark, survives) = (probe.mark(), |flow: &Flow| flow.to != vm_on(root));
             inject(&mut lab, root)?;
             probe.wait_until_calm(mark, 2 * CALM, PATIENCE, survives)?;
-            probe.judge(mark, || {
-                let report = probe.report_of(mark, survives);
-                let gap = |from| report.clone().only(|flow| flow.from == from).longest_gap();
-                let [vlan, vms] = [OFFICE, "asking"].map(gap);
-                let event = format!("root {fault}{}", if has_controller { "" } else { ", no controller" });
-                eprintln!("GAP {event:<30} {:>14} {:>12}", vlan.as_millis(), vms.as_millis());
-                assert!(vlan <= vms.mul_f64(1.2), "{event}:\n{report}");
-                Ok(())
-            })?;
+            let report = probe.report_of(mark, survives);
+            let [vlan, vms] = [OFFICE, "asking"].map(|from| report.clone().only(|flow| flow.from == from));
+            let event = format!("root {fault}{}", if has_controller { "" } else { ", no controller" });
+            eprintln!(
+                "GAP {event:<30} {:>14} {:>12}",
+                vlan.longest_gap().as_millis(),
+                vms.longest_gap().as_millis()
+            );
+            vms.check_gaps(FAILOVER)?;
+            vlan.check_gaps(vms.longest_gap().mul_f64(1.2).min(FAILOVER) + REVALIDATION)?;
             repair(&mut lab, root)?;
             if !has_controller {
                 lab.controller_mut(1)?.start()?;
@@ -70,36 +74,39 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
 }
 
 #[test]
-fn exclusive_silent_vms_stay_reachable_through_drains_lost_carriers_and_partitions() {
+fn exclusive_silent_vms_stay_reachable_through_drains_lost_links_and_partitions() {
     end_to_end!(|| {
         let mut lab = joined(0)?;
         lab.pin_neighbours(BLUE)?;
         let probe = lab.probe(&plan(&lab))?;
         let measure =
-            |lab: &mut Lab, event: &str, limit_ms, act: &dyn Fn(&mut Lab, [HostName; 3]) -> Result<()>| {
+            |lab: &mut Lab, event: &str, limit, act: &dyn Fn(&mut Lab, [HostName; 3]) -> Result<()>| {
                 let (roles, mark) = (settle(lab, &probe)?, probe.mark());
                 act(lab, roles)?;
                 probe.wait_until_calm(probe.mark(), 2 * CALM, PATIENCE, |_| true)?;
-                stage::assert_report(&probe, mark, |report| {
-                    eprintln!("GAP {event:<30} {:>14}", report.longest_gap().as_millis());
-                    assert!(report.longest_gap() < Duration::from_millis(limit_ms), "{event}:\n{report}");
-                })
-                .map(|()| roles)
+                let report = probe.report(mark);
+                eprintln!("GAP {event:<30} {:>14}", report.longest_gap().as_millis());
+                report.check_gaps(limit).map(|()| roles)
             };
-        let [root, ..] = measure(&mut lab, "root drained", 1500, &|lab, [root, ..]| {
+        let [root, ..] = measure(&mut lab, "root drained", stage::SILENT_MOVE_GAP, &|lab, [root, ..]| {
             lab.ctl(&format!("host drain {root}")).map(drop)
         })?;
         lab.ctl(&format!("host undrain {root}"))?;
 
         let [root, standby, _] =
-            measure(&mut lab, "carrier lost", 2500, &|lab, [root, ..]| lab.cut(root, Underlay::Site))?;
+            measure(&mut lab, "link lost", LINK_LOSS, &|lab, [root, ..]| lab.cut(root, Underlay::Site))?;
         assert_eq!(lab.star_centers(BLUE)?["p1"], standby);
         let refused = lab.ctl(&format!("network move-center blue --to {root}")).unwrap_err().chain();
         assert!(refused.contains("no carrier"), "{refused}");
         lab.restore(root, Underlay::Site)?;
 
         let [root, standby, _] =
-            measure(&mut lab, "root and standby partitioned", 1500, &|lab, [root, standby, _]| {
+            measure(&mut lab, "root and standby partitioned", FAILOVER + REVALIDATION, &|lab,
+                                                                                         [
+                root,
+                standby,
+                _,
+            ]| {
                 lab.cut_path(root, standby)
             })?;
         stage::wait_for_output(&lab, "verify", 9, "detour through the VLAN")?;
@@ -130,7 +137,7 @@ fn exclusive_idle_vms_are_reached_after_a_frozen_root_resumes() {
         lab.thaw(root)?;
         settle(&lab, &control)?;
         let is_reached = |host| lab.wait_for_ping(OFFICE, &vm_on(host), 10 * CALM);
-        control.judge(mark, || [root, leaf, FAR, behind].into_iter().try_for_each(is_reached))
+        control.excuse_if_busy(mark, [root, leaf, FAR, behind].into_iter().try_for_each(is_reached))
     });
 }
 

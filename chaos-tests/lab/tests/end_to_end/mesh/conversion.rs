@@ -1,5 +1,7 @@
 //! Conversions of a network in use: no frame arrives twice, and all VMs are reached afterwards.
 
+use std::time::Duration;
+
 use asterism_lab::probe::{Flow, Mark, Probe};
 use asterism_lab::scenario::Broadcasters;
 use asterism_lab::{Cidr, Daemons, HostName, Lab, Result, Underlay, VmSpec};
@@ -9,6 +11,8 @@ use crate::end_to_end::stage::{self, CALM, PATIENCE, end_to_end};
 
 /// Label of further VMs in the network, which never broadcast. The last of them only answers.
 const SILENT: &str = "mute";
+/// Hosts that change more than 0.2 s apart wait for BFD.
+const LONGEST: Duration = Duration::from_millis(2_500);
 
 #[test]
 fn exclusive_dual_stars_become_a_mesh_and_stars_again() {
@@ -16,7 +20,8 @@ fn exclusive_dual_stars_become_a_mesh_and_stars_again() {
         let mut lab = stage::cluster(2, 3)?;
         let traffic = Traffic::start(&mut lab, "dual")?;
         traffic.convert(&lab, "mesh")?;
-        traffic.convert(&lab, "stars")
+        traffic.convert(&lab, "stars")?;
+        traffic.probe.report(traffic.start).check_gaps(LONGEST)
     });
 }
 
@@ -139,8 +144,8 @@ impl Traffic {
         }
         self.wait_for_answers(|_| true)?;
         let received = count_broadcasts(&self.broadcasters)?;
-        stage::assert_report(&self.probe, self.start, |report| {
-            assert_eq!((report.duplicates(), received.twice), (0, 0), "{report}\n{received:?}");
-        })
+        let report = self.probe.report(self.start);
+        assert_eq!((report.duplicates(), received.twice), (0, 0), "{report}\n{received:?}");
+        Ok(())
     }
 }

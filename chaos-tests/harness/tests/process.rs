@@ -6,7 +6,7 @@ use asterism_chaos::{
     process::{Options, Outcome, disk::Disk, run},
     sim::Rng,
 };
-use asterism_lab::{LabError, find_program, in_sandbox, sandbox::cannot_run};
+use asterism_lab::{LabError, end_to_end, in_sandbox, sandbox::cannot_run};
 use asterism_raft::parts::{SnapshotDisk as _, SnapshotFiles};
 
 /// Few enough faults that every plan contains them all. `make chaos` covers the others.
@@ -14,9 +14,8 @@ const FAULTS: &[&str] = &["kill", "pause", "partition", "power", "host-death"];
 
 #[test]
 fn real_controllers_and_hosts_keep_every_promise() {
-    let test = "real_controllers_and_hosts_keep_every_promise";
-    if are_programs_built(test) && has_disks(test) {
-        in_sandbox!(|| keep_every_promise("controllers", FAULTS, 10));
+    if has_disks("real_controllers_and_hosts_keep_every_promise") {
+        end_to_end!(|| keep_every_promise("controllers", FAULTS, 10));
     }
 }
 
@@ -26,17 +25,7 @@ const MAINTENANCE: &[&str] =
 
 #[test]
 fn pools_in_daily_use_keep_every_interface_and_network() {
-    if are_programs_built("pools_in_daily_use_keep_every_interface_and_network") {
-        in_sandbox!(|| keep_every_promise("pools", MAINTENANCE, 20));
-    }
-}
-
-fn are_programs_built(test: &str) -> bool {
-    let missing = ["asterismd", "asterctl"].into_iter().find_map(|program| find_program(program).err());
-    if let Some(error) = &missing {
-        cannot_run(test, &error.to_string());
-    }
-    missing.is_none()
+    end_to_end!(|| keep_every_promise("pools", MAINTENANCE, 20));
 }
 
 fn has_disks(test: &str) -> bool {

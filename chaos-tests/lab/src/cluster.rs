@@ -16,9 +16,10 @@ use crate::{
         ClusterStatus, Fence, HostAnswer, HostStatus, NetworkStatus, ReplicaState, ReplicaStatus,
         TopologyStatus,
     },
+    builder::LabBuilder,
     controller::Controller,
     error::{LabError, Result},
-    host::{HostState, TRANSPORT_BRIDGE},
+    host::TRANSPORT_BRIDGE,
     lab::Lab,
     wait::until,
     xapi::{self, XAPI_PASSWORD, XAPI_USER},
@@ -30,6 +31,15 @@ pub const TRANSPORT: &str = "storage";
 const UNDERLAY_MTU: u32 = 1500;
 /// Time for new replicas to start listening, with a margin for a busy machine.
 const READY: Duration = Duration::from_secs(30);
+
+impl LabBuilder {
+    /// # Errors
+    /// As [`Self::build`] and [`Lab::bootstrap_cluster`], which it calls.
+    pub fn bootstrap(self) -> Result<Lab> {
+        let lab = self.build()?;
+        lab.bootstrap_cluster().map(|()| lab)
+    }
+}
 
 impl Lab {
     /// Initializes the cluster and registers all pools and hosts.
@@ -71,8 +81,7 @@ impl Lab {
         let own = self.hosts().map(|host| host.name()).filter(|host| host.pool == pool);
         let own: BTreeSet<String> = own.map(|host| host.to_string()).collect();
         until(format!("the hosts of {name} are listed"), READY, || {
-            let hosts: Vec<NamedHost> =
-                self.ask_json_list(&["host", "list"]).map_err(|error| error.chain())?;
+            let hosts: Vec<NamedHost> = self.ask_json_list(&["host", "list"])?;
             let listed: BTreeSet<String> = hosts.into_iter().map(|host| host.name).collect();
             if own.is_subset(&listed) { Ok(()) } else { Err(format!("listed: {listed:?}")) }
         })
@@ -82,6 +91,17 @@ impl Lab {
     pub fn attachment(&self, pool: u8) -> String {
         let transport = if self.xapi.contains_key(&pool) { TRANSPORT_BRIDGE } else { TRANSPORT };
         format!("p{pool}:{transport}")
+    }
+
+    /// Creates a network over these pools, with further options, and returns its id.
+    ///
+    /// # Errors
+    /// When the controllers refuse.
+    pub fn create_network(&self, name: &str, pools: &[u8], options: &[&str]) -> Result<u32> {
+        let pools: Vec<String> = pools.iter().map(|pool| self.attachment(*pool)).collect();
+        let pools: Vec<&str> = pools.iter().flat_map(|pool| ["--pool", pool]).collect();
+        self.asterctl_ok(&[["network", "create", name].as_slice(), &pools, options].concat())?;
+        Ok(self.network(name)?.id)
     }
 
     /// Initializes an empty cluster.
@@ -133,7 +153,7 @@ impl Lab {
     /// [`LabError::Deadline`] with the last status of the replicas.
     pub fn wait_for_leader(&self, deadline: Duration) -> Result<u8> {
         until("a leader", deadline, || {
-            let status = self.cluster_status().map_err(|error| error.chain())?;
+            let status = self.cluster_status()?;
             let leads = |replica: &&ReplicaStatus| {
                 replica.status.as_ref().is_some_and(|state| state.role == "leader")
             };
@@ -151,7 +171,7 @@ impl Lab {
     /// [`LabError::Deadline`] with the progress of each replica.
     pub fn wait_for_all_replicas(&self, deadline: Duration) -> Result<u64> {
         until("all controllers hold the same state", deadline, || {
-            let status = self.cluster_status().map_err(|error| error.chain())?;
+            let status = self.cluster_status()?;
             let states: Vec<&ReplicaState> =
                 status.replicas.iter().filter_map(|replica| replica.status.as_ref()).collect();
             let equal = |pair: &[&ReplicaState]| {
@@ -204,6 +224,13 @@ impl Lab {
         self.ask_json(&["topology", network])
     }
 
+    /// # Errors
+    /// When no replica answers, or the network has no root.
+    pub fn root(&self, network: &str) -> Result<HostName> {
+        let missing = || LabError::Invalid { what: format!("{network} has no root") };
+        self.topology(network)?.root.ok_or_else(missing)?.parse()
+    }
+
     /// The star-centers of a network, by pool name.
     ///
     /// # Errors
@@ -240,9 +267,9 @@ impl Lab {
     /// # Errors
     /// When a host's database does not answer.
     pub fn fences(&self) -> Result<BTreeMap<HostName, Fence>> {
-        let running = self.hosts().filter(|host| host.state() == HostState::Running);
-        let fences =
-            running.map(|host| Ok((host.name(), host.vsctl().fence()?.as_deref().and_then(Fence::parse))));
+        let fences = self
+            .running_hosts()
+            .map(|host| Ok((host.name(), host.vsctl().fence()?.as_deref().and_then(Fence::parse))));
         let fences = fences.filter_map(|pair: Result<_>| match pair {
             Ok((name, fence)) => fence.map(|fence| Ok((name, fence))),
             Err(error) => Some(Err(error)),
@@ -256,7 +283,7 @@ impl Lab {
     /// [`LabError::Deadline`] with the unclaimed hosts.
     pub fn wait_for_new_epoch(&self, before: &BTreeMap<HostName, Fence>, deadline: Duration) -> Result<()> {
         until("a new leader claims every host", deadline, || {
-            let after = self.fences().map_err(|error| error.chain())?;
+            let after = self.fences()?;
             let behind = after
                 .iter()
                 .filter(|(name, fence)| before.get(name).is_some_and(|old| fence.epoch <= old.epoch));
@@ -306,14 +333,4 @@ fn random_cluster_id() -> Result<String> {
     let uuid = std::fs::read_to_string("/proc/sys/kernel/random/uuid")
         .map_err(|source| LabError::io("reading a random id", source))?;
     Ok(uuid.chars().filter(char::is_ascii_hexdigit).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_cluster_id_has_32_digits() {
-        assert_eq!(random_cluster_id().unwrap().len(), 32);
-    }
 }

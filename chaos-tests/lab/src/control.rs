@@ -12,7 +12,7 @@ use crate::{
     host::{BridgeRef, Host, OvsdbListen},
     parallel,
     probe::Endpoint,
-    vm::{Cidr, MTU_DEFAULT, Vm, VmSpec},
+    vm::{Vm, VmSpec},
 };
 
 /// Above the numbers of pools, controllers and the operator in the address plan.
@@ -49,14 +49,8 @@ fn connect(host: &Host, peer: &Host) -> Result<Vm> {
     host.vsctl().add_bridge(BRIDGE)?;
     host.vsctl().add_tunnel(BRIDGE, "tunnel", "vxlan", peer, 1)?;
     let number = host.name().host;
-    let spec = VmSpec {
-        name: format!("control-vm{number}"),
-        host: host.name(),
-        network: BRIDGE.into(),
-        bridge: BridgeRef::Named(BRIDGE.into()),
-        cidr: Cidr::new([192, 168, 0, number].into(), 24),
-        mtu: MTU_DEFAULT,
-    };
+    let spec = VmSpec::new(BRIDGE, BridgeRef::Named(BRIDGE.into()), host.name());
+    let spec = VmSpec { name: format!("control-vm{number}"), ..spec };
     let vm = Vm::build(spec, u16::MAX - u16::from(number))?;
     vm.plug(host).map(|()| vm)
 }

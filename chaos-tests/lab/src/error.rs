@@ -76,6 +76,13 @@ pub enum LabError {
 /// Result of laboratory operations.
 pub type Result<T, E = LabError> = std::result::Result<T, E>;
 
+/// Lets `?` make an error the reason to keep polling in [`crate::wait::until`].
+impl From<LabError> for String {
+    fn from(error: LabError) -> Self {
+        error.chain()
+    }
+}
+
 impl LabError {
     /// An I/O failure, with what was being done.
     pub fn io(doing: impl Into<String>, source: impl Into<io::Error>) -> Self {

@@ -165,7 +165,7 @@ impl Fabric {
         )
     }
 
-    /// Pulls a cable: the carrier goes at both ends.
+    /// Pulls a cable: the link goes down at both ends.
     ///
     /// # Errors
     /// When the node has no such cable.

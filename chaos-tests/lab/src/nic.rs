@@ -19,7 +19,7 @@ const UNPLUGGED: &str = "unplugged";
 /// would block all sends until the kernel gives up on it.
 const WAITING_FOR_NEIGHBOUR: u8 = 4;
 
-/// Whether ARP entries are dropped when the carrier goes; Linux 5.16 and later.
+/// Whether ARP entries are dropped when the link goes down; Linux 5.16 and later.
 const KEEP_NEIGHBOURS: &str = "/proc/sys/net/ipv4/conf/eth0/arp_evict_nocarrier";
 
 /// A pair of virtual Ethernet devices, one of them the VM's.
@@ -48,7 +48,7 @@ impl Nic {
         vm.ip("creating the NIC", lines)?;
         // No hardware computes offloaded checksums here: pings would pass, but TCP would hang.
         Tool::new("ethtool").args(["-K", "eth0", "tx", "off"]).inside(vm).run("turning offload off")?;
-        // A real guest keeps its ARP cache during migration. Here the carrier drops, which would flush the
+        // A real guest keeps its ARP cache during migration. Here the link drops, which would flush the
         // cache.
         match vm.enter(|| fs::write(KEEP_NEIGHBOURS, "0")).and_then(|written| written) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {

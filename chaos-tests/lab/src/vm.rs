@@ -80,6 +80,15 @@ pub struct VmSpec {
     pub mtu: u16,
 }
 
+impl VmSpec {
+    /// The VM `NETWORK-pPhH`. Its address follows from the host alone, so that networks share addresses.
+    pub fn new(network: &str, bridge: BridgeRef, host: HostName) -> Self {
+        let name = format!("{network}-{}", host.flat());
+        let cidr = Cidr::new([172, 16, host.pool, host.host].into(), 16);
+        Self { name, host, network: network.into(), bridge, cidr, mtu: MTU_DEFAULT }
+    }
+}
+
 /// A running VM.
 #[derive(Debug)]
 pub struct Vm {

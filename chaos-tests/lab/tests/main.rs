@@ -7,4 +7,3 @@ mod hosts;
 mod probing;
 mod sandbox;
 mod scenarios;
-mod xapi;

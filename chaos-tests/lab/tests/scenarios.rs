@@ -5,14 +5,11 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use asterism_lab::sandbox::cannot_run;
 use asterism_lab::scenario::{self, RunOptions, Scenario};
-use asterism_lab::{LabError, Result, find_program, in_sandbox};
+use asterism_lab::{LabError, Result, end_to_end};
 
 /// Probes cause most of the switches' load. The promised gaps are multiples of this interval.
 const PROBE_INTERVAL: Duration = Duration::from_millis(50);
-
-const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
 
 /// Declares a test for each scenario file, and the list of them all.
 macro_rules! scenarios {
@@ -21,11 +18,7 @@ macro_rules! scenarios {
         $(
             #[test]
             fn $test() {
-                let missing = ["asterismd", "asterctl"].into_iter().find_map(|program| find_program(program).err());
-                match missing {
-                    Some(error) => cannot_run(stringify!($test), &error.to_string()),
-                    None => in_sandbox!(|| holds($file), LAB),
-                }
+                end_to_end!(|| holds($file));
             }
         )+
     };

@@ -55,9 +55,9 @@ pub(super) fn reach(world: &mut World, probe: &Probe, broadcasters: &Broadcaster
 }
 
 fn is_healthy(world: &mut World) -> Result<(), String> {
-    world.plug_vms().map_err(|error| error.chain())?;
+    world.plug_vms()?;
     // A controller whose disk failed late may have exited after the repair.
-    world.supervise_controllers().map_err(|error| error.chain())?;
+    world.supervise_controllers()?;
     replace_lost(world)?;
     if !world.unplugged.is_empty() {
         return Err(format!("the networks have not come back to {:?}", world.unplugged));
@@ -78,7 +78,7 @@ fn replace_lost(world: &mut World) -> Result<(), String> {
         }
         // After an error, the next round repeats the same request.
         let new = world.spares[0];
-        world.start(new).map_err(|error| error.chain())?;
+        world.start(new)?;
         nemesis::replace(world, node, new).map_err(|(_, why)| why)?;
         world.spares.remove(0);
         world.lost.remove(&node);
@@ -123,7 +123,7 @@ fn replicas_are_equal(world: &mut World) -> Result<(), String> {
 
 /// Runs `asterctl verify`, as an operator would.
 fn is_verified(world: &World) -> Result<(), String> {
-    let verified = world.lab.asterctl(&["verify"]).map_err(|error| error.chain())?;
+    let verified = world.lab.asterctl(&["verify"])?;
     if verified.status.success() {
         return Ok(());
     }
@@ -131,9 +131,9 @@ fn is_verified(world: &World) -> Result<(), String> {
 }
 
 fn is_quiet(world: &World) -> Result<(), String> {
-    let before = world.lab.journals().map_err(|error| error.chain())?;
+    let before = world.lab.journals()?;
     wait::pause(QUIET);
-    let writes = world.lab.writes_since(&before).map_err(|error| error.chain())?;
+    let writes = world.lab.writes_since(&before)?;
     match writes.first() {
         None => Ok(()),
         Some((host, entry)) => Err(format!("{} writes in {QUIET:?}, as to {host}: {entry}", writes.len())),
@@ -156,7 +156,7 @@ fn is_steered(world: &World) -> Result<(), String> {
     for host in state.hosts().values() {
         let name = asterism_api::convert::host(&state, host).name;
         let active = name.parse().and_then(|name| world.lab.host(name)?.active_members());
-        let active = active.map_err(|error| error.chain())?;
+        let active = active?;
         let target = targets.host(host.id);
         for port in target.bridges.values().flat_map(|bridge| bridge.ports.values()) {
             if let [first, _, ..] = &port.tunnels[..]
@@ -174,7 +174,7 @@ fn has_targets(world: &World) -> Result<(), String> {
     let state = read_state(world)?;
     has_acknowledged_networks(world, &state)?;
     let targets = Targets::of(&state);
-    let rows = world.lab.rows().map_err(|error| error.chain())?;
+    let rows = world.lab.rows()?;
     for host in state.hosts().values() {
         let name = asterism_api::convert::host(&state, host).name;
         let rows = name.parse::<HostName>().ok().and_then(|name| rows.get(&name));

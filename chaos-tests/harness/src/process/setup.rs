@@ -7,7 +7,7 @@ use std::{
 };
 
 use asterism_api::v1::{Consistency, GetSettingsRequest};
-use asterism_lab::{BridgeRef, Cidr, HostName, Lab, LabError, MTU_DEFAULT, Result, VmSpec};
+use asterism_lab::{BridgeRef, Cidr, Lab, LabError, Result, VmSpec};
 
 use super::{
     Options, client_pool::ClientPool, disk::Disk, nemesis, record::Record, traffic::Site, world::World,
@@ -46,7 +46,7 @@ pub(super) fn build(options: &Options) -> Result<World> {
     }
     lab.bootstrap_cluster_of(&members)?;
     for network in [MAIN, OTHER] {
-        create(&lab, network, options.pools)?;
+        lab.create_network(network, &Vec::from_iter(1..=options.pools), &["--wait", "verified"])?;
     }
     if has_gateway(options) {
         add_gateway(&mut lab, options.pools)?;
@@ -65,7 +65,7 @@ pub(super) fn site(lab: &Lab) -> Site {
         |text: String| text.split_once(':').map(|(pool, name)| (pool.to_owned(), name.to_owned()));
     Site {
         transports: attachments.filter_map(transport).collect(),
-        hosts: lab.hosts().map(|host| host.name()).collect(),
+        hosts: lab.host_names(),
         network: MAIN.into(),
     }
 }
@@ -85,13 +85,6 @@ fn mount_disks(lab: &mut Lab, controllers: u8) -> Result<BTreeMap<u8, Disk>> {
     (1..=controllers).map(mount).collect()
 }
 
-fn create(lab: &Lab, network: &str, pools: u8) -> Result<()> {
-    let pools: Vec<String> = (1..=pools).map(|pool| lab.attachment(pool)).collect();
-    let pools = pools.iter().flat_map(|pool| ["--pool", pool]);
-    let words = ["network", "create", network, "--wait", "verified"].into_iter().chain(pools);
-    lab.asterctl_ok(&words.collect::<Vec<_>>()).map(drop)
-}
-
 /// Half of the runs with all faults have a gateway. It is in the last pool, which must be a static one.
 fn has_gateway(options: &Options) -> bool {
     let is_named = |names: &Vec<String>| names.iter().any(|name| name == nemesis::LINK.name);
@@ -104,21 +97,12 @@ fn add_gateway(lab: &mut Lab, pool: u8) -> Result<()> {
 }
 
 fn add_vms(lab: &mut Lab) -> Result<()> {
-    let hosts: Vec<HostName> = lab.hosts().map(|host| host.name()).collect();
+    let hosts = lab.host_names();
     for (network, count) in [(MAIN, hosts.len()), (OTHER, OTHER_VMS)] {
         let bridge = BridgeRef::OfNetwork(lab.network(network)?.id);
         // From both ends of the list, so that the other network's VMs are of several pools, too.
         let ends = hosts.iter().step_by((hosts.len() / count).max(1)).take(count);
-        for host in ends {
-            lab.add_vm(VmSpec {
-                name: format!("{network}-{}", host.flat()),
-                host: *host,
-                network: network.into(),
-                bridge: bridge.clone(),
-                cidr: Cidr::new([172, 16, host.pool, host.host].into(), 16),
-                mtu: MTU_DEFAULT,
-            })?;
-        }
+        lab.add_vms(ends.map(|host| VmSpec::new(network, bridge.clone(), *host)))?;
     }
     Ok(())
 }

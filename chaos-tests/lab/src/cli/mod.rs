@@ -86,7 +86,7 @@ enum Command {
     Vm(remote::VmCommand),
     /// Probe pairs of VMs and report packet loss and gaps
     Probe(probe::ProbeCommand),
-    /// Disconnect a link of a host (both ends lose carrier), or isolate a controller
+    /// Disconnect a link of a host (both ends go down), or isolate a controller
     Cut(remote::Cable),
     /// Reconnect a host or controller
     Restore(remote::Cable),

@@ -10,7 +10,7 @@ use super::{
 
 /// Kills the star-center of a pool other than the root's.
 pub(super) fn kill_star_center(testbed: &mut Testbed) -> Result<StepResult> {
-    let root = root(testbed)?;
+    let root = testbed.lab.root(BLUE)?;
     let centers = testbed.lab.star_centers(BLUE)?;
     // Prefer the pool that has both networks, unless it contains the root.
     let other = |host: &&HostName| host.pool != root.pool;
@@ -20,7 +20,7 @@ pub(super) fn kill_star_center(testbed: &mut Testbed) -> Result<StepResult> {
 
 /// Kills the root: the star-center of the pool-center.
 pub(super) fn kill_root(testbed: &mut Testbed) -> Result<StepResult> {
-    let root = root(testbed)?;
+    let root = testbed.lab.root(BLUE)?;
     kill(testbed, root, root)
 }
 
@@ -74,13 +74,8 @@ fn kill(testbed: &mut Testbed, host: HostName, root: HostName) -> Result<StepRes
 /// Waits until the dead host is no longer a center.
 fn wait_for_another(testbed: &Testbed, dead: HostName) -> Result<()> {
     let replaced = || {
-        let centers = testbed.lab.star_centers(BLUE).map_err(|error| error.chain())?;
+        let centers = testbed.lab.star_centers(BLUE)?;
         if centers.values().any(|center| *center == dead) { Err(format!("{centers:?}")) } else { Ok(()) }
     };
     Ok(asterism_lab::wait::until("another center is elected", TIMEOUT, replaced)?)
-}
-
-pub(super) fn root(testbed: &Testbed) -> Result<HostName> {
-    let root = testbed.lab.topology(BLUE)?.root.context("the network has no root")?;
-    Ok(root.parse()?)
 }

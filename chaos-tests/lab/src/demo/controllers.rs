@@ -69,7 +69,7 @@ pub(super) fn pause_leader(testbed: &mut Testbed) -> Result<StepResult> {
 }
 
 /// Measures the time to commit a write that affects no host.
-fn time_to_write(testbed: &Testbed, pool: &str) -> Result<Duration> {
+pub(super) fn time_to_write(testbed: &Testbed, pool: &str) -> Result<Duration> {
     let start = Instant::now();
     testbed.lab.asterctl_ok(&["pool", "add", pool, "--wait", "committed"])?;
     let took = start.elapsed();

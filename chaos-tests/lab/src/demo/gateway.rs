@@ -7,7 +7,6 @@ use asterism_lab::{
 };
 
 use super::{
-    centers::root,
     report::StepResult,
     testbed::{BLUE, TICK, Testbed, announce},
 };
@@ -15,13 +14,13 @@ use super::{
 /// Joins the network to a VLAN of the root's pool, and kills the root. The VMs only answer the machine.
 pub(super) fn kill_gateway(testbed: &mut Testbed) -> Result<StepResult> {
     if testbed.lab.office().is_none() {
-        let pool = root(testbed)?.pool;
-        let gateway = testbed.lab.add_vlan(pool, BLUE, Cidr::new([192, 168, 7, 254].into(), 24))?;
+        let pool = testbed.lab.root(BLUE)?.pool;
+        let gateway = testbed.lab.add_vlan(pool, BLUE, Cidr::new([172, 16, 254, 1].into(), 16))?;
         let command = format!("network update {BLUE} --gateway {gateway} --yes --wait verified");
         announce(&format!("   asterctl {command}"));
         testbed.lab.ctl(&command)?;
     }
-    let host = root(testbed)?;
+    let host = testbed.lab.root(BLUE)?;
     let lab = &testbed.lab;
     announce(lab.asterctl_ok(&["topology", BLUE])?.trim_end());
     let vms = lab.vms().filter(|vm| vm.spec().network == BLUE && vm.host() != host);

@@ -55,7 +55,7 @@ pub(super) fn add(testbed: &mut Testbed) -> Result<StepResult> {
     let start = Instant::now();
     let name = testbed.lab.add_host(STATIC_POOL)?;
     testbed.lab.register_host(name)?;
-    testbed.add_vm(&format!("blue-{}", name.flat()), BLUE, name, name.host.wrapping_add(100))?;
+    testbed.add_vms(BLUE, [name])?;
     let any = testbed.lab.vms().find(|vm| vm.host().pool == 1).context("pool 1 has no VM")?.name().to_owned();
     testbed.lab.wait_for_ping(&format!("blue-{}", name.flat()), &any, TIMEOUT)?;
     let took = start.elapsed();
@@ -109,9 +109,8 @@ pub(super) fn leaf(testbed: &Testbed, pool: u8) -> Result<HostName> {
 /// Creates a network over one pool and waits until every host of it but `except` has its bridge.
 fn create_and_see(testbed: &Testbed, network: &str, pool: u8, except: &[HostName]) -> Result<Duration> {
     let start = Instant::now();
-    let attached = testbed.lab.attachment(pool);
-    testbed.lab.asterctl_ok(&["network", "create", network, "--pool", &attached, "--wait", "committed"])?;
-    let bridge = asterism_lab::BridgeRef::OfNetwork(testbed.lab.network(network)?.id);
+    let id = testbed.lab.create_network(network, &[pool], &["--wait", "committed"])?;
+    let bridge = asterism_lab::BridgeRef::OfNetwork(id);
     for host in testbed.lab.hosts().filter(|host| host.name().pool == pool && !except.contains(&host.name()))
     {
         host.vsctl().wait_for_bridge(&bridge, TIMEOUT)?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use asterism_lab::{BROADCAST_PORT, HostName, Vm, broadcast_frame};
+use asterism_lab::{BROADCAST_PORT, Vm, broadcast_frame};
 
 use super::{
     report::StepResult,
@@ -26,7 +26,7 @@ pub(super) fn create_networks(testbed: &mut Testbed) -> Result<StepResult> {
 
 /// Returns the time until both networks were verified.
 fn create_with_vms(testbed: &mut Testbed) -> Result<Duration> {
-    let hosts: Vec<HostName> = testbed.lab.hosts().map(asterism_lab::Host::name).collect();
+    let hosts = testbed.lab.host_names();
     let mut pools: Vec<u8> = hosts.iter().map(|host| host.pool).collect();
     pools.dedup();
     let start = std::time::Instant::now();
@@ -37,12 +37,8 @@ fn create_with_vms(testbed: &mut Testbed) -> Result<Duration> {
     testbed.steered = &[BLUE, GREEN];
     let detours = [testbed.lab.detours(BLUE)?, testbed.lab.detours(GREEN)?].concat();
     anyhow::ensure!(detours.is_empty(), "hosts of new networks bypass their centers: {detours:?}");
-    for (number, host) in (1..).zip(&hosts) {
-        testbed.add_vm(&format!("blue-{}", host.flat()), BLUE, *host, number)?;
-    }
-    for (number, host) in (1..).zip(hosts.iter().filter(|host| host.pool == GREEN_POOL)) {
-        testbed.add_vm(&format!("green-{}", host.flat()), GREEN, *host, number)?;
-    }
+    testbed.add_vms(BLUE, hosts.clone())?;
+    testbed.add_vms(GREEN, hosts.into_iter().filter(|host| host.pool == GREEN_POOL))?;
     testbed.probe_all().map(|()| took)
 }
 
@@ -57,7 +53,7 @@ pub(super) fn isolation(testbed: &mut Testbed) -> Result<StepResult> {
     }
     let vni = lab.network(BLUE)?.vni.context("the network has no VNI")?;
     let everybody = lab.vms().next().context("there are no VMs")?.spec().cidr.broadcast();
-    let frame = broadcast_frame([192, 168, 7, 200].into(), everybody, BROADCAST_PORT, b"from an intruder");
+    let frame = broadcast_frame([172, 16, 254, 2].into(), everybody, BROADCAST_PORT, b"from an intruder");
     for host in lab.hosts() {
         lab.intruder().send_vxlan(host.name().transport(), vni, &frame, 3)?;
     }

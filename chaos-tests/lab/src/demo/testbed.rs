@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use anyhow::{Context, Result};
 use asterism_lab::{
-    AllRows, BridgeRef, Cidr, HostName, HostState, Lab, LabBuilder, MTU_DEFAULT, VmSpec,
+    AllRows, BridgeRef, HostName, Lab, LabBuilder, VmSpec,
     probe::{Flow, Mark, Probe, ProbePlan, ProbeReport},
     rows::{Journal, RowDiff},
 };
@@ -74,13 +74,11 @@ impl Testbed {
         })
     }
 
-    /// Adds a VM whose address is derived from `number`.
-    pub(super) fn add_vm(&mut self, name: &str, network: &str, host: HostName, number: u8) -> Result<()> {
+    /// Adds a VM of the network to each of these hosts.
+    pub(super) fn add_vms(&mut self, network: &str, hosts: impl IntoIterator<Item = HostName>) -> Result<()> {
         let bridge = BridgeRef::OfNetwork(self.lab.network(network)?.id);
-        let cidr = Cidr::new([192, 168, 7, number].into(), 24);
-        let spec =
-            VmSpec { name: name.into(), host, network: network.into(), bridge, cidr, mtu: MTU_DEFAULT };
-        self.lab.add_vm(spec).with_context(|| format!("adding VM {name}"))
+        let specs = hosts.into_iter().map(|host| VmSpec::new(network, bridge.clone(), host));
+        self.lab.add_vms(specs).with_context(|| format!("adding VMs to {network}"))
     }
 
     /// Starts probing all current VM pairs of all networks, and waits until they answer.
@@ -91,7 +89,7 @@ impl Testbed {
     /// Replaces all probes by these, and waits until they are answered.
     pub(super) fn probe_only(&mut self, plan: ProbePlan) -> Result<()> {
         self.probe = self.lab.probe(&plan.batched().with_control())?;
-        self.wait_until_calm_since(self.probe.mark()).map(drop)
+        self.wait_until_calm(&self.before()?).map(drop)
     }
 
     /// Takes the baseline from which losses, row changes and transactions are counted.
@@ -103,12 +101,7 @@ impl Testbed {
     /// Waits until the VMs on running hosts stop losing probes. Returns the time from `before` to the start
     /// of the loss-free period.
     pub(super) fn wait_until_calm(&self, before: &Baseline) -> Result<Duration> {
-        self.wait_until_calm_since(before.mark)
-    }
-
-    fn wait_until_calm_since(&self, mark: Mark) -> Result<Duration> {
-        let living = self.living();
-        Ok(self.probe.wait_until_calm(mark, CALM, TIMEOUT, |flow| living(flow))?)
+        Ok(self.probe.wait_until_calm(before.mark, CALM, TIMEOUT, self.lab.live_pairs())?)
     }
 
     /// Probe results since `before`, for VMs on running hosts.
@@ -118,7 +111,7 @@ impl Testbed {
 
     /// Like [`Self::probes_since`], for the pairs that `which` selects.
     pub(super) fn probes_of(&self, before: &Baseline, which: impl Fn(&Flow) -> bool) -> Result<ProbeReport> {
-        let living = self.living();
+        let living = self.lab.live_pairs();
         let report = self.probe.report(before.mark);
         Ok(report.only(|flow| living(flow) && which(flow)))
     }
@@ -154,13 +147,5 @@ impl Testbed {
         self.lab.keep_files(to)?;
         announce(&format!("logs, configurations and databases are in {}", to.display()));
         Ok(())
-    }
-
-    /// Selects pairs without a VM on a stopped host.
-    fn living(&self) -> impl Fn(&Flow) -> bool + use<> {
-        let runs = |name: HostName| self.lab.host(name).is_ok_and(|host| host.state() == HostState::Running);
-        let dead: std::collections::BTreeSet<String> =
-            self.lab.vms().filter(|vm| !runs(vm.host())).map(|vm| vm.name().to_owned()).collect();
-        move |flow| !dead.contains(&flow.from) && !dead.contains(&flow.to)
     }
 }

@@ -10,11 +10,12 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use asterism_lab::{ControllerState, Host, HostName, Lab, find_program, wait};
+use asterism_lab::{ControllerState, Lab, find_program, wait};
 use asterism_model::FeatureLevel;
 
 use super::{
     Step,
+    controllers::time_to_write,
     report::StepResult,
     run_steps,
     testbed::{BLUE, TIMEOUT, Testbed, announce},
@@ -63,13 +64,8 @@ fn has_lower_level(lab: &Lab) -> Result<bool> {
 }
 
 fn open(testbed: &mut Testbed) -> Result<StepResult> {
-    let words =
-        ["network", "create", BLUE, "--pool", "p1:storage", "--pool", "p2:storage", "--wait", "verified"];
-    testbed.lab.asterctl_ok(&words)?;
-    let hosts: Vec<HostName> = testbed.lab.hosts().map(Host::name).collect();
-    for (number, host) in (1..).zip(hosts) {
-        testbed.add_vm(&format!("blue-{}", host.flat()), BLUE, host, number)?;
-    }
+    testbed.lab.create_network(BLUE, &[1, 2], &["--wait", "verified"])?;
+    testbed.add_vms(BLUE, testbed.lab.host_names())?;
     testbed.probe_all()?;
     let before = testbed.before()?;
     let versions = testbed.lab.asterctl_ok(&["upgrade", "status"])?;
@@ -88,11 +84,11 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
         controller.install(program.to_owned());
         controller.start()?;
         // Its stored state is current already. Only a new entry shows that it follows the leader again.
-        write(&testbed.lab, &format!("restarted-{node}"))?;
+        time_to_write(testbed, &format!("restarted-{node}"))?;
         testbed.lab.wait_for_all_replicas(TIMEOUT)?;
         for leader in [node, node % 3 + 1] {
             testbed.lab.asterctl_ok(&["leader", "transfer", &leader.to_string()])?;
-            write(&testbed.lab, &format!("led-by-{leader}"))?;
+            time_to_write(testbed, &format!("led-by-{leader}"))?;
             testbed.lab.wait_for_all_replicas(TIMEOUT)?;
         }
         if node < 3 && is_finalizing_refused {
@@ -118,13 +114,6 @@ fn roll(testbed: &mut Testbed, program: &Path, is_finalizing_refused: bool) -> R
     })
 }
 
-/// Makes and reverts a change that affects no host.
-fn write(lab: &Lab, pool: &str) -> Result<()> {
-    lab.asterctl_ok(&["pool", "add", pool, "--wait", "committed"])?;
-    lab.asterctl_ok(&["pool", "remove", pool, "--wait", "committed"])?;
-    Ok(())
-}
-
 fn finalize(testbed: &mut Testbed) -> Result<StepResult> {
     let before = testbed.before()?;
     let output = testbed.lab.asterctl_ok(&["upgrade", "finalize"])?;
@@ -148,7 +137,7 @@ fn start_left_behind(testbed: &mut Testbed, older: &Path, newer: &Path) -> Resul
     controller.install(older.to_owned());
     controller.start()?;
     wait::until("the old version exits", TIMEOUT, || {
-        let controller = testbed.lab.controller_mut(LEFT_BEHIND).map_err(|error| error.chain())?;
+        let controller = testbed.lab.controller_mut(LEFT_BEHIND)?;
         match controller.state() {
             ControllerState::Stopped => Ok(()),
             ControllerState::Running | ControllerState::Paused => Err("still running".to_owned()),

@@ -126,7 +126,7 @@ impl<'a> Vsctl<'a> {
                 .map(|names| names.lines().find(|bridge| bridge == name).map(str::to_owned)),
             BridgeRef::OfNetwork(id) => self.bridge_of(*id),
         };
-        found.map_err(|error| error.chain())?.ok_or_else(|| "no such bridge".into())
+        found?.ok_or_else(|| "no such bridge".into())
     }
 
     fn tool(&self) -> Tool {

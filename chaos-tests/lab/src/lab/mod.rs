@@ -23,7 +23,7 @@ use crate::{
     controller::Controller,
     error::{LabError, Result},
     fabric::Fabric,
-    host::{Host, MuteHost, OvsdbListen},
+    host::{Host, HostState, MuteHost, OvsdbListen},
     intruder::Intruder,
     netns::Netns,
     operator::Operator,
@@ -102,6 +102,15 @@ impl Lab {
 
     pub fn hosts(&self) -> impl Iterator<Item = &Host> {
         self.hosts.values()
+    }
+
+    pub fn host_names(&self) -> Vec<HostName> {
+        self.hosts.keys().copied().collect()
+    }
+
+    /// The hosts that are neither dead nor frozen.
+    pub fn running_hosts(&self) -> impl Iterator<Item = &Host> {
+        self.hosts().filter(|host| host.state() == HostState::Running)
     }
 
     /// # Errors

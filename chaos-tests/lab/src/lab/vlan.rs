@@ -10,7 +10,7 @@ use crate::{
     address::{HostName, POOLS_MAX},
     error::{LabError, Result},
     host::{BridgeRef, Host, OvsdbListen, SITE_BRIDGE, SITE_NIC},
-    vm::{Cidr, MTU_DEFAULT, Vm, VmSpec},
+    vm::{Cidr, Vm, VmSpec},
     xapi::label,
 };
 
@@ -36,14 +36,7 @@ impl Lab {
         switch.join_site(&self.fabric)?;
         switch.vsctl().run(&format!("add-br {OFFICE} {SITE_BRIDGE} {TAG}"))?;
         let bridge = BridgeRef::Named(OFFICE.into());
-        let spec = VmSpec {
-            name: OFFICE.into(),
-            host: name,
-            network: network.into(),
-            bridge,
-            cidr,
-            mtu: MTU_DEFAULT,
-        };
+        let spec = VmSpec { name: OFFICE.into(), cidr, ..VmSpec::new(network, bridge, name) };
         let machine = Vm::build(spec, u16::MAX)?;
         machine.plug(&switch)?;
         for flow in [

@@ -11,9 +11,8 @@ use crate::{
     broadcast_probe::BroadcastProbe,
     control::ControlPair,
     error::Result,
-    host::HostState,
     parallel,
-    probe::{Endpoint, Probe, ProbePlan},
+    probe::{Endpoint, Flow, Probe, ProbePlan},
     rows::{Journal, JournalEntry, RowDiff, RowSnapshot},
     wait::until,
 };
@@ -46,6 +45,13 @@ impl Lab {
         Probe::start(plan, endpoints, plan.has_control().then(|| self.control_pair()).transpose()?)
     }
 
+    /// Selects the pairs without a VM on a host that is dead or frozen now.
+    pub fn live_pairs(&self) -> impl Fn(&Flow) -> bool + use<> {
+        let stopped = self.vms().filter(|vm| self.running_hosts().all(|host| host.name() != vm.host()));
+        let stopped: BTreeSet<String> = stopped.map(|vm| vm.name().to_owned()).collect();
+        move |flow| !stopped.contains(&flow.from) && !stopped.contains(&flow.to)
+    }
+
     fn control_pair(&self) -> Result<[Endpoint; 2]> {
         if let Some(pair) = self.control.get() {
             return Ok(pair.endpoints());
@@ -60,7 +66,7 @@ impl Lab {
     /// When there is no such VM, or a running switch does not answer.
     pub fn broadcast_probe(&self, vms: &[&str]) -> Result<BroadcastProbe> {
         // A broadcast is sent only once, so it must not fall into the `DEVICE_CHANGE_GAP` of a new VM.
-        let running: Vec<_> = self.hosts().filter(|host| host.state() == HostState::Running).collect();
+        let running: Vec<_> = self.running_hosts().collect();
         parallel::map(&running, |host| host.wait_for_revalidation()).into_iter().collect::<Result<()>>()?;
         BroadcastProbe::open(vms.iter().map(|name| self.vm(name)).collect::<Result<Vec<_>>>()?)
     }
@@ -70,8 +76,7 @@ impl Lab {
     /// # Errors
     /// When one of them does not answer.
     pub fn rows(&self) -> Result<AllRows> {
-        let running = self.hosts.values().filter(|host| host.state() == HostState::Running);
-        running.map(|host| Ok((host.name(), host.rows()?))).collect()
+        self.running_hosts().map(|host| Ok((host.name(), host.rows()?))).collect()
     }
 
     /// Row changes on each host since `before`, excluding fences. Skips new and stopped hosts.
@@ -89,8 +94,7 @@ impl Lab {
     /// # Errors
     /// When a database file cannot be read.
     pub fn journals(&self) -> Result<BTreeMap<HostName, Journal>> {
-        let running = self.hosts.values().filter(|host| host.state() == HostState::Running);
-        running.map(|host| Ok((host.name(), host.journal()?))).collect()
+        self.running_hosts().map(|host| Ok((host.name(), host.journal()?))).collect()
     }
 
     /// Transactions since `before`, excluding the switch's own and leaders' claims. Skips hosts whose

@@ -1,7 +1,7 @@
 //! The prober's thread: sends probes, answers them and records the answers.
 //!
 //! One thread and one `ppoll` serve all VMs and never block on a socket. A failed send (no neighbour, no
-//! carrier) counts as a lost probe, as it would for an application in the VM.
+//! link) counts as a lost probe, as it would for an application in the VM.
 
 use std::{
     cmp::Reverse,
@@ -19,7 +19,7 @@ use super::{flow_log::FlowLog, readable};
 
 /// Longest sleep: how soon the thread notices that it should end.
 const TICK: Duration = Duration::from_millis(50);
-/// Datagrams read from one socket before the others and the clock get their turn.
+/// Datagrams read from one socket before the others and the clock are served.
 const BURST: usize = 64;
 const MAGIC: [u8; 3] = *b"AST";
 const LENGTH: usize = 12;

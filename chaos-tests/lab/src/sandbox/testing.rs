@@ -29,12 +29,11 @@ pub enum Isolation {
 }
 
 /// Runs the test named `test` (its path in the test binary) in a sandbox; see [`crate::in_sandbox`].
-/// `program` is the `asterism-lab` binary, found beside the test binary when `None`.
 ///
 /// # Panics
 /// When the body fails, when the environment names an Open vSwitch that does not run, and, with `CI` set,
 /// when this system cannot run it: a test that did not run must not look green.
-pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
+pub fn run_isolated(test: &str) -> Isolation {
     if require().is_ok() {
         let hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| {
@@ -51,7 +50,7 @@ pub fn run_isolated(test: &str, program: Option<&str>) -> Isolation {
         cannot_run(test, &problems.join("\n"));
         return Isolation::CannotRunHere;
     }
-    let program = match program.map(PathBuf::from).map_or_else(lab_program, Ok) {
+    let program = match lab_program() {
         Ok(program) => program,
         Err(error) => {
             cannot_run(test, &error.to_string());
@@ -110,6 +109,16 @@ pub fn cannot_run(test: &str, why: &str) {
     report(&banner);
 }
 
+/// Whether `asterismd` and `asterctl` exist, which other packages build. If not, the test [`cannot_run`].
+pub fn programs_are_built() -> bool {
+    let missing =
+        ["asterismd", "asterctl"].into_iter().find_map(|program| crate::find_program(program).err());
+    if let Some(error) = &missing {
+        cannot_run(std::thread::current().name().unwrap_or("a test"), &error.to_string());
+    }
+    missing.is_none()
+}
+
 /// Test runners hide the output of tests that pass, so the line is also appended to the file that
 /// `ASTERISM_SKIPPED_TESTS` names.
 fn report(line: &str) {
@@ -146,15 +155,12 @@ fn lab_program() -> Result<PathBuf, SandboxError> {
 /// ```
 #[macro_export]
 macro_rules! in_sandbox {
-    ($body:expr) => {
-        $crate::in_sandbox!($body, None)
-    };
-    ($body:expr, $program:expr) => {{
+    ($body:expr) => {{
         fn here() {}
         let path = ::std::any::type_name_of_val(&here);
         // crate::module::test::here -> module::test, which is how the test harness calls it
         let test = path.split_once("::").map_or(path, |(_, rest)| rest).trim_end_matches("::here");
-        match $crate::sandbox::run_isolated(test, $program) {
+        match $crate::sandbox::run_isolated(test) {
             $crate::sandbox::Isolation::RunBodyNow => {
                 let body: fn() -> ::std::result::Result<(), $crate::LabError> = $body;
                 if let Err(error) = body() {
@@ -164,4 +170,14 @@ macro_rules! in_sandbox {
             $crate::sandbox::Isolation::Passed | $crate::sandbox::Isolation::CannotRunHere => {}
         }
     }};
+}
+
+/// Like [`in_sandbox`], for a test that runs controllers.
+#[macro_export]
+macro_rules! end_to_end {
+    ($body:expr) => {
+        if $crate::sandbox::programs_are_built() {
+            $crate::in_sandbox!($body);
+        }
+    };
 }

@@ -230,15 +230,7 @@ impl Monitors {
         }
         let (probe, broadcasters) = (lab.probe(&plan)?, Broadcasters::start(lab.vms())?);
         // Ignore losses while the switches learn the VMs' MACs, and hosts that are already dead.
-        let living: BTreeSet<HostName> = lab
-            .hosts()
-            .filter(|host| host.state() == crate::HostState::Running)
-            .map(|host| host.name())
-            .collect();
-        let vms = vms_of(lab, &living);
-        probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, |flow| {
-            vms.contains(&flow.from) && vms.contains(&flow.to)
-        })?;
+        probe.wait_until_calm(probe.mark(), CALM / 4, TIMEOUT, lab.live_pairs())?;
         let counted = broadcasters.tally().calls();
         Ok(Self { probe, broadcasters, counted })
     }

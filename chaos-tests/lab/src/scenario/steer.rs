@@ -37,13 +37,13 @@ impl Lab {
     /// When that takes more than 90 s.
     pub fn wait_until_steered(&self, network: &str) -> Result<()> {
         until(format!("no host of {network} bypasses its center"), TIMEOUT, || {
-            let detours = self.detours(network).map_err(|error| error.chain())?;
+            let detours = self.detours(network)?;
             if let Some((host, center)) = detours.first() {
                 return Err(format!("{host} bypasses {center}"));
             }
-            for host in self.hosts().filter(|host| host.state() == HostState::Running) {
+            for host in self.running_hosts() {
                 let open = host.find("Port", json!([["lacp", "==", "passive"]]));
-                if !open.map_err(|error| error.chain())?.is_empty() {
+                if !open?.is_empty() {
                     return Err(format!("{} has an open bond", host.name()));
                 }
             }

@@ -11,12 +11,11 @@ use super::{
 };
 use crate::{
     address::HostName,
-    cluster::TRANSPORT,
     error::{LabError, Result},
     fabric::{Loss, Underlay},
-    host::{BridgeRef, Daemons, Host, HostState},
+    host::{BridgeRef, Daemons, Host},
     lab::Lab,
-    vm::{Cidr, MTU_DEFAULT, VmSpec},
+    vm::VmSpec,
     wait,
 };
 
@@ -50,8 +49,7 @@ impl Testbed {
 
     /// Hosts whose daemons run.
     pub(super) fn living(&self) -> BTreeSet<HostName> {
-        let running = self.lab.hosts().filter(|host| host.state() == HostState::Running);
-        running.map(Host::name).collect()
+        self.lab.running_hosts().map(Host::name).collect()
     }
 
     /// Refreshes the roles if controllers run; otherwise keeps the last known ones.
@@ -102,7 +100,7 @@ impl Testbed {
                 };
                 let host = self.host(who)?;
                 match cable {
-                    // A change of the carrier would make the userspace switch drop tunnel packets.
+                    // A change of the link's state would make the userspace switch drop tunnel packets.
                     Cable::Cut if underlay == Underlay::Management => {
                         self.lab.lose(Loss::From { node: host.flat(), underlay })?;
                         self.lab.lose(Loss::To { node: host.flat(), underlay })
@@ -153,14 +151,11 @@ impl Testbed {
     }
 
     fn create(&mut self, words: &NetworkSpec) -> Result<()> {
-        let pools = words.pools.iter().flat_map(|pool| ["--pool".to_owned(), format!("p{pool}:{TRANSPORT}")]);
-        let options: Vec<String> = pools.chain(flags(&words.options)).collect();
+        let options = flags(&words.options);
+        let options: Vec<&str> = options.iter().map(String::as_str).chain(["--wait", "committed"]).collect();
         for number in 1..=words.count {
             let name = if words.count == 1 { words.name.clone() } else { format!("{}{number}", words.name) };
-            let head = ["network", "create", &name, "--wait", "committed"].map(str::to_owned);
-            let all: Vec<String> = head.into_iter().chain(options.iter().cloned()).collect();
-            self.lab.asterctl_ok(&all.iter().map(String::as_str).collect::<Vec<_>>())?;
-            let id = self.lab.network(&name)?.id;
+            let id = self.lab.create_network(&name, &words.pools, &options)?;
             self.networks.push((name, id));
         }
         self.wait_settled()
@@ -171,7 +166,10 @@ impl Testbed {
         let networks =
             if in_all { self.networks.as_slice() } else { self.networks.get(..1).unwrap_or_default() };
         for (number, (network, id)) in (1..).zip(networks.to_vec()) {
-            let specs = hosts.iter().map(|host| vm(number, &network, id, *host));
+            let specs = hosts.iter().map(|host| VmSpec {
+                name: format!("n{number}-{}", host.flat()),
+                ..VmSpec::new(&network, BridgeRef::OfNetwork(id), *host)
+            });
             let missing: Vec<VmSpec> = specs.filter(|spec| self.lab.vm(&spec.name).is_err()).collect();
             self.lab.add_vms(missing)?;
         }
@@ -221,8 +219,7 @@ impl Testbed {
         let living = self.living();
         let able = &living - &self.drained;
         wait::until_every("all is settled", TIMEOUT, POLL_INTERVAL, || {
-            let pictures: Vec<Topology> =
-                self.lab.ask_json_list(&["topology"]).map_err(|error| error.chain())?;
+            let pictures: Vec<Topology> = self.lab.ask_json_list(&["topology"])?;
             let open = pictures.iter().find_map(|topology| topology.unsettled(&able, &living));
             match open {
                 Some(problem) => Err(problem),
@@ -246,17 +243,4 @@ impl Testbed {
 /// `--key value` of each option.
 fn flags(options: &[(String, String)]) -> Vec<String> {
     options.iter().flat_map(|(key, value)| [format!("--{key}"), value.clone()]).collect()
-}
-
-/// The VM of the n-th network on a host; its address follows from the host alone, so that networks share
-/// addresses.
-fn vm(number: u16, network: &str, id: u32, host: HostName) -> VmSpec {
-    VmSpec {
-        name: format!("n{number}-{}", host.flat()),
-        host,
-        network: network.into(),
-        bridge: BridgeRef::OfNetwork(id),
-        cidr: Cidr::new([172, 16, host.pool, host.host].into(), 16),
-        mtu: MTU_DEFAULT,
-    }
 }

@@ -9,7 +9,7 @@ pub(crate) mod traffic;
 use std::time::Duration;
 
 use anyhow::Result;
-use asterism_lab::{BridgeRef, Cidr, Host, HostName, Lab, MTU_DEFAULT, VmSpec, wait};
+use asterism_lab::{BridgeRef, HostName, Lab, VmSpec, wait};
 
 /// Also the names of the networks.
 const SHAPES: [&str; 2] = ["stars", "mesh"];
@@ -19,15 +19,12 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Two pools, each with half of the hosts.
 fn build_lab(hosts: u8) -> Result<Lab> {
-    let lab = Lab::builder().pools(2).hosts(hosts / 2).controllers(1).build()?;
-    lab.bootstrap_cluster()?;
-    Ok(lab)
+    Ok(Lab::builder().pools(2).hosts(hosts / 2).controllers(1).bootstrap()?)
 }
 
 /// Creates a network over both pools.
 fn create(lab: &Lab, name: &str, shape: &str) -> Result<()> {
-    let [one, other] = [1, 2].map(|pool| lab.attachment(pool));
-    lab.ctl(&format!("network create {name} --pool {one} --pool {other} --shape {shape} --wait committed"))?;
+    lab.create_network(name, &[1, 2], &["--shape", shape, "--wait", "committed"])?;
     Ok(())
 }
 
@@ -36,19 +33,12 @@ fn create_both(lab: &mut Lab) -> Result<()> {
     for shape in SHAPES {
         create(lab, shape, shape)?;
         let bridge = BridgeRef::OfNetwork(lab.network(shape)?.id);
-        hosts(lab).into_iter().try_for_each(|host| lab.add_vm(vm(shape, bridge.clone(), host)))?;
+        lab.host_names()
+            .into_iter()
+            .try_for_each(|host| lab.add_vm(VmSpec::new(shape, bridge.clone(), host)))?;
     }
     wait_until_verified(lab)?;
     Ok(lab.wait_until_steered("stars")?)
-}
-
-fn hosts(lab: &Lab) -> Vec<HostName> {
-    lab.hosts().map(Host::name).collect()
-}
-
-fn vm(network: &str, bridge: BridgeRef, host: HostName) -> VmSpec {
-    let cidr = Cidr::new([172, 16, host.pool, host.host].into(), 16);
-    VmSpec { name: vm_name(network, host), host, network: network.into(), bridge, cidr, mtu: MTU_DEFAULT }
 }
 
 fn vm_name(network: &str, host: HostName) -> String {

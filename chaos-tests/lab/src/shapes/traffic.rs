@@ -10,12 +10,12 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use asterism_lab::{BridgeRef, HostName, Lab, Netns};
+use asterism_lab::{BridgeRef, HostName, Lab, Netns, VmSpec};
 
 use super::{
-    HOSTS, TIMEOUT, build_lab, create_both, hosts,
+    HOSTS, TIMEOUT, build_lab, create_both,
     samples::{Samples, median, sorted},
-    vm, vm_name,
+    vm_name,
 };
 
 /// `control` is a second plain tunnel. Its ratio shows the error of the method.
@@ -41,7 +41,7 @@ pub(crate) fn measure(rounds: u16) -> Result<String> {
     let mut lab = build_lab(HOSTS)?;
     create_both(&mut lab)?;
     // The leaves come first in each pool.
-    let (leaves, mut hosts) = (lab.leaves("stars")?, hosts(&lab));
+    let (leaves, mut hosts) = (lab.leaves("stars")?, lab.host_names());
     hosts.sort_by_key(|host| (host.pool, !leaves.contains(host)));
     let across: Vec<[HostName; 2]> = (0..4).map(|index| [hosts[index], hosts[index + 4]]).collect();
     let within = [[hosts[0], hosts[1]]];
@@ -87,7 +87,7 @@ fn add_plain_tunnel(lab: &mut Lab, network: &str, key: u32, [one, other]: [HostN
         let vsctl = lab.host(host)?.vsctl();
         vsctl.add_bridge(&bridge)?;
         vsctl.add_tunnel(&bridge, &format!("tunnel-{network}"), "vxlan", lab.host(peer)?, key)?;
-        lab.add_vm(vm(network, BridgeRef::Named(bridge.clone()), host))?;
+        lab.add_vm(VmSpec::new(network, BridgeRef::Named(bridge.clone()), host))?;
     }
     Ok(())
 }

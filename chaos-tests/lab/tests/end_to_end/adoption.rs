@@ -50,7 +50,7 @@ fn make_as_plugin(lab: &Lab) -> Result<()> {
         }
         call("SDN_controller.introduce", vec![Value::text("pssl"), Value::text(""), Value::Int(0)]);
     }
-    let others = stage::hosts(lab).into_iter().filter(|host| *host != CENTER);
+    let others = lab.host_names().into_iter().filter(|host| *host != CENTER);
     for (number, host) in others.enumerate() {
         add_port(lab, host, 1, CENTER)?;
         add_port(lab, CENTER, number + 1, host)?;
@@ -85,7 +85,7 @@ fn add_port(lab: &Lab, host: HostName, number: usize, peer: HostName) -> Result<
 }
 
 fn add_vms(lab: &mut Lab) -> Result<()> {
-    for host in stage::hosts(lab) {
+    for host in lab.host_names() {
         let vm = stage::vm(LABEL, 0, host);
         lab.add_vm(VmSpec { bridge: BridgeRef::Named(BRIDGE.into()), ..vm })?;
     }
@@ -129,7 +129,7 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         // The pools get our CA, since their hosts listen for controllers: then all hosts can be seen.
         let adopt = ["adopt", "--pool", "p1", "--pool", "p2"];
         wait::until("a dry run that finds the network", PATIENCE, || {
-            let shown = lab.asterctl(&adopt).map_err(|error| error.chain())?;
+            let shown = lab.asterctl(&adopt)?;
             if shown.status.success() && shown.stdout.contains("adopted as") {
                 eprintln!("{}", shown.stdout);
                 Ok(())
@@ -160,19 +160,19 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
         let id = lab.network(LABEL)?.id;
         let ours = format!("external_ids:asterism-network={id}");
         let its = format!("other_config:\"{CONTROLLER}\"={UUID}");
-        for host in stage::hosts(&lab) {
+        for host in lab.host_names() {
             let ports = if host == CENTER { 3 } else { 1 };
             assert_eq!((count(&lab, host, "Port", &ours)?, count(&lab, host, "Port", &its)?), (ports, 0));
         }
         for pool in POOLS {
             wait::until("the pool's network has our key", PATIENCE, || {
-                let ours = key(&lab, pool, "asterism-network").map_err(|error| error.chain())?;
+                let ours = key(&lab, pool, "asterism-network")?;
                 ours.map(drop).ok_or_else(|| format!("p{pool} has none"))
             })?;
         }
         for pool in POOLS {
             wait::until("the plugin's key is removed", PATIENCE, || {
-                let theirs = key(&lab, pool, CONTROLLER).map_err(|error| error.chain())?;
+                let theirs = key(&lab, pool, CONTROLLER)?;
                 theirs.map_or(Ok(()), |_| Err(format!("p{pool} has its key")))
             })?;
         }
@@ -193,13 +193,13 @@ fn a_network_of_xen_orchestra_is_adopted_and_released_under_traffic() {
             lab.asterctl_ok(&["release", LABEL]).map(drop).map_err(|error| error.chain())
         })?;
         wait::until("the network is gone from here", PATIENCE, || {
-            let networks = lab.asterctl_ok(&["network", "list"]).map_err(|error| error.chain())?;
+            let networks = lab.asterctl_ok(&["network", "list"])?;
             if networks.contains(LABEL) { Err(networks) } else { Ok(()) }
         })?;
         probe.wait_until_calm(probe.mark(), stage::CALM, PATIENCE, |_| true)?;
         stage::assert_no_outage(&probe, mark, |_| true)?;
         assert_eq!(rows(&lab)?, before, "as the plugin left it");
-        for host in stage::hosts(&lab) {
+        for host in lab.host_names() {
             let ports = if host == CENTER { 3 } else { 1 };
             assert_eq!((count(&lab, host, "Port", &ours)?, count(&lab, host, "Port", &its)?), (0, ports));
             let marks = count(&lab, host, "Interface", &ours)? + count(&lab, host, "Bridge", &ours)?;

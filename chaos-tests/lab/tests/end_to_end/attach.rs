@@ -16,7 +16,7 @@ fn external_libvirt_attaches_a_vm_by_the_name_of_the_network() {
     }
     end_to_end!(|| {
         let lab = stage::cluster(1, 2)?;
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        lab.create_network("blue", &[1], &["--wait", "verified"])?;
         let (host, peer) = (lab.host(HostName::new(1, 1))?, lab.host(HostName::new(1, 2))?);
         let mut command = Command::new("unshare");
         command.args(["--mount", "sh", "-c", include_str!("libvirtd.sh")]).envs(host.environment());
@@ -42,7 +42,7 @@ fn external_libvirt_attaches_a_vm_by_the_name_of_the_network() {
         wait_for_output(&lab, &format!("trace {MAC} p1/h2"), 0, "path: p1/h1 - p1/h2")?;
         wait::until("a frame of the VM reaches the other host", PATIENCE, || {
             let show = stage::shell(peer, "ovs-appctl -t $OVS_RUNDIR/ovs-vswitchd.ctl fdb/show ast1");
-            let learned = show.run("listing learned addresses").map_err(|error| error.chain())?;
+            let learned = show.run("listing learned addresses")?;
             if learned.contains(MAC) { Ok(()) } else { Err(learned) }
         })?;
 
@@ -70,7 +70,7 @@ fn domain() -> String {
 fn the_printed_ovs_vsctl_commands_attach_a_device() {
     end_to_end!(|| {
         let lab = stage::cluster(1, 1)?;
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        lab.create_network("blue", &[1], &["--wait", "verified"])?;
         let host = lab.host(HostName::new(1, 1))?;
         let commands = lab.asterctl_ok(&["network", "show", "blue", "-o", "ovs-vsctl"])?;
         // The second port has a name as in Proxmox VE, which writes no ids.

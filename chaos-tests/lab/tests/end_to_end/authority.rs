@@ -17,8 +17,8 @@ const POOLS: [u8; 2] = [1, 2];
 /// Waits until every host of both pools trusts this authority, and no other.
 fn wait_for_trust(lab: &Lab, what: &str, authority: &str) -> Result<()> {
     wait::until(what, PATIENCE, || {
-        for host in stage::hosts(lab).into_iter().filter(|host| POOLS.contains(&host.pool)) {
-            let xapi = lab.xapi(host.pool).map_err(|error| error.chain())?.simulator().clone();
+        for host in lab.host_names().into_iter().filter(|host| POOLS.contains(&host.pool)) {
+            let xapi = lab.xapi(host.pool)?.simulator().clone();
             let known = xapi.certificates(&format!("h{}", host.host));
             if known.get(FILE).is_none_or(|found| found.trim() != authority.trim()) {
                 return Err(format!("{host} trusts another"));

@@ -3,11 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-use std::time::Duration;
 
 use asterism_lab::probe::Probe;
 use asterism_lab::rows::{Change, RowChange, RowDiff};
-use asterism_lab::{AllRows, HostName, Lab, LabError, Result, wait};
+use asterism_lab::{AllRows, HostName, Lab, Result, wait};
 
 use super::stage::{self, CALM, PATIENCE, end_to_end};
 
@@ -17,14 +16,14 @@ const NETWORK: &str = "blue";
 fn a_dead_star_center_and_a_dead_root_are_replaced_with_minimal_writes() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
-        let id = stage::create(&lab, NETWORK, &[1, 2], &["--resilience", "single", "--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
+        let id = lab.create_network(NETWORK, &[1, 2], &["--resilience", "single", "--wait", "verified"])?;
+        let hosts = lab.host_names();
         stage::add_vms(&mut lab, NETWORK, &hosts)?;
         let probe = stage::probe(&lab)?;
 
-        let root = root(&lab)?;
+        let root = lab.root(NETWORK)?;
         let other = |center: &HostName| center.pool != root.pool;
-        let center = lab.star_centers(NETWORK)?.into_values().find(other).ok_or_else(no_center)?;
+        let center = lab.star_centers(NETWORK)?.into_values().find(other).unwrap();
         // Its successor loses one tunnel's direction and gains two tunnels, its leaf and the root change one
         // each.
         kill_and_check(&mut lab, &probe, id, center, 3)?;
@@ -38,39 +37,39 @@ fn kill_and_check(lab: &mut Lab, probe: &Probe, network: u32, dead: HostName, to
     let before = lab.rows()?;
     let killed = probe.mark();
     lab.kill_host(dead)?;
-    let healed = probe.wait_until_calm(killed, CALM, PATIENCE, stage::living(lab))?;
+    let healed = probe.wait_until_calm(killed, CALM, PATIENCE, lab.live_pairs())?;
     wait_for_star_of_stars(lab, network, dead)?;
     let report = probe.report(killed);
     assert_eq!(report.duplicates(), 0, "{report}");
 
     let diffs = lab.rows_changed_since(&before)?;
     let after = lab.rows()?;
-    let successor = successor_of(lab, dead)?;
+    let successor = lab.star_centers(NETWORK)?[&dead.pool_name()];
     for diff in &diffs {
         let (old, new) = (before[&diff.host].tunnels(network), after[&diff.host].tunnels(network));
         let ends = old.symmetric_difference(&new).count();
         // The successor's uplink to the dead leads down now. Others change ports in place, or have other
         // ports on the bridge.
-        let turned = usize::from(diff.host == successor);
+        let reversed = usize::from(diff.host == successor);
         let of_table = |table: &str| diff.rows.iter().filter(|row| row.table == table).count();
         assert_eq!(of_table("Interface"), ends, "{diff}");
-        assert!(of_table("Port") <= ends + turned && of_table("Bridge") <= 1, "{diff}");
+        assert!(of_table("Port") <= ends + reversed && of_table("Bridge") <= 1, "{diff}");
         assert_eq!(diff.len(), of_table("Interface") + of_table("Port") + of_table("Bridge"), "{diff}");
-        assert_eq!(diff.rows.iter().filter(|row| is_reversed(row)).count(), turned, "{diff}");
+        assert_eq!(diff.rows.iter().filter(|row| is_reversed(row)).count(), reversed, "{diff}");
         assert!(is_nothing_recreated(diff), "{diff}");
     }
     assert_eq!(diffs.len(), touched, "{diffs:?}");
     let rows: usize = diffs.iter().map(RowDiff::len).sum();
     eprintln!("{dead} died: traffic back after {healed:?}, {rows} rows changed on {touched} hosts");
-    assert_broadcasts_come_once(lab)
+    stage::assert_broadcasts_arrive_once(lab)
 }
 
 /// Waits until the tunnels between running hosts form a star of stars without the dead host.
 fn wait_for_star_of_stars(lab: &Lab, network: u32, dead: HostName) -> Result<()> {
     wait::until("a star of stars without the dead", PATIENCE, || {
-        let centers = lab.star_centers(NETWORK).map_err(|error| error.chain())?;
-        let root = root(lab).map_err(|error| error.chain())?;
-        let rows = lab.rows().map_err(|error| error.chain())?;
+        let centers = lab.star_centers(NETWORK)?;
+        let root = lab.root(NETWORK)?;
+        let rows = lab.rows()?;
         if centers.values().any(|center| *center == dead) || root == dead {
             return Err(format!("{dead} is a center still: {centers:?}"));
         }
@@ -112,43 +111,13 @@ fn is_nothing_recreated(diff: &RowDiff) -> bool {
     names(&Change::Inserted).is_disjoint(&names(&Change::Deleted))
 }
 
-fn assert_broadcasts_come_once(lab: &Lab) -> Result<()> {
-    let running = lab.rows()?;
-    let living: Vec<&str> =
-        lab.vms().filter(|vm| running.contains_key(&vm.host())).map(|vm| vm.name()).collect();
-    let mut broadcast_probe = lab.broadcast_probe(&living)?;
-    for name in &living {
-        broadcast_probe.broadcast(lab.vm(name)?, name.as_bytes())?;
-    }
-    let heard = broadcast_probe.listen(Duration::from_millis(300), PATIENCE)?;
-    for to in &living {
-        for from in living.iter().filter(|from| *from != to) {
-            assert_eq!(heard[*to].get(from.as_bytes()), Some(&1), "{from} -> {to}: {heard:?}");
-        }
-    }
-    Ok(())
-}
-
-/// The new star-center of the dead host's pool.
-fn successor_of(lab: &Lab, dead: HostName) -> Result<HostName> {
-    lab.star_centers(NETWORK)?.get(&dead.pool_name()).copied().ok_or_else(no_center)
-}
-
-fn root(lab: &Lab) -> Result<HostName> {
-    lab.topology(NETWORK)?.root.ok_or_else(no_center)?.parse()
-}
-
-fn no_center() -> LabError {
-    LabError::Invalid { what: "the network has no such center".into() }
-}
-
 /// A busy switch sometimes omits the state of a tunnel that has moved to another port.
 #[test]
 fn a_switch_is_made_to_report_a_missing_bfd_state() {
     end_to_end!(|| {
         let lab = stage::cluster(1, 3)?;
-        let id = stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
-        for host in stage::hosts(&lab) {
+        let id = lab.create_network("blue", &[1], &["--wait", "verified"])?;
+        for host in lab.host_names() {
             let vsctl = lab.host(host)?.vsctl();
             let tunnels = vsctl.run(&format!(
                 "--bare --columns=name find Interface type=vxlan external_ids:asterism-network={id}"

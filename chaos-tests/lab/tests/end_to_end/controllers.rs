@@ -41,7 +41,7 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
             lab.controller_mut(*node)?.start()?;
         }
         wait::until("hosts and networks are healthy", PATIENCE, || {
-            let found = lab.asterctl(&["check", "hosts", "networks"]).map_err(|error| error.chain())?;
+            let found = lab.asterctl(&["check", "hosts", "networks"])?;
             assert_ne!(found.code(), 9, "what the new leader has not seen is not critical: {found:?}");
             (found.code() == 0).then_some(()).ok_or(found.stdout)
         })?;
@@ -55,8 +55,6 @@ fn exclusive_a_restart_of_all_controllers_loses_no_packet_and_writes_no_row() {
 /// Two pools of two hosts, three controllers, a cross-pool network, a VM on each host.
 fn cross_pool() -> Result<asterism_lab::Lab> {
     let mut lab = stage::replicated_cluster(2, 2)?;
-    stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
-    let hosts = stage::hosts(&lab);
-    stage::add_vms(&mut lab, NETWORK, &hosts)?;
+    stage::create_with_vms(&mut lab, NETWORK)?;
     Ok(lab)
 }

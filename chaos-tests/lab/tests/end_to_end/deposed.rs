@@ -2,7 +2,7 @@
 
 use asterism_lab::{Lab, Result, controller_address, wait};
 
-use super::stage::{self, Before, PATIENCE, end_to_end};
+use super::stage::{Before, PATIENCE, end_to_end};
 
 const NETWORK: &str = "red";
 const HOSTS: u8 = 3;
@@ -41,7 +41,7 @@ fn a_leader_cut_off_from_its_followers_is_refused_by_the_hosts_and_steps_down() 
         // never arrives.
         let refused = wait_for_refusals(&lab, old, 1)?;
         wait::until("the old leader steps down", PATIENCE, || {
-            let log = log_of(&lab, old).map_err(|error| error.chain())?;
+            let log = log_of(&lab, old)?;
             let output = ["transaction fenced", "stepping down"].map(|words| log.matches(words).count());
             if output.into_iter().all(|count| count > 0) { Ok(()) } else { Err(format!("{output:?}")) }
         })?;
@@ -80,7 +80,7 @@ fn writes_in_flight(lab: &mut Lab) -> Result<(u8, Before)> {
         host.log_database_rpc()?;
     }
     lab.hold_back_writes(leader)?;
-    stage::create(lab, NETWORK, &[1], &["--wait", "committed"])?;
+    lab.create_network(NETWORK, &[1], &["--wait", "committed"])?;
     wait_for_phase(lab, "writing")?;
     Ok((leader, before))
 }
@@ -88,7 +88,7 @@ fn writes_in_flight(lab: &mut Lab) -> Result<(u8, Before)> {
 fn wait_for_phase(lab: &Lab, phase: &str) -> Result<()> {
     wait::until(format!("every host is {phase}"), PATIENCE, || {
         let statuses = lab.hosts().map(|host| lab.host_status(host.name())).collect::<Result<Vec<_>>>();
-        let statuses = statuses.map_err(|error| error.chain())?;
+        let statuses = statuses?;
         let all = statuses.iter().all(|status| status.phase == phase);
         if all { Ok(()) } else { Err(format!("{statuses:?}")) }
     })
@@ -101,7 +101,7 @@ fn another_has_programmed(lab: &Lab, first: &Before) -> Result<Before> {
     // A center, its standby and a leaf: each has a tunnel to each other.
     let ends = usize::from(HOSTS) * (usize::from(HOSTS) - 1);
     wait::until("the network is programmed", PATIENCE, || {
-        let rows = lab.rows().map_err(|error| error.chain())?;
+        let rows = lab.rows()?;
         // The first network of all has id 1.
         let held: usize = rows.values().map(|rows| rows.tunnels(1).len()).sum();
         if held == ends { Ok(()) } else { Err(format!("{held} tunnel ends of {ends}")) }
@@ -114,22 +114,20 @@ fn another_has_programmed(lab: &Lab, first: &Before) -> Result<Before> {
 fn wait_for_refusals(lab: &Lab, old: u8, hosts: u8) -> Result<usize> {
     wait::until(format!("{hosts} hosts refuse the old leader"), PATIENCE, || {
         let refused = lab.hosts().map(|host| host.refused_writes_of(controller_address(old)));
-        let refused = refused.collect::<Result<Vec<_>>>().map_err(|error| error.chain())?;
+        let refused = refused.collect::<Result<Vec<_>>>()?;
         let refusing = refused.iter().filter(|count| **count > 0).count();
         if refusing >= usize::from(hosts) {
             return Ok(refused.iter().sum());
         }
-        Err(format!("{refused:?}; its log:\n{}", log_of(lab, old).map_err(|error| error.chain())?))
+        Err(format!("{refused:?}; its log:\n{}", log_of(lab, old)?))
     })
 }
 
 /// Waits until the old leader follows another one, with the same state.
 fn assert_follows(lab: &Lab, old: u8) -> Result<()> {
-    wait::until("the old leader follows", PATIENCE, || {
-        match lab.role_of(old).map_err(|error| error.chain())?.as_deref() {
-            Some("follower") => Ok(()),
-            role => Err(format!("{role:?}")),
-        }
+    wait::until("the old leader follows", PATIENCE, || match lab.role_of(old)?.as_deref() {
+        Some("follower") => Ok(()),
+        role => Err(format!("{role:?}")),
     })?;
     lab.wait_for_all_replicas(PATIENCE).map(drop)
 }

@@ -45,14 +45,14 @@ fn a_directory_restores_a_lost_cluster_with_its_running_vms() {
         let p1 = format!("{},prefer=h2", lab.attachment(1));
         // The files list blue first, so newly allocated ids would swap the bridges.
         for name in ["red", "blue"] {
-            stage::create(&lab, name, &[2], &["--pool", &p1, "--wait", "verified", "--wait-timeout", "80s"])?;
+            lab.create_network(name, &[2], &["--pool", &p1, "--wait", "verified", "--wait-timeout", "80s"])?;
             stage::add_vms(&mut lab, name, &hosts)?;
         }
         // Moves are not exported, so the new cluster has to read the centers from the tunnels.
         for name in ["red", "blue"] {
             lab.asterctl_ok(&["network", "move-center", name, "--to", "p2/h2", "--wait-timeout", "80s"])?;
         }
-        stage::create(&lab, "secret", &[2], &["--encrypted", "--wait", "committed"])?;
+        lab.create_network("secret", &[2], &["--encrypted", "--wait", "committed"])?;
         lab.asterctl_ok(&["cluster", "settings", "--auto-extend", "on", "--wait", "committed"])?;
         lab.asterctl_ok(&["export", "--dir", &directory(&lab)])?;
         let exported = lab.asterctl_ok(&CONFIGURATION)?;
@@ -114,10 +114,7 @@ fn edited_files_are_previewed_and_applied_as_a_whole() {
         );
         write(&lab, "networks.yaml", &blue);
         edit(&lab, "settings.yaml", "4000", "3000");
-        wait::until("the leader knows the pool's labels", PATIENCE, || {
-            let pool = lab.asterctl_ok(&["pool", "show", "p1"]).map_err(|error| error.chain())?;
-            if pool.contains(&label) { Ok(()) } else { Err(pool) }
-        })?;
+        stage::wait_for_output(&lab, "pool show p1", 0, &label)?;
         apply(&lab, &[], 3, &["networks.yaml:3:3: network/blue: mtu"])?;
         edit(&lab, "networks.yaml", "20000", "1400");
         let preview = apply(&lab, &["--dry-run"], 10, &["bfd_budget: 4000 -> 3000", "+ network/blue"])?;
@@ -135,10 +132,7 @@ fn edited_files_are_previewed_and_applied_as_a_whole() {
         apply(&lab, &[], 0, &["xapi.password: (old) -> (new)"])?;
 
         stage::add_vms(&mut lab, "blue", &[HostName::new(2, 1)])?;
-        wait::until("the leader sees the VM", PATIENCE, || {
-            let vms = lab.asterctl_ok(&["vm", "list"]).map_err(|error| error.chain())?;
-            if vms.contains("p2/h1") { Ok(()) } else { Err(vms) }
-        })?;
+        stage::wait_for_output(&lab, "vm list", 0, "p2/h1")?;
         edit(&lab, "networks.yaml", p2, "");
         edit(&lab, "pools.yaml", "- name: p2\n", "");
         write(&lab, "hosts.yaml", "");
@@ -150,7 +144,7 @@ fn edited_files_are_previewed_and_applied_as_a_whole() {
         apply(&lab, &["--prune", "--allow-mass-removal"], 0, &["- host/p2/h1", "- pool/p2"])?;
         apply(&lab, &["--prune", "--dry-run"], 0, &["no changes"])?;
         wait::until("the pool is forgotten", PATIENCE, || {
-            let shown = lab.asterctl(&["pool", "show", "p2"]).map_err(|error| error.chain())?;
+            let shown = lab.asterctl(&["pool", "show", "p2"])?;
             if shown.code() == 4 { Ok(()) } else { Err(shown.stdout) }
         })
     });

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use asterism_lab::rows::RowSnapshot;
-use asterism_lab::{BROADCAST_PORT, HostName, Lab, LabError, Result, broadcast_frame, send_vxlan_from, wait};
+use asterism_lab::{BROADCAST_PORT, HostName, Lab, Result, broadcast_frame, send_vxlan_from, wait};
 
 use super::stage::{self, PATIENCE, end_to_end};
 
@@ -15,19 +15,19 @@ const QUIET: Duration = Duration::from_millis(300);
 fn rows_of_others_are_untouched_while_networks_come_are_rewired_and_go() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 2)?;
-        let hosts = stage::hosts(&lab);
+        let hosts = lab.host_names();
         hosts.iter().try_for_each(|host| add_foreign_rows(&lab, *host))?;
         let before = foreign_rows(&lab)?;
 
-        let id = stage::create(&lab, "blue", &[1, 2], &["--wait", "verified"])?;
+        let id = lab.create_network("blue", &[1, 2], &["--wait", "verified"])?;
         assert_eq!(foreign_rows(&lab)?, before, "a network was created");
 
         // A port of somebody else on a bridge of ours is not ours either.
         stage::add_vms(&mut lab, "blue", &hosts)?;
         let plugged = foreign_rows(&lab)?;
-        let center = root(&lab)?;
+        let center = lab.root("blue")?;
         lab.asterctl_ok(&["host", "disable", &center.to_string(), "--wait", "programmed"])?;
-        wait::until("another root", PATIENCE, || match root(&lab) {
+        wait::until("another root", PATIENCE, || match lab.root("blue") {
             Ok(root) if root != center => Ok(()),
             other => Err(format!("{other:?}")),
         })?;
@@ -56,18 +56,11 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_th
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         for network in ["blue", "green"] {
-            stage::create(&lab, network, &[1], &["--wait", "verified"])?;
-            let hosts = stage::hosts(&lab);
-            stage::add_vms(&mut lab, network, &hosts)?;
+            stage::create_with_vms(&mut lab, network)?;
         }
-        let vms: Vec<(String, String)> =
-            lab.vms().map(|vm| (vm.name().to_owned(), vm.spec().network.clone())).collect();
-        let mut broadcast_probe =
-            lab.broadcast_probe(&vms.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>())?;
-        for (name, _) in &vms {
-            broadcast_probe.broadcast(lab.vm(name)?, name.as_bytes())?;
-        }
-        let vni = lab.network("blue")?.vni.ok_or_else(missing)?;
+        stage::assert_broadcasts_arrive_once(&lab)?;
+        let mut broadcast_probe = lab.broadcast_probe(&lab.vms().map(|vm| vm.name()).collect::<Vec<_>>())?;
+        let vni = lab.network("blue")?.vni.unwrap();
         let everybody = lab.vm("blue-p1h1")?.spec().cidr.broadcast();
         let frame =
             |words: &[u8]| broadcast_frame([192, 168, 7, 200].into(), everybody, BROADCAST_PORT, words);
@@ -75,24 +68,17 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_th
             lab.intruder().send_vxlan(host.name().transport(), vni, &frame(b"from an intruder"), 3)?;
         }
         // Control: the same frame is accepted from a tunnel peer's address.
-        let root = root(&lab)?;
-        let leaf = stage::hosts(&lab).into_iter().find(|host| *host != root).ok_or_else(missing)?;
+        let root = lab.root("blue")?;
+        let leaf = lab.host_names().into_iter().find(|host| *host != root).unwrap();
         let inside = lab.netns(&leaf.to_string())?;
         let control = frame(b"from a host");
         send_vxlan_from(&inside, leaf.transport(), root.transport(), vni, &control, 1)?;
 
         let heard = broadcast_probe.listen(QUIET, PATIENCE)?;
-        for (to, network) in &vms {
-            let copies = |words: &[u8]| heard[to].get(words).copied().unwrap_or(0);
-            for (from, other) in vms.iter().filter(|(from, _)| from != to) {
-                assert_eq!(
-                    copies(from.as_bytes()),
-                    usize::from(network == other),
-                    "{from} -> {to}: {heard:?}"
-                );
-            }
-            assert_eq!(copies(b"from an intruder"), 0, "{to}: {heard:?}");
-        }
+        assert!(
+            heard.values().all(|frames| !frames.contains_key(b"from an intruder".as_slice())),
+            "{heard:?}"
+        );
         let at_root = &heard[&format!("blue-{}", root.flat())];
         assert_eq!(at_root.get(b"from a host".as_slice()), Some(&1), "the control frame arrives: {heard:?}");
         Ok(())
@@ -103,7 +89,7 @@ fn networks_with_equal_addresses_do_not_hear_one_another_nor_an_intruder_with_th
 /// look much like ours, and keys of their own.
 fn add_foreign_rows(lab: &Lab, name: HostName) -> Result<()> {
     let host = lab.host(name)?;
-    let peer = stage::hosts(lab).into_iter().find(|peer| *peer != name).ok_or_else(missing)?;
+    let peer = lab.host_names().into_iter().find(|peer| *peer != name).unwrap();
     let vsctl = host.vsctl();
     vsctl.add_bridge("hand0")?;
     vsctl.add_tunnel("hand0", "hand-vxlan", "vxlan", lab.host(peer)?, 4_000_000)?;
@@ -124,7 +110,7 @@ fn foreign_rows(lab: &Lab) -> Result<BTreeMap<HostName, RowSnapshot>> {
 
 fn wait_for_no_tunnels(lab: &Lab, network: u32) -> Result<()> {
     wait::until("the network's tunnels are gone", PATIENCE, || {
-        let rows = lab.rows().map_err(|error| error.chain())?;
+        let rows = lab.rows()?;
         let left = rows.iter().filter(|(_, rows)| !rows.tunnels(network).is_empty());
         let left: Vec<String> = left.map(|(host, _)| host.to_string()).collect();
         if left.is_empty() { Ok(()) } else { Err(left.join(", ")) }
@@ -138,12 +124,4 @@ fn wait_for_no_bridge(lab: &Lab, host: HostName, network: u32) -> Result<()> {
         Ok(Some(bridge)) => Err(format!("{bridge} is there")),
         Err(error) => Err(error.chain()),
     })
-}
-
-fn root(lab: &Lab) -> Result<HostName> {
-    lab.topology("blue")?.root.ok_or_else(missing)?.parse()
-}
-
-fn missing() -> LabError {
-    LabError::Invalid { what: "the network has no root, host or VNI".into() }
 }

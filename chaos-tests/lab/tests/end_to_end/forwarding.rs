@@ -10,7 +10,7 @@ const LEAF: HostName = HostName::new(1, 3);
 /// A network with a VM on its standby and one on its leaf.
 fn star() -> Result<Lab> {
     let mut lab = stage::cluster(1, 3)?;
-    stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+    lab.create_network("blue", &[1], &["--wait", "verified"])?;
     stage::add_vms(&mut lab, "blue", &[HostName::new(1, 2), LEAF])?;
     lab.wait_for_ping("blue-p1h2", "blue-p1h3", PATIENCE)?;
     Ok(lab)
@@ -44,8 +44,7 @@ fn multicast_passes_snooping_bridges_and_guests_can_run_spanning_tree() {
             in_vm(&lab, vm, &format!("{bridge}; ip link set eth0 master br0"))?;
         }
         wait::until("one guest's bridge is the root of the other", PATIENCE, || {
-            let shown =
-                in_vm(&lab, "blue-p1h3", "ip -details link show br0").map_err(|error| error.chain())?;
+            let shown = in_vm(&lab, "blue-p1h3", "ip -details link show br0")?;
             if shown.contains("root_port 1 ") { Ok(()) } else { Err(shown) }
         })
     });
@@ -159,7 +158,7 @@ if os.fork() == 0:
             ("host show p1/h1", "/tunnel_traffic/received"),
         ] {
             wait::until(format!("`{command}` shows the flood"), PATIENCE, || {
-                let shown = lab.ctl(&format!("{command} -o json")).map_err(|error| error.chain())?;
+                let shown = lab.ctl(&format!("{command} -o json"))?;
                 let json: serde_json::Value = serde_json::from_str(&shown).unwrap();
                 let bytes = json.pointer(place).and_then(|rate| rate["bytes_per_second"].as_u64());
                 if bytes.is_some_and(|bytes| (60_000..150_000).contains(&bytes)) {

@@ -31,7 +31,7 @@ fn silent_and_frozen_hosts_block_no_other_and_the_frozen_one_catches_up() {
         lab.wait_for_ping("blue-p1h3", "blue-p1h1", PATIENCE)?;
         lab.wait_for_ping("blue-p1h3", "blue-p1h2", PATIENCE)?;
         let status = wait::until("the frozen host is at its target", PATIENCE, || {
-            let status = lab.host_status(frozen).map_err(|error| error.chain())?;
+            let status = lab.host_status(frozen)?;
             if status.target == "reached" { Ok(status) } else { Err(format!("{status:?}")) }
         })?;
         assert_ne!(status.ovs_version, "", "the switch's version is reported");

@@ -48,7 +48,7 @@ fn wait_for_tunnels(xapi: &Simulator, network: &str, count: usize) -> Result<()>
 }
 
 fn ping(lab: &mut Lab) -> Result<()> {
-    let hosts = stage::hosts(lab);
+    let hosts = lab.host_names();
     stage::add_vms(lab, "blue", &hosts)?;
     lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE).map(drop)
 }

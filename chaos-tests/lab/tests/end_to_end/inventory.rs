@@ -76,7 +76,7 @@ fn wait_for_inventory(lab: &Lab) -> Result<()> {
     });
     let expected: BTreeSet<[String; 4]> = expected.collect();
     wait::until("the inventory is correct", PATIENCE, || {
-        let list = lab.asterctl_ok(&["vm", "list", "-o", "json"]).map_err(|error| error.chain())?;
+        let list = lab.asterctl_ok(&["vm", "list", "-o", "json"])?;
         let list: Value = serde_json::from_str(&list).expect("the output is JSON");
         let items = list["items"].as_array().expect("a list has items");
         let fields = items.iter().map(|vm| [&vm["mac"], &vm["host"], &vm["name"], &vm["addresses"][0]]);

@@ -76,7 +76,7 @@ fn a_vm_that_is_imported_in_another_pool_talks_once_its_network_spans_that_pool(
         wait::until("the VM is named with what to do", PATIENCE, || {
             let expected =
                 format!("VM {vm} has an interface on it: `asterctl network update {BLUE} --pool p1:");
-            let status = lab.asterctl_ok(&["status"]).map_err(|error| error.chain())?;
+            let status = lab.asterctl_ok(&["status"])?;
             if status.contains(&expected) { Ok(()) } else { Err(status) }
         })?;
 

@@ -11,14 +11,13 @@ use super::{
 fn exclusive_data_loss_is_reported_and_blocks_writes_until_it_is_accepted() {
     end_to_end!(|| {
         let mut lab = stage::replicated_cluster(1, 2)?;
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, "blue", &hosts)?;
+        stage::create_with_vms(&mut lab, "blue")?;
+        let hosts = lab.host_names();
         let probe = stage::probe(&lab)?;
         let began = probe.mark();
 
         copy_disks(&mut lab, &[1, 2, 3], "data", "saved")?;
-        stage::create(&lab, "lost", &[1], &["--wait", "verified"])?;
+        lab.create_network("lost", &[1], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, "lost", &hosts[..1])?;
         probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         let (before, reverted) = (Before::look(&lab)?, probe.mark());

@@ -14,9 +14,7 @@ fn exclusive_membership_changes_and_a_restore_lose_no_packet_and_write_no_row() 
     end_to_end!(|| {
         let mut lab = Lab::builder().pools(2).hosts(2).controllers(6).build()?;
         lab.bootstrap_cluster_of(&[1])?;
-        stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, NETWORK, &hosts)?;
+        stage::create_with_vms(&mut lab, NETWORK)?;
         let probe = stage::probe(&lab)?;
         let before = Before::look(&lab)?;
         let began = probe.mark();
@@ -72,7 +70,7 @@ fn exclusive_membership_changes_and_a_restore_lose_no_packet_and_write_no_row() 
 fn a_survivor_of_three_is_recovered_and_the_old_leader_that_wakes_up_leaves_the_hosts_alone() {
     end_to_end!(|| {
         let mut lab = stage::replicated_cluster(1, 2)?;
-        stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
+        lab.create_network(NETWORK, &[1], &["--wait", "verified"])?;
         let old = lab.wait_for_leader(PATIENCE)?;
         let others: Vec<u8> = (1..=3).filter(|node| *node != old).collect();
         let (survivor, lost) = (others[0], others[1]);
@@ -135,7 +133,7 @@ fn voters(lab: &Lab) -> Result<Vec<u8>> {
 /// Waits until every host has been claimed by a leader of a later timeline than the first.
 fn wait_for_timeline(lab: &Lab) -> Result<()> {
     wait::until("a leader of the new timeline claims every host", PATIENCE, || {
-        let fences = lab.fences().map_err(|error| error.chain())?;
+        let fences = lab.fences()?;
         let all = fences.len() == lab.hosts().count() && fences.values().all(|fence| fence.epoch > TIMELINE);
         if all { Ok(()) } else { Err(format!("{fences:?}")) }
     })

@@ -6,7 +6,7 @@ use super::stage::{self, end_to_end};
 fn a_drain_and_the_moves_of_centers_return_when_they_are_done() {
     end_to_end!(|| {
         let lab = stage::cluster(2, 2)?;
-        stage::create(&lab, "blue", &[1, 2], &["--wait", "verified"])?;
+        lab.create_network("blue", &[1, 2], &["--wait", "verified"])?;
         let first = lab.star_centers("blue")?["p1"];
         assert!(
             lab.ctl(&format!("host drain {first}"))?

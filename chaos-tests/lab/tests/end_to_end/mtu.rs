@@ -15,8 +15,8 @@ fn the_largest_packet_over_each_encapsulation_is_the_mtu_that_the_network_is_giv
         let mut lab = stage::cluster(1, 2)?;
         for (encapsulation, expected) in [("vxlan", 1450), ("gre", 1458), ("geneve", 1450)] {
             let words = ["--encapsulation", encapsulation, "--wait", "verified"];
-            let id = stage::create(&lab, encapsulation, &[1], &words)?;
-            for host in stage::hosts(&lab) {
+            let id = lab.create_network(encapsulation, &[1], &words)?;
+            for host in lab.host_names() {
                 lab.add_vm(VmSpec { mtu: VM_MTU, ..stage::vm(encapsulation, id, host) })?;
             }
             let [a, b] = ["p1h1", "p1h2"].map(|host| format!("{encapsulation}-{host}"));

@@ -12,7 +12,7 @@ use super::stage::{self, PATIENCE, end_to_end};
 fn a_network_takes_no_key_that_another_controllers_tunnel_has() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
-        let hosts = stage::hosts(&lab);
+        let hosts = lab.host_names();
         for (host, peer) in [(hosts[0], hosts[1]), (hosts[1], hosts[0])] {
             lab.host(host)?.vsctl().run(&format!(
                 "add-br old -- set bridge old datapath_type=netdev -- add-port old xo -- \
@@ -27,7 +27,7 @@ fn a_network_takes_no_key_that_another_controllers_tunnel_has() {
         let chosen = ["network", "create", "blue", "--pool", "p1:storage", "--vni", "1"];
         let refused = lab.asterctl(&chosen)?;
         assert!(refused.code() == 3 && refused.stderr.contains("the key of tunnel xo"), "{refused:?}");
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        lab.create_network("blue", &[1], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, "blue", &hosts)?;
         lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE)?;
         drop(stage::probe(&lab)?);
@@ -54,7 +54,7 @@ fn assert_conflict_is_reported(lab: &Lab, host: HostName, peer: HostName) -> Res
     lab.asterctl_ok(&["cluster", "settings", "--mode", "active"])?;
     let says = |command: &str, what: &str| {
         wait::until(format!("`{command}` says {what}"), PATIENCE, || {
-            let output = lab.asterctl(&[command]).map_err(|error| error.chain())?;
+            let output = lab.asterctl(&[command])?;
             if output.stdout.contains(what) { Ok(()) } else { Err(output.stdout) }
         })
     };
@@ -70,7 +70,7 @@ fn assert_conflict_is_reported(lab: &Lab, host: HostName, peer: HostName) -> Res
 fn networks_of_two_other_controllers_have_no_outage_while_ours_comes_changes_and_goes() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
-        let hosts = stage::hosts(&lab);
+        let hosts = lab.host_names();
         for (host, peer) in [(hosts[0], hosts[1]), (hosts[1], hosts[0])] {
             add_bridge_with_key(lab.host(host)?, peer)?;
             add_bridge_with_flows(lab.host(host)?, peer)?;
@@ -82,12 +82,12 @@ fn networks_of_two_other_controllers_have_no_outage_while_ours_comes_changes_and
         let probe = stage::probe(&lab)?;
         let since = probe.mark();
 
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        lab.create_network("blue", &[1], &["--wait", "verified"])?;
         let key = lab.network("blue")?.vni;
         assert!(key >= Some(0x70_0000), "what flows choose is not known, and counted from 1: {key:?}");
         stage::add_vms(&mut lab, "blue", &hosts)?;
         lab.wait_for_ping("blue-p1h1", "blue-p1h2", PATIENCE)?;
-        assert_isolated(&lab)?;
+        stage::assert_broadcasts_arrive_once(&lab)?;
         lab.asterctl_ok(&["network", "update", "blue", "--detection", "fast", "--wait", "verified"])?;
         lab.asterctl_ok(&["host", "drain", "p1/h1", "--wait", "verified"])?;
         lab.asterctl_ok(&["network", "delete", "blue", "--wait", "verified"])?;
@@ -122,22 +122,6 @@ fn add_bridge_with_flows(host: &Host, peer: HostName) -> Result<()> {
     Ok(())
 }
 
-/// Asserts that a broadcast reaches each other VM of its network once, and no VM of another network.
-fn assert_isolated(lab: &Lab) -> Result<()> {
-    let vms: Vec<&str> = lab.vms().map(|vm| vm.name()).collect();
-    let mut broadcast_probe = lab.broadcast_probe(&vms)?;
-    for name in &vms {
-        broadcast_probe.broadcast(lab.vm(name)?, name.as_bytes())?;
-    }
-    let heard = broadcast_probe.listen(Duration::from_millis(300), PATIENCE)?;
-    for (from, to) in vms.iter().flat_map(|from| vms.iter().map(move |to| (*from, *to))) {
-        let is_meant = from != to && lab.vm(from)?.spec().network == lab.vm(to)?.spec().network;
-        let copies = heard[to].get(from.as_bytes()).copied().unwrap_or(0);
-        assert!(from == to || copies == usize::from(is_meant), "{from} -> {to}: {heard:?}");
-    }
-    Ok(())
-}
-
 /// The first BFD packets of a router VM: state Down, no remote discriminator, once a second, with the
 /// greatest TTL.
 const BFD_OF_A_GUEST: &str = "
@@ -153,9 +137,8 @@ for _ in range(3):
 fn bfd_between_guests_takes_no_tunnel_down() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, "blue", &hosts)?;
+        stage::create_with_vms(&mut lab, "blue")?;
+        let hosts = lab.host_names();
         drop(stage::probe(&lab)?);
         let before = changes_of_bfd(&lab)?;
         send_bfd(&lab)?;

@@ -51,11 +51,7 @@ struct Site {
 impl Site {
     fn build() -> Result<Self> {
         let mut lab = cluster(1)?;
-        let attached = [1, 2, 3].map(|pool| lab.attachment(pool));
-        let attached = attached.iter().flat_map(|pool| ["--pool", pool]);
-        let words: Vec<&str> =
-            ["network", "create", RED, "--wait", "verified"].into_iter().chain(attached).collect();
-        lab.asterctl_ok(&words)?;
+        lab.create_network(RED, &[1, 2, 3], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, RED, &[HostName::new(1, 1), HostName::new(2, 1)])?;
         let clients = POOLS.map(|pool| Client::follow(&lab, pool)).into_iter().collect::<Result<Vec<_>>>()?;
         let probe = stage::probe(&lab)?;
@@ -134,8 +130,7 @@ impl Site {
     /// `asterctl vm find` knows where the VM is.
     fn check_inventory(&self, name: &str, mac: &str, host: HostName) -> Result<()> {
         wait::until("the VM is found on its host", PATIENCE, || {
-            let found =
-                self.lab.asterctl(&["vm", "find", mac, "-o", "json"]).map_err(|error| error.chain())?;
+            let found = self.lab.asterctl(&["vm", "find", mac, "-o", "json"])?;
             let expected = [format!("\"host\": \"{host}\""), format!("\"name\": \"{name}\"")];
             let is_there = expected.iter().all(|line| found.stdout.contains(line));
             if is_there && found.stdout.matches("\"port\"").count() == 1 { Ok(()) } else { Err(found.stdout) }
@@ -284,8 +279,8 @@ fn update_hosts(site: &mut Site) -> Result<()> {
 fn wait_until_idle(lab: &Lab, host: HostName) -> Result<()> {
     wait::until(format!("nothing goes over {host}"), PATIENCE, || {
         for network in [BLUE, RED] {
-            let role_holders = lab.role_holders(network).map_err(|error| error.chain())?;
-            let topology = lab.topology(network).map_err(|error| error.chain())?;
+            let role_holders = lab.role_holders(network)?;
+            let topology = lab.topology(network)?;
             if role_holders.contains(&host) || topology.is_moving() {
                 return Err(format!("{network}: {topology:?}"));
             }
@@ -309,7 +304,7 @@ fn bond(site: &mut Site) -> Result<()> {
         let advice =
             [BLUE, RED].map(|network| format!("asterctl network update {network} --pool p{pool}:{bridge}"));
         wait::until("the move is reported", PATIENCE, || {
-            let found = site.lab.asterctl(&["check", "pools"]).map_err(|error| error.chain())?;
+            let found = site.lab.asterctl(&["check", "pools"])?;
             let is_reported = advice.iter().all(|advice| found.stdout.contains(advice));
             if is_reported { Ok(()) } else { Err(found.stdout) }
         })?;

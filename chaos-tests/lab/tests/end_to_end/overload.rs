@@ -13,8 +13,8 @@ const PAUSE: Duration = Duration::from_millis(450);
 fn a_switch_that_keeps_pausing_gets_slower_bfd() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
-        let leaf = stage::hosts(&lab)[2];
+        lab.create_network("blue", &[1], &["--wait", "verified"])?;
+        let leaf = lab.host_names()[2];
         let interval = |lab: &Lab| lab.host(leaf)?.vsctl().run("get Interface at1-1 bfd:min_rx");
         let is_slowed = |lab: &Lab| -> Result<bool> { Ok(interval(lab)?.contains("300")) };
         for pauses in 0.. {

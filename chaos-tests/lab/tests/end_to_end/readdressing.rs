@@ -16,9 +16,8 @@ const LONGEST: Duration = Duration::from_millis(500);
 fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
-        let id = stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, NETWORK, &hosts)?;
+        let id = stage::create_with_vms(&mut lab, NETWORK)?;
+        let hosts = lab.host_names();
         let probe = stage::probe(&lab)?;
         let centers = lab.star_centers(NETWORK)?;
 
@@ -65,16 +64,16 @@ fn exclusive_vms_pause_under_half_a_second_when_a_host_changes_its_address() {
 fn a_host_behind_nat_is_reached_at_its_outside_address() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
-        let hosts = stage::hosts(&lab);
+        let hosts = lab.host_names();
         let outside = moved(hosts[0]);
         // This gives the peers a neighbour entry. No packet arrives with this address.
         lab.add_address(hosts[0], outside)?;
         start_nat(&lab, hosts[0], outside, hosts[1])?;
         update(&lab, hosts[0], &["--transport", &format!("{TRANSPORT},outside={outside}")])?;
-        stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
+        lab.create_network(NETWORK, &[1], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, NETWORK, &hosts)?;
         let probe = stage::probe(&lab)?;
-        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, stage::living(&lab))?;
+        probe.wait_until_calm(probe.mark(), CALM, PATIENCE, lab.live_pairs())?;
         Ok(())
     });
 }

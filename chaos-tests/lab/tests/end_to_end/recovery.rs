@@ -12,9 +12,7 @@ fn external_each_recovery_procedure_leads_to_a_working_cluster_without_an_outage
         let mut lab = Lab::builder().hosts(2).controllers(6).leave_controllers_stopped().build()?;
         start(&mut lab, &[1, 2, 3])?;
         lab.bootstrap_cluster_of(&[1, 2, 3])?;
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, "blue", &hosts)?;
+        stage::create_with_vms(&mut lab, "blue")?;
         let probe = stage::probe(&lab)?;
         let began = probe.mark();
         for procedure in [replica_lost_data, newer_backup, newer_copy, two_histories, all_nodes_lost] {
@@ -103,7 +101,7 @@ fn wait_for_loss(lab: &Lab) -> Result<()> {
 }
 
 fn create(lab: &Lab, network: &str) -> Result<()> {
-    stage::create(lab, network, &[1], &["--wait", "verified"])?;
+    lab.create_network(network, &[1], &["--wait", "verified"])?;
     lab.wait_for_all_replicas(PATIENCE).map(drop)
 }
 
@@ -121,7 +119,7 @@ pub(super) fn copy_disks(lab: &mut Lab, nodes: &[u8], from: &str, to: &str) -> R
     nodes.iter().try_for_each(|node| copy(lab, *node, from, to))?;
     start(lab, nodes)?;
     wait::until("all controllers answer", PATIENCE, || {
-        let replicas = lab.cluster_status().map_err(|error| error.chain())?.replicas;
+        let replicas = lab.cluster_status()?.replicas;
         replicas
             .iter()
             .all(|replica| replica.status.is_some())

@@ -28,7 +28,7 @@ const CASES: &[Case] = &[
         &["tcp:10.10.1.1:6640", "endpoint of host `p1/h1`", "one pool only"],
     ),
     (
-        "host add p2/twin --ovsdb tcp:10.10.2.99 --transport storage=10.20.1.1",
+        "host add p2/copy --ovsdb tcp:10.10.2.99 --transport storage=10.20.1.1",
         REFUSED,
         &["10.20.1.1", "host `p1/h1` already"],
     ),
@@ -71,7 +71,7 @@ fn bad_input_is_refused_with_the_valid_values_and_changes_nothing() {
     end_to_end!(|| {
         let mut lab = stage::replicated_cluster(2, 1)?;
         lab.asterctl_ok(&["pool", "add", "idle"])?;
-        stage::create(&lab, "blue", &[1], &["--pool", "idle:storage", "--vni", "77", "--wait", "verified"])?;
+        lab.create_network("blue", &[1], &["--pool", "idle:storage", "--vni", "77", "--wait", "verified"])?;
         let revision = lab.wait_for_all_replicas(PATIENCE)?;
         for (words, code, sentence) in CASES {
             let output = lab.asterctl(&words.split(' ').collect::<Vec<_>>())?;

@@ -16,7 +16,7 @@ ip address flush dev eth0
 ip link set eth0 mtu $mtu
 ip address add $ip/$mask dev eth0
 ip route add default via $router
-echo "MTU $mtu, gateway $router, DNS $dns"
+echo "MTU $mtu, router $router, DNS $dns"
 "#;
 
 #[test]
@@ -26,7 +26,7 @@ fn external_vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fai
     }
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
-        let id = stage::create(&lab, "blue", &[1], &["--mtu", "1450", "--wait", "verified"])?;
+        let id = lab.create_network("blue", &[1], &["--mtu", "1450", "--wait", "verified"])?;
         for (name, host) in [("router1", 1), ("router2", 2), ("web", 3)] {
             let cidr = Cidr::new([192, 168, 7, host + 1].into(), 24);
             lab.add_vm(VmSpec {
@@ -43,13 +43,13 @@ fn external_vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fai
 
         let _first = start_router(&lab, 1, &outside)?;
         check_dhcp(&lab, &web)?;
-        check_gateway(&web)?;
+        check_router(&web)?;
         let [_dnsmasq, keepalived] = start_router(&lab, 2, &outside)?;
         wait::until("the second router is the backup", PATIENCE, || {
             let log = keepalived.log_tail(50);
             if log.contains("BACKUP STATE") { Ok(()) } else { Err(log) }
         })?;
-        // Only the master has the gateway address.
+        // Only the master has the router's address.
         wait_for(
             lab.vm("router2")?.netns(),
             "busybox arping -c 1 -I eth0 192.168.7.1",
@@ -57,7 +57,7 @@ fn external_vms_get_dhcp_dns_and_nat_before_and_after_the_first_routers_host_fai
         )?;
 
         lab.kill_host(HostName::new(1, 1))?;
-        check_gateway(&web)?;
+        check_router(&web)?;
         wait_for(&web, "ip neighbour show 192.168.7.1", lab.vm("router2")?.mac())?;
         check_dhcp(&lab, &web)
     });
@@ -67,7 +67,7 @@ fn check_dhcp(lab: &Lab, vm: &Netns) -> Result<()> {
     let script = write(lab, vm, "lease.sh", LEASE_SCRIPT);
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).expect("the file is ours");
     let request = format!("busybox udhcpc -i eth0 -f -q -n -t 8 -T 1 -x hostname:web -s {script}");
-    wait_for(vm, &request, "MTU 1450, gateway 192.168.7.1, DNS 192.168.7.1")?;
+    wait_for(vm, &request, "MTU 1450, router 192.168.7.1, DNS 192.168.7.1")?;
     wait_for(
         vm,
         "busybox nslookup -timeout=1 -type=a web.blue.internal 192.168.7.1",
@@ -75,7 +75,7 @@ fn check_dhcp(lab: &Lab, vm: &Netns) -> Result<()> {
     )
 }
 
-fn check_gateway(vm: &Netns) -> Result<()> {
+fn check_router(vm: &Netns) -> Result<()> {
     wait_for(vm, &format!("ping -n -c 1 -W 1 -M do -s 1422 {SERVER}"), " 1 received")?;
     wait_for(vm, "busybox nslookup -timeout=1 -type=a www.example.org 192.168.7.1", "203.0.113.80")
 }
@@ -135,11 +135,7 @@ fn write(lab: &Lab, netns: &Netns, name: &str, content: &str) -> String {
 
 fn wait_for(netns: &Netns, command: &str, expected: &str) -> Result<()> {
     wait::until(format!("`{command}` prints `{expected}`"), PATIENCE, || {
-        let output = Tool::new("sh")
-            .args(["-c", command])
-            .inside(netns)
-            .output(command)
-            .map_err(|error| error.chain())?;
+        let output = Tool::new("sh").args(["-c", command]).inside(netns).output(command)?;
         if output.stdout.contains(expected) { Ok(()) } else { Err(output.stdout + &output.stderr) }
     })
 }

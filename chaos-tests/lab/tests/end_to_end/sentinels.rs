@@ -13,9 +13,9 @@ fn a_network_with_slow_bfd_leaves_a_dead_center_before_the_election() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
         for number in 1..=NETWORKS {
-            stage::create(&lab, &format!("n{number}"), &[1], &["--wait", "committed"])?;
+            lab.create_network(&format!("n{number}"), &[1], &["--wait", "committed"])?;
         }
-        let (last, hosts) = (format!("n{NETWORKS}"), stage::hosts(&lab));
+        let (last, hosts) = (format!("n{NETWORKS}"), lab.host_names());
         let times = "about 0.5 s; about 6.0 s without controllers";
         stage::wait_for_output(&lab, &format!("network show {last}"), 0, times)?;
         stage::wait_until_verified(&lab)?;
@@ -28,7 +28,7 @@ fn a_network_with_slow_bfd_leaves_a_dead_center_before_the_election() {
 
         let killed = probe.mark();
         lab.kill_host(lab.star_centers(&last)?["p1"])?;
-        probe.wait_until_calm(killed, CALM, PATIENCE, stage::living(&lab))?;
-        probe.report_of(killed, stage::living(&lab)).check_gaps(LONGEST)
+        probe.wait_until_calm(killed, CALM, PATIENCE, lab.live_pairs())?;
+        probe.report_of(killed, lab.live_pairs()).check_gaps(LONGEST)
     });
 }

@@ -15,9 +15,7 @@ const NETWORK: &str = "blue";
 fn a_silent_vm_is_reached_after_its_switch_restarts_with_another_uplink() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
-        let id = stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, NETWORK, &hosts)?;
+        let id = stage::create_with_vms(&mut lab, NETWORK)?;
         let [center, standby, leaf] = roles(&lab)?;
 
         // The leaf sends by its center, and everybody has heard from its VM.
@@ -46,16 +44,14 @@ fn a_silent_vm_is_reached_after_its_switch_restarts_with_another_uplink() {
 fn a_silent_vm_is_reached_after_its_bond_switches_between_working_uplinks() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
-        let id = stage::create(&lab, NETWORK, &[1], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, NETWORK, &hosts)?;
+        let id = stage::create_with_vms(&mut lab, NETWORK)?;
         let [center, standby, leaf] = roles(&lab)?;
         drop(stage::probe(&lab)?);
         lab.pin_neighbours(NETWORK)?;
 
         let probe = stage::probe(&lab)?;
         for uplink in [center, standby, center, standby, center, standby, center] {
-            turn(&lab, id, leaf, uplink)?;
+            select_uplink(&lab, id, leaf, uplink)?;
             probe.wait_until_calm(probe.mark(), CALM, PATIENCE, |_| true)?;
         }
         Ok(())
@@ -68,7 +64,7 @@ fn a_silent_vm_is_reached_after_its_bond_switches_between_working_uplinks() {
 fn silent_vms_pause_under_half_a_second_while_their_star_center_is_drained() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 2)?;
-        let id = stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
+        let id = lab.create_network(NETWORK, &[1, 2], &["--wait", "verified"])?;
         let mut plan = ProbePlan::new();
         for pair in 0..8 {
             let ends = [("ask", HostName::new(1, 1 + pair % 2)), ("silent", HostName::new(2, 1 + pair / 4))];
@@ -115,7 +111,7 @@ for address in addresses:
 fn exclusive_many_silent_addresses_are_reached_after_their_star_center_dies() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
-        stage::create(&lab, NETWORK, &[1, 2], &["--wait", "verified"])?;
+        lab.create_network(NETWORK, &[1, 2], &["--wait", "verified"])?;
         let (asking, leaf) = (HostName::new(1, 3), HostName::new(2, 3));
         assert!(!lab.role_holders(NETWORK)?.contains(&leaf));
         stage::add_vms(&mut lab, NETWORK, &[asking, leaf])?;
@@ -143,12 +139,12 @@ fn exclusive_many_silent_addresses_are_reached_after_their_star_center_dies() {
 fn roles(lab: &Lab) -> Result<[HostName; 3]> {
     let center = lab.star_centers(NETWORK)?["p1"];
     let standby = lab.role_holders(NETWORK)?.into_iter().find(|head| *head != center).expect("a standby");
-    let leaf = stage::hosts(lab).into_iter().find(|host| ![center, standby].contains(host)).expect("a leaf");
+    let leaf = lab.host_names().into_iter().find(|host| ![center, standby].contains(host)).expect("a leaf");
     Ok([center, standby, leaf])
 }
 
 /// Has a host send by its uplink to a peer, as when BFD fails for a moment on the other one.
-fn turn(lab: &Lab, network: u32, host: HostName, peer: HostName) -> Result<()> {
+fn select_uplink(lab: &Lab, network: u32, host: HostName, peer: HostName) -> Result<()> {
     let host = lab.host(host)?;
     let find = format!(
         "--bare --columns=name find Interface external_ids:asterism-network={network} options:remote_ip=\"{}\"",
@@ -157,8 +153,8 @@ fn turn(lab: &Lab, network: u32, host: HostName, peer: HostName) -> Result<()> {
     let member = host.vsctl().run(&find)?;
     let target = format!("--target={}", host.dir().join("ovs-vswitchd.ctl").display());
     let bond = format!("au{network}");
-    let turning = Tool::new("ovs-appctl").args([&target, "bond/set-active-member", &bond, member.trim()]);
-    turning.run("turning a bond").map(drop)
+    let select = Tool::new("ovs-appctl").args([&target, "bond/set-active-member", &bond, member.trim()]);
+    select.run("selecting a member").map(drop)
 }
 
 /// Waits until BFD on a host's tunnel to a peer is in that state.
@@ -168,8 +164,7 @@ fn wait_for_uplink(lab: &Lab, network: u32, host: HostName, peer: HostName, stat
         peer.transport()
     );
     wait::until(format!("the tunnel of {host} to {peer} is {state}"), PATIENCE, || {
-        let status =
-            lab.host(host).and_then(|host: &Host| host.vsctl().run(&find)).map_err(|error| error.chain())?;
+        let status = lab.host(host).and_then(|host: &Host| host.vsctl().run(&find))?;
         let is_there = status.split_whitespace().any(|pair| pair == format!("state={state}"));
         if is_there { Ok(()) } else { Err(status) }
     })

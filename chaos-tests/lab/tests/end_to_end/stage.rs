@@ -8,11 +8,10 @@ use asterism_lab::probe::{Flow, Mark, OUTAGE, Probe, ProbePlan};
 use asterism_lab::rows::{Journal, RowDiff};
 use asterism_lab::sandbox::cannot_run;
 use asterism_lab::{
-    AllRows, BridgeRef, Cidr, Fence, Host, HostName, HostState, Lab, LabBuilder, LabError, Result, TRANSPORT,
-    Tool, VmSpec, find_program, wait,
+    AllRows, BridgeRef, Cidr, Fence, Host, HostName, Lab, LabError, Result, Tool, Vm, VmSpec, wait,
 };
+pub(crate) use asterism_lab::{end_to_end, sandbox::programs_are_built};
 
-pub(crate) const LAB: Option<&str> = Some(env!("CARGO_BIN_EXE_asterism-lab"));
 /// Timeout of every wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// Loss-free time after which a network counts as recovered.
@@ -21,28 +20,6 @@ pub(crate) const CALM: Duration = Duration::from_secs(1);
 pub(crate) const TICK: Duration = Duration::from_millis(10);
 /// Longest pause in a planned move for a VM that only answers, and so may have to wait for a flush.
 pub(crate) const SILENT_MOVE_GAP: Duration = Duration::from_millis(500);
-/// Fits into every encapsulation.
-const MTU: u16 = 1400;
-
-/// Runs a test's body in its own sandbox, or reports why it cannot run.
-macro_rules! end_to_end {
-    ($body:expr) => {
-        if $crate::end_to_end::stage::programs_are_built() {
-            asterism_lab::in_sandbox!($body, $crate::end_to_end::stage::LAB);
-        }
-    };
-}
-pub(crate) use end_to_end;
-
-/// The programs under test are built by other packages: `cargo build -p asterismd -p asterctl`.
-pub(crate) fn programs_are_built() -> bool {
-    let missing = ["asterismd", "asterctl"].into_iter().find_map(|program| find_program(program).err());
-    if let Some(error) = &missing {
-        let thread = std::thread::current();
-        cannot_run(thread.name().unwrap_or("an end-to-end test"), &error.to_string());
-    }
-    missing.is_none()
-}
 
 /// Whether these programs are installed; if not, the test can't run.
 pub(crate) fn are_installed(programs: &[&str]) -> bool {
@@ -60,7 +37,7 @@ pub(crate) fn are_installed(programs: &[&str]) -> bool {
 pub(crate) fn wait_for_output(lab: &Lab, command: &str, code: i32, expected: &str) -> Result<String> {
     let words: Vec<&str> = command.split_whitespace().collect();
     wait::until(format!("`{command}` ends with {code} and prints `{expected}`"), PATIENCE, || {
-        let output = lab.asterctl(&words).map_err(|error| error.chain())?;
+        let output = lab.asterctl(&words)?;
         let text = output.stdout.clone() + &output.stderr;
         if output.code() == code && text.contains(expected) {
             Ok(text)
@@ -83,12 +60,12 @@ pub(crate) fn shell(host: &Host, script: &str) -> Tool {
 
 /// One controller, with all hosts registered. Heartbeats would compete with the switches.
 pub(crate) fn cluster(pools: u8, hosts: u8) -> Result<Lab> {
-    bootstrap(Lab::builder().pools(pools).hosts(hosts).controllers(1))
+    Lab::builder().pools(pools).hosts(hosts).controllers(1).bootstrap()
 }
 
 /// Three controllers, for tests that involve followers or a change of leaders.
 pub(crate) fn replicated_cluster(pools: u8, hosts: u8) -> Result<Lab> {
-    bootstrap(Lab::builder().pools(pools).hosts(hosts).controllers(3))
+    Lab::builder().pools(pools).hosts(hosts).controllers(3).bootstrap()
 }
 
 /// Pools of two hosts, the first ones behind a XAPI.
@@ -102,13 +79,8 @@ pub(crate) fn xapi_cluster(pools: u8, xapi_pools: u8, controllers: u8) -> Result
         election_timeout_max = "1800ms"
     "#;
     let builder = Lab::builder().pools(pools).xapi_pools(xapi_pools).hosts(2).controllers(controllers);
-    bootstrap(if controllers > 1 { builder.controller_settings(SLOW_MACHINE) } else { builder })
-}
-
-fn bootstrap(builder: LabBuilder) -> Result<Lab> {
-    let lab = builder.build()?;
-    lab.bootstrap_cluster()?;
-    Ok(lab)
+    let builder = if controllers > 1 { builder.controller_settings(SLOW_MACHINE) } else { builder };
+    builder.bootstrap()
 }
 
 /// Forces a new leader, which has to connect to every host.
@@ -119,14 +91,13 @@ pub(crate) fn replace_leader(lab: &mut Lab) -> Result<()> {
     lab.controller_mut(leader)?.start()
 }
 
-/// Creates a network over these pools, with further options, and returns its id.
-pub(crate) fn create(lab: &Lab, name: &str, pools: &[u8], options: &[&str]) -> Result<u32> {
-    let pools: Vec<String> = pools.iter().map(|pool| format!("p{pool}:{TRANSPORT}")).collect();
-    let pools = pools.iter().flat_map(|pool| ["--pool", pool]);
-    let words: Vec<&str> =
-        ["network", "create", name].into_iter().chain(pools).chain(options.iter().copied()).collect();
-    lab.asterctl_ok(&words)?;
-    Ok(lab.network(name)?.id)
+/// Creates a verified network over all pools, with a VM on each host, and returns its id.
+pub(crate) fn create_with_vms(lab: &mut Lab, network: &str) -> Result<u32> {
+    let hosts = lab.host_names();
+    let mut pools: Vec<u8> = hosts.iter().map(|host| host.pool).collect();
+    pools.dedup();
+    let id = lab.create_network(network, &pools, &["--wait", "verified"])?;
+    add_vms(lab, network, &hosts).map(|()| id)
 }
 
 /// Plugs a VM of the network, `NETWORK-pPhH`, into each of these hosts.
@@ -137,18 +108,8 @@ pub(crate) fn add_vms(lab: &mut Lab, network: &str, hosts: &[HostName]) -> Resul
 
 /// The VM of a network on a host; its address follows from the host alone, so that networks share addresses.
 pub(crate) fn vm(network: &str, id: u32, host: HostName) -> VmSpec {
-    VmSpec {
-        name: format!("{network}-{}", host.flat()),
-        host,
-        network: network.into(),
-        bridge: BridgeRef::OfNetwork(id),
-        cidr: Cidr::new([192, 168, 7, host.pool * 16 + host.host].into(), 24),
-        mtu: MTU,
-    }
-}
-
-pub(crate) fn hosts(lab: &Lab) -> Vec<HostName> {
-    lab.hosts().map(Host::name).collect()
+    let cidr = Cidr::new([192, 168, 7, host.pool * 16 + host.host].into(), 24);
+    VmSpec { cidr, ..VmSpec::new(network, BridgeRef::OfNetwork(id), host) }
 }
 
 /// Whether the running test has the machine to itself. In the sandbox, its name is the first argument.
@@ -170,13 +131,6 @@ pub(crate) fn probe(lab: &Lab) -> Result<Probe> {
     Ok(probe)
 }
 
-/// Chooses pairs whose VMs both sit on running hosts.
-pub(crate) fn living(lab: &Lab) -> impl Fn(&Flow) -> bool + use<> {
-    let runs = |name: HostName| lab.host(name).is_ok_and(|host| host.state() == HostState::Running);
-    let dead: Vec<String> = lab.vms().filter(|vm| !runs(vm.host())).map(|vm| vm.name().to_owned()).collect();
-    move |flow| !dead.contains(&flow.from) && !dead.contains(&flow.to)
-}
-
 /// The hosts' state before an event.
 pub(crate) struct Before {
     pub(crate) rows: AllRows,
@@ -194,7 +148,7 @@ impl Before {
             std::thread::sleep(CALM);
             Ok((lab.writes_since(&before.journals)?, before))
         };
-        wait::until("no host is written", PATIENCE, || match look().map_err(|error| error.chain())? {
+        wait::until("no host is written", PATIENCE, || match look()? {
             (writes, before) if writes.is_empty() => Ok(before),
             (writes, _) => Err(format!("{writes:?}")),
         })
@@ -265,4 +219,21 @@ pub(crate) fn assert_gaps_below(
     let report = probe.report_of(since, which);
     assert!(report.duplicates() < DUPLICATES_MAX, "{report}");
     report.check_gaps(limit)
+}
+
+/// Asserts that a broadcast reaches each other running machine of its network once, and none of another.
+pub(crate) fn assert_broadcasts_arrive_once(lab: &Lab) -> Result<()> {
+    let runs = |vm: &&Vm| lab.running_hosts().any(|host| host.name() == vm.host());
+    let machines = || lab.vms().filter(runs).chain(lab.office());
+    let mut probe = lab.broadcast_probe(&machines().map(Vm::name).collect::<Vec<_>>())?;
+    machines().try_for_each(|from| probe.broadcast(from, from.name().as_bytes()))?;
+    for (to, received) in probe.listen(CALM / 2, PATIENCE)? {
+        // The sender's kernel gives it one copy too.
+        for from in machines() {
+            let expected = (from.spec().network == lab.vm(&to)?.spec().network).then_some(&1);
+            assert_eq!(received.get(from.name().as_bytes()), expected, "from {} to {to}", from.name());
+        }
+    }
+    assert_eq!(lab.stray_frames()?, 0);
+    Ok(())
 }

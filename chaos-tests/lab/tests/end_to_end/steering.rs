@@ -9,7 +9,7 @@ fn new_networks_start_without_detours() {
     end_to_end!(|| {
         let lab = stage::cluster(2, 3)?;
         for name in ["blue", "green", "red"] {
-            stage::create(&lab, name, &[1, 2], &["--wait", "verified"])?;
+            lab.create_network(name, &[1, 2], &["--wait", "verified"])?;
             assert_eq!(lab.detours(name)?, [], "{name}");
             lab.ctl(&format!("network delete {name}"))?;
         }
@@ -22,7 +22,7 @@ fn new_networks_start_without_detours() {
 fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
     end_to_end!(|| {
         let mut lab = stage::cluster(2, 3)?;
-        stage::create(&lab, "blue", &[1, 2], &["--prefer-pool", "p1", "--wait", "verified"])?;
+        lab.create_network("blue", &[1, 2], &["--prefer-pool", "p1", "--wait", "verified"])?;
         let [root, center, standby, leaf] =
             [(1, 1), (2, 1), (2, 2), (2, 3)].map(|(p, h)| HostName::new(p, h));
         stage::add_vms(&mut lab, "blue", &[root, center, standby, leaf])?;
@@ -53,7 +53,7 @@ fn detours_are_named_and_end_without_an_outage_while_a_guest_speaks_lacp() {
 fn a_bond_that_a_guests_lacp_has_stopped_is_revived_or_reported() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 3)?;
-        let id = stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
+        let id = lab.create_network("blue", &[1], &["--wait", "verified"])?;
         let [center, leaf] = [1, 3].map(|host| HostName::new(1, host));
         stage::add_vms(&mut lab, "blue", &[center, leaf])?;
         speak_lacp(&lab, "blue-p1h1")?;

@@ -12,7 +12,7 @@ const TRACE: &str = "trace vm-blue-p1h2 vm-blue-p1h3";
 fn faults_of_ports_and_bridges_are_named() {
     end_to_end!(|| {
         let (mut lab, [center, here, _]) = star()?;
-        stage::create(&lab, "red", &[1], &["--wait", "verified"])?;
+        lab.create_network("red", &[1], &["--wait", "verified"])?;
         stage::add_vms(&mut lab, "red", &[here])?;
         wait_for_output(&lab, "trace vm-blue-p1h2 vm-red-p1h2", 9, "(on blue) and vm-red-p1h2 (on red)")?;
         // Its bridge stays for its VM, and must not be blamed.
@@ -133,7 +133,7 @@ fn star() -> Result<(Lab, [HostName; 3])> {
     let mut lab = stage::cluster(1, 3)?;
     let hosts = [1, 2, 3].map(|host| HostName::new(1, host));
     let pool = format!("{},prefer=h1", lab.attachment(1));
-    stage::create(&lab, "blue", &[], &["--pool", &pool, "--resilience", "single", "--wait", "verified"])?;
+    lab.create_network("blue", &[], &["--pool", &pool, "--resilience", "single", "--wait", "verified"])?;
     stage::add_vms(&mut lab, "blue", &hosts[1..])?;
     Ok((lab, hosts))
 }
@@ -152,7 +152,7 @@ fn set_mode(lab: &Lab, mode: &str) -> Result<()> {
 /// Waits until the cause is the first problem, which is the error message.
 fn wait_for_cause(lab: &Lab, code: i32, cause: &str) -> Result<()> {
     wait::until(format!("`{cause}` is the first problem"), PATIENCE, || {
-        let text = wait_for_output(lab, TRACE, code, cause).map_err(|error| error.chain())?;
+        let text = wait_for_output(lab, TRACE, code, cause)?;
         if text.lines().last().is_some_and(|error| error.contains(cause)) { Ok(()) } else { Err(text) }
     })
 }
@@ -161,7 +161,7 @@ fn wait_for_loss(lab: &Lab, bytes: u16) -> Result<()> {
     let (from, to) = (lab.vm("blue-p1h2")?.netns(), lab.vm("blue-p1h3")?.address());
     wait::until("a ping is lost", PATIENCE, || {
         let ping = Tool::new("ping").args(format!("-n -c 1 -W 0.3 -M do -s {bytes} {to}").split(' '));
-        let output = ping.inside(from).output("pinging").map_err(|error| error.chain())?;
+        let output = ping.inside(from).output("pinging")?;
         if output.status.success() { Err(output.stdout) } else { Ok(()) }
     })
 }

@@ -6,9 +6,8 @@ use super::stage::{self, CALM, PATIENCE, end_to_end};
 fn vms_are_connected_again_after_each_undo() {
     end_to_end!(|| {
         let mut lab = stage::cluster(1, 2)?;
-        stage::create(&lab, "blue", &[1], &["--wait", "verified"])?;
-        let hosts = stage::hosts(&lab);
-        stage::add_vms(&mut lab, "blue", &hosts)?;
+        stage::create_with_vms(&mut lab, "blue")?;
+        let hosts = lab.host_names();
         let probe = stage::probe(&lab)?;
         let run = |words: &str| lab.asterctl_ok(&Vec::from_iter(words.split(' ')));
         for (mistake, undo) in
@@ -17,7 +16,7 @@ fn vms_are_connected_again_after_each_undo() {
             run(mistake)?;
             assert!(lab.rows()?[&hosts[0]].tunnels(1).is_empty(), "{mistake}");
             run(&format!("{undo} --wait verified"))?;
-            probe.wait_until_calm(probe.mark(), CALM, PATIENCE, stage::living(&lab))?;
+            probe.wait_until_calm(probe.mark(), CALM, PATIENCE, lab.live_pairs())?;
         }
         Ok(())
     });

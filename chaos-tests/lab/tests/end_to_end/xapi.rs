@@ -17,13 +17,7 @@ pub(crate) const BLUE: &str = "blue";
 /// The controllers, the pools, the network over all of them and a VM on each host.
 pub(crate) fn cluster(controllers: u8) -> Result<Lab> {
     let mut lab = stage::xapi_cluster(3, 2, controllers)?;
-    let attached: Vec<String> = POOLS.iter().map(|pool| lab.attachment(*pool)).collect();
-    let attached = attached.iter().flat_map(|pool| ["--pool", pool]);
-    let words: Vec<&str> =
-        ["network", "create", BLUE, "--wait", "verified"].into_iter().chain(attached).collect();
-    lab.asterctl_ok(&words)?;
-    let hosts = stage::hosts(&lab);
-    stage::add_vms(&mut lab, BLUE, &hosts)?;
+    stage::create_with_vms(&mut lab, BLUE)?;
     Ok(lab)
 }
 
@@ -74,7 +68,7 @@ impl Objects {
     /// Waits until a pool has these.
     pub(crate) fn wait(self, lab: &Lab, pool: u8) -> Result<()> {
         wait::until(format!("the objects of p{pool}"), PATIENCE, || {
-            let seen = Self::of(lab, pool).map_err(|error| error.chain())?;
+            let seen = Self::of(lab, pool)?;
             if seen == self { Ok(()) } else { Err(format!("{seen:?}, expected {self:?}")) }
         })
     }
@@ -146,10 +140,7 @@ fn a_new_leader_deletes_a_network_from_each_pool_once_its_vms_are_gone() {
         lab.asterctl_ok(&["network", "create", "green", "--pool", &lab.attachment(1), "--wait", "verified"])?;
         stage::wait_for_output(&lab, "verify green", 0, "")?;
         lab.asterctl_ok(&["network", "delete", "green"])?;
-        wait::until("the pool with VMs says why its network stays", PATIENCE, || {
-            let shown = lab.asterctl_ok(&["pool", "show", "p1"]).map_err(|error| error.chain())?;
-            if shown.contains("is deleted, and VM ") { Ok(()) } else { Err(shown) }
-        })?;
+        stage::wait_for_output(&lab, "pool show p1", 0, "is deleted, and VM ")?;
         idle.iter().filter(|host| host.pool == 1).try_for_each(|host| lab.unplug_vms(*host))?;
         for pool in [1, 2] {
             Objects { networks: 0, tunnels: 0, active: 0, plugged: 0, controllers: 1 }.wait(&lab, pool)?;
@@ -230,10 +221,7 @@ fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
         lab.asterctl_ok(&["network", "delete", "green"])?;
         let shown = lab.asterctl_ok(&["pool", "show", "p1"])?;
         eprintln!("{shown}");
-        wait::until("p2 is as before", PATIENCE, || {
-            let seen = Objects::of(&lab, 2).map_err(|error| error.chain())?;
-            if seen == Objects::whole(2) { Ok(()) } else { Err(format!("{seen:?}")) }
-        })?;
+        Objects::whole(2).wait(&lab, 2)?;
         stage::assert_no_outage(&probe, mark, |_| true)?;
         before.assert_fences_kept(&lab)?;
         xapi.thaw_host("h2");
@@ -246,7 +234,7 @@ fn a_stopped_or_hanging_xapi_delays_only_its_own_pool() {
         let center = lab.star_centers(BLUE)?["p1"];
         let mark = probe.mark();
         lab.kill_host(center)?;
-        let living = stage::living(&lab);
+        let living = lab.live_pairs();
         probe.wait_until_calm(mark, CALM, PATIENCE, |flow| living(flow))?;
         stage::assert_gaps_below(FAILOVER, &probe, mark, living)
     });
@@ -307,7 +295,7 @@ fn external_changes_are_repaired() {
         let unplugged = xapi.unplug_pif(&label, BLUE);
         assert!(unplugged.is_ok(), "{unplugged:?}");
         wait::until("the PIF is plugged again", PATIENCE, || {
-            let seen = Objects::of(&lab, 1).map_err(|error| error.chain())?;
+            let seen = Objects::of(&lab, 1)?;
             if seen.plugged == 2 { Ok(()) } else { Err(format!("{seen:?}")) }
         })?;
         lab.replug_vms(leaf)?;
@@ -344,10 +332,7 @@ fn hosts_join_and_are_ejected() {
 
         let mark = probe.mark();
         lab.eject_host(joined)?;
-        wait::until("the ejected host is reported as unlisted", PATIENCE, || {
-            let events = lab.asterctl_ok(&["events"]).map_err(|error| error.chain())?;
-            if events.contains("no longer listed") { Ok(()) } else { Err(events) }
-        })?;
+        stage::wait_for_output(&lab, "events", 0, "no longer listed")?;
         Objects::whole(2).wait(&lab, 1)?;
         probe.wait_until_calm(mark, Duration::from_secs(2), PATIENCE, |_| true)?;
         stage::assert_no_outage(&probe, mark, |_| true)
@@ -386,7 +371,7 @@ fn a_pool_leaves_a_network_and_the_cluster_and_comes_back() {
         lab.xapi(1)?.simulator().clear_calls();
         lab.asterctl_ok(&["network", "update", BLUE, "--mtu", "1300"])?;
         wait::until("the network's MTU is written", PATIENCE, || {
-            let calls = writes(&lab, 1).map_err(|error| error.chain())?;
+            let calls = writes(&lab, 1)?;
             if calls.iter().any(|method| method == "network.set_MTU") {
                 Ok(())
             } else {

@@ -41,7 +41,7 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
         lab.add_vm(VmSpec { name: "asking".into(), cidr, ..stage::vm(BLUE, id, FAR) })?;
         lab.pin_neighbours(BLUE)?;
         let plan =
-            stage::hosts(&lab).into_iter().fold(plan(&lab), |plan, it| plan.pair("asking", &vm_on(it), TICK));
+            lab.host_names().into_iter().fold(plan(&lab), |plan, it| plan.pair("asking", &vm_on(it), TICK));
         let probe = lab.probe(&plan)?;
         for (has_controller, (fault, inject, repair)) in
             [true, false].into_iter().flat_map(|it| FAULTS.map(|fault| (it, fault)))
@@ -69,7 +69,7 @@ fn exclusive_a_failed_root_costs_the_vlan_what_it_costs_vms_with_and_without_a_c
             }
         }
         settle(&lab, &probe)?;
-        assert_broadcasts_arrive_once(&lab)
+        stage::assert_broadcasts_arrive_once(&lab)
     });
 }
 
@@ -110,10 +110,10 @@ fn exclusive_silent_vms_stay_reachable_through_drains_lost_links_and_partitions(
                 lab.cut_path(root, standby)
             })?;
         stage::wait_for_output(&lab, "verify", 9, "detour through the VLAN")?;
-        assert_broadcasts_arrive_once(&lab)?;
+        stage::assert_broadcasts_arrive_once(&lab)?;
         lab.restore_path(root, standby)?;
         settle(&lab, &probe)?;
-        assert_broadcasts_arrive_once(&lab)
+        stage::assert_broadcasts_arrive_once(&lab)
     });
 }
 
@@ -156,7 +156,7 @@ fn a_former_root_with_its_old_database_forms_no_loop() {
         lab.kill_host(root)?;
         fs::write(&database, backup).expect("the file is ours");
         lab.revive_host(root)?;
-        assert_broadcasts_arrive_once(&lab)?;
+        stage::assert_broadcasts_arrive_once(&lab)?;
         lab.controller_mut(1)?.start()?;
         settle(&lab, &probe).map(drop)
     });
@@ -184,17 +184,4 @@ fn a_former_root_with_a_balance_slb_bond_reaches_the_vms() {
         );
         stage::shell(host, &neighbour).run("pinging from the VLAN's bridge").map(drop)
     });
-}
-
-fn assert_broadcasts_arrive_once(lab: &Lab) -> Result<()> {
-    let machines = || lab.vms().chain(lab.office());
-    let mut probe = lab.broadcast_probe(&machines().map(|it| it.name()).collect::<Vec<_>>())?;
-    machines().try_for_each(|from| probe.broadcast(from, from.name().as_bytes()))?;
-    for (to, received) in probe.listen(CALM / 2, PATIENCE)? {
-        for from in machines().map(|it| it.name()) {
-            assert_eq!(received.get(from.as_bytes()), Some(&1), "from {from} to {to}");
-        }
-    }
-    assert_eq!(lab.stray_frames()?, 0);
-    Ok(())
 }

@@ -22,7 +22,7 @@ fn isolated(xapi_pools: u8) -> Result<Lab> {
     lab.add_vlan(1, BLUE, Cidr::new([192, 168, 7, 254].into(), 24))?;
     lab.bootstrap_cluster()?;
     lab.ctl(&format!("network create blue --pool {} --pool p2 --wait verified", lab.attachment(1)))?;
-    let hosts = stage::hosts(&lab);
+    let hosts = lab.host_names();
     stage::add_vms(&mut lab, BLUE, &hosts)?;
     Ok(lab)
 }
@@ -40,7 +40,7 @@ fn vm_on(host: HostName) -> String {
 /// Probes from the VLAN to each VM.
 fn plan(lab: &Lab) -> ProbePlan {
     let plan = ProbePlan::new().batched().with_control();
-    stage::hosts(lab).into_iter().fold(plan, |plan, host| plan.pair(OFFICE, &vm_on(host), stage::interval()))
+    lab.host_names().into_iter().fold(plan, |plan, host| plan.pair(OFFICE, &vm_on(host), stage::interval()))
 }
 
 /// Waits until the standby could take over, and all VMs answer. Returns the root, the standby and the leaf.
@@ -50,6 +50,6 @@ fn settle(lab: &Lab, probe: &Probe) -> Result<[HostName; 3]> {
     stage::Before::look(lab)?;
     probe.wait_until_calm(probe.mark(), CALM / 2, PATIENCE, |_| true)?;
     let (root, leaf) = (lab.star_centers(BLUE)?["p1"], lab.leaves(BLUE)?[0]);
-    let standby = stage::hosts(lab).into_iter().find(|host| ![root, leaf].contains(host));
+    let standby = lab.host_names().into_iter().find(|host| ![root, leaf].contains(host));
     Ok([root, standby.expect("the pool has three hosts"), leaf])
 }

@@ -127,7 +127,7 @@ fn wait_until_no_patch_is_left(lab: &Lab) -> Result<()> {
     wait::until("no host has a patch", PATIENCE, || {
         let find =
             lab.hosts().map(|host| host.vsctl().run("--bare --columns=name find Interface type=patch"));
-        let names = find.collect::<Result<String>>().map_err(|error| error.chain())?;
+        let names = find.collect::<Result<String>>()?;
         if names.trim().is_empty() { Ok(()) } else { Err(names) }
     })
 }

@@ -85,7 +85,7 @@ fn finish_with_frozen_host(lab: &mut Lab, traffic: &Traffic, frozen: HostName, l
     lab.controller_mut(leader)?.kill()?;
     lab.wait_for_new_epoch(&fences, PATIENCE)?;
     lab.controller_mut(leader)?.start()?;
-    traffic.wait_for_answers(stage::living(lab))?;
+    traffic.wait_for_answers(lab.live_pairs())?;
     assert!(uses_temporary_vni(lab, live)?);
     lab.restore(frozen, Underlay::Transport)?;
     lab.thaw(frozen)
@@ -117,7 +117,7 @@ impl Traffic {
     fn start(lab: &mut Lab, resilience: &str) -> Result<Self> {
         create(lab, &format!("--resilience {resilience}"))?;
         let id = lab.network(NETWORK)?.id;
-        for host in stage::hosts(lab) {
+        for host in lab.host_names() {
             let cidr = Cidr::new([172, 16, host.pool, host.host].into(), 16);
             lab.add_vm(VmSpec { cidr, ..stage::vm(SILENT, id, host) })?;
         }
@@ -134,7 +134,7 @@ impl Traffic {
     /// Converts the network, or waits for the conversion in progress, and checks the result.
     fn convert(&self, lab: &Lab, shape: &str) -> Result<()> {
         stage::wait_for_output(lab, &format!("network update {NETWORK} --shape {shape}"), 0, "")?;
-        for host in stage::hosts(lab) {
+        for host in lab.host_names() {
             wait_for("the network's VNI is back", || Ok(!uses_temporary_vni(lab, host)?))?;
         }
         if shape == "mesh" {

@@ -17,7 +17,7 @@ const VNI: &str = "77";
 fn create(lab: &mut Lab, options: &str) -> Result<()> {
     let pools = format!("--pool {} --pool {}", lab.attachment(1), lab.attachment(2));
     lab.ctl(&format!("network create {NETWORK} {pools} --vni {VNI} {options} --wait verified"))?;
-    stage::add_vms(lab, NETWORK, &stage::hosts(lab))
+    stage::add_vms(lab, NETWORK, &lab.host_names())
 }
 
 fn vm_on(host: HostName) -> String {
@@ -30,16 +30,14 @@ fn count_tunnels(lab: &Lab, host: HostName, condition: &str) -> Result<usize> {
 }
 
 fn wait_for(what: &str, mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
-    wait::until(what, PATIENCE, || {
-        condition().map_err(|error| error.chain())?.then_some(()).ok_or_else(|| "not yet".to_owned())
-    })
+    wait::until(what, PATIENCE, || condition()?.then_some(()).ok_or_else(|| "not yet".to_owned()))
 }
 
 fn assert_full_mesh(lab: &Lab) -> Result<()> {
     let network = lab.network(NETWORK)?;
     assert_eq!(network.root, None);
     for (host, rows) in lab.rows()? {
-        let peers = stage::hosts(lab).into_iter().filter(|peer| *peer != host);
+        let peers = lab.host_names().into_iter().filter(|peer| *peer != host);
         assert_eq!(
             rows.tunnels(network.id),
             peers.map(HostName::transport).collect::<BTreeSet<_>>(),

@@ -19,7 +19,7 @@ fn a_mesh_over_an_xcp_ng_pool_and_a_static_pool_connects_only_its_own_vms() {
     end_to_end!(|| {
         let mut lab = stage::xapi_cluster(2, 1, 1)?;
         create(&mut lab, "--shape mesh")?;
-        stage::create(&lab, "green", &[2], &["--shape", "mesh", "--wait", "verified"])?;
+        lab.create_network("green", &[2], &["--shape", "mesh", "--wait", "verified"])?;
         stage::add_vms(&mut lab, "green", &[THIRD, LAST])?;
         let broadcasters = Broadcasters::start(lab.vms())?;
         let probe = stage::probe(&lab)?;
@@ -128,7 +128,7 @@ fn a_host_with_open_vswitch_2_5_is_refused_by_name() {
             |version| lab.host(SECOND)?.vsctl().run(&format!("set Open_vSwitch . ovs_version={version}"));
         report("2.5.3")?;
         lab.bootstrap_cluster()?;
-        stage::create(&lab, NETWORK, &[1], &["--resilience", "single", "--wait", "verified"])?;
+        lab.create_network(NETWORK, &[1], &["--resilience", "single", "--wait", "verified"])?;
         let convert = "network update blue --shape mesh --wait verified";
         for command in ["network create green --pool p1:storage --shape mesh", convert] {
             let refusal = lab.ctl(command).unwrap_err().chain();

@@ -22,7 +22,7 @@ fn external_an_operator_traces_restores_and_adds_a_pool_and_a_host() {
         activate(&browser, "dialog button", "Create")?;
         activate(&browser, "dialog a", "Open blue")?;
         browser.expect("main pre", "ovs-vsctl add-port ast")?;
-        let hosts = stage::hosts(&lab);
+        let hosts = lab.host_names();
         stage::add_vms(&mut lab, "blue", &hosts)?;
         trace(&browser)?;
 

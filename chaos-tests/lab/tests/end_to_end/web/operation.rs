@@ -17,7 +17,7 @@ fn external_an_operator_creates_a_network_sees_it_recover_and_drains_a_host() {
         let browser = Browser::start(&lab)?;
         browser.open(&server.url()?)?;
         create(&lab, &browser)?;
-        let hosts = stage::hosts(&lab);
+        let hosts = lab.host_names();
         stage::add_vms(&mut lab, "blue", &hosts)?;
         edit(&lab, &browser)?;
         move_center(&lab, &browser)?;

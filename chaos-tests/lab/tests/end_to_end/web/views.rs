@@ -31,10 +31,9 @@ fn external_a_viewer_sees_names_as_text_and_no_controls_for_changes() {
         return;
     }
     end_to_end!(|| {
-        let mut lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(3).build()?;
-        lab.bootstrap_cluster()?;
+        let mut lab = Lab::builder().pools(1).xapi_pools(1).hosts(2).controllers(3).bootstrap()?;
         lab.asterctl_ok(&["network", "create", "blue", "--pool", &lab.attachment(1)])?;
-        let hosts = stage::hosts(&lab);
+        let hosts = lab.host_names();
         stage::add_vms(&mut lab, "blue", &hosts)?;
         let pool = lab.xapi(1)?.simulator();
         let transport = pool.network("Pool-wide network associated with eth0");

@@ -129,8 +129,9 @@ record() {
     {
         sed "/^<!-- bench $1 -->$/q" $page
         echo '```text'
-        sed '/./,$!d; s/ *$//' "$out/$1.out"
-        printf '\n%s, %s cores:%s\n' "$(date -u +%F)" "$(nproc)" "$(grep -m1 '^model name' /proc/cpuinfo | cut -d: -f2)"
+        # The page explains the scenarios' columns once.
+        { sed '/./,$!d; /^Median \/ worst/,/TWICE:/d; s/ *$//' "$out/$1.out" && echo; } | cat --squeeze-blank
+        printf '%s, %s cores:%s\n' "$(date -u +%F)" "$(nproc)" "$(grep -m1 '^model name' /proc/cpuinfo | cut -d: -f2)"
         echo '```'
         sed "1,/^<!-- bench $1 -->$/d" $page | sed -n '/^<!-- end -->$/,$p'
     } >$out/page.md

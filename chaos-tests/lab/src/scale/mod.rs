@@ -63,6 +63,7 @@ pub(crate) fn measure(
             Hosts::XapiOnly => "XAPI alone",
         }
     ));
+    say(&format!("{:<48} {:>7}  {:>15}  {:>15}", "step", "seconds", "% of a core", "MB resident"));
     let measured = benchmark.run_steps(kind, steady);
     if let Some(dir) = keep {
         benchmark.lab.keep_files(dir)?;
@@ -111,15 +112,11 @@ impl Benchmark {
             .zip(&before)
             .map(|(now, before)| now.saturating_sub(*before).as_secs_f64())
             .collect();
-        say(&format!("\n{what}: {:.1} s", took.as_secs_f64()));
-        for (controller, spent) in self.lab.controllers().zip(spent) {
-            let percent = 100.0 * spent / took.as_secs_f64();
-            let memory = controller.memory_kib() / 1024;
-            say(&format!(
-                "  c{}: {spent:.1} s of CPU ({percent:.0} % of a core), {memory} MB resident",
-                controller.node()
-            ));
-        }
+        let percent: String =
+            spent.iter().map(|spent| format!("{:>5.0}", 100.0 * spent / took.as_secs_f64())).collect();
+        let memory: String =
+            self.lab.controllers().map(|one| format!("{:>5}", one.memory_kib() / 1024)).collect();
+        say(&format!("{what:<48} {:>7.1}  {percent}  {memory}", took.as_secs_f64()));
         let mut methods: BTreeMap<String, usize> = BTreeMap::new();
         let mut touched = 0;
         for pool in &self.pools {
@@ -144,7 +141,7 @@ impl Benchmark {
         let listed = |count: usize| (count == self.pools.len() * usize::from(self.hosts)).then_some(());
         wait::until("all hosts are listed", TIMEOUT, || {
             let answer = self.lab.asterctl_ok(&["host", "list", "-o", "json"]);
-            let answer = answer.map_err(|error| error.chain())?;
+            let answer = answer?;
             let count = answer.matches("\"standing\"").count();
             listed(count).ok_or_else(|| format!("{count} hosts"))
         })?;
@@ -196,7 +193,7 @@ impl Benchmark {
         pool.set_address(&host.host_name(), TRANSPORT_LABEL, Some((address.into(), 16)));
         wait::until("the controllers know the new address", TIMEOUT, || {
             let shown = self.lab.asterctl_ok(&["host", "show", &host.to_string()]);
-            let shown = shown.map_err(|error| error.chain())?;
+            let shown = shown?;
             if shown.contains(&address.to_string()) { Ok(()) } else { Err(shown) }
         })?;
         wait::pause(QUIET);

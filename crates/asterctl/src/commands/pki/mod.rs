@@ -12,7 +12,7 @@ use asterism_pki::{InitialPki, Subject, files};
 use clap::{ArgGroup, Args, Subcommand};
 
 use crate::{
-    authority::{self, AuthorityArgs, problem, unreadable},
+    authority::{self, AuthorityArgs, DEFAULT_DIR, problem, unreadable},
     clock::now,
     connection::ConnectionArgs,
     exit::Problem,

@@ -1,9 +1,10 @@
 //! A drained host is still drained when its removal is undone.
 
 use asterism_model::{
-    NetworkState, Operation, Standing,
+    NetworkState, Operation,
     config::{Configuration, Request, plan},
     encode_state,
+    pool::Standing,
 };
 use asterism_testkit::model::state;
 

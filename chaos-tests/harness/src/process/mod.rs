@@ -44,6 +44,8 @@ use world::World;
 
 /// Probe interval of a pair.
 const PROBE_INTERVAL_MS: u64 = 20;
+/// A probe that takes this long has waited for a switch. The usual time is a few milliseconds.
+const LATE: Duration = Duration::from_millis(120);
 /// How long nothing may be lost before the first fault.
 const CALM: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -105,6 +107,7 @@ fn execute(
         probed_from_ms: monitors.since_ms,
         calls: monitors.broadcasters.tally(),
         stalls: monitors.broadcasters.take_stalls(),
+        late_answers: monitors.probe.late_answers(LATE),
         faults_ms: (faults_from_ms, healed_ms),
     };
     let timeline = oracle::timeline(world, &evidence)?;

@@ -79,6 +79,11 @@ impl FlowLog {
         }
     }
 
+    /// The send time and the round-trip time of each answered probe.
+    pub(super) fn round_trips(&self) -> impl Iterator<Item = (Duration, Duration)> {
+        self.records.iter().filter_map(|record| Some((record.sent, record.round_trip?)))
+    }
+
     /// Start and length of each gap since `from` that lasted at least `least`.
     pub(super) fn gaps(
         &self,

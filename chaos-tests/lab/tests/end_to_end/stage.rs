@@ -230,7 +230,7 @@ pub(crate) fn assert_broadcasts_arrive_once(lab: &Lab) -> Result<()> {
     for (to, received) in probe.listen(CALM / 2, PATIENCE)? {
         // The sender's kernel gives it one copy too.
         for from in machines() {
-            let expected = (from.spec().network == lab.vm(&to)?.spec().network).then_some(&1);
+            let expected = (from.spec().network == lab.vm(to)?.spec().network).then_some(&1);
             assert_eq!(received.get(from.name().as_bytes()), expected, "from {} to {to}", from.name());
         }
     }

@@ -30,10 +30,11 @@ pub(super) fn read(world: &World) -> Result<Vec<Delay>> {
     Ok(delays)
 }
 
-/// Parses a log line into its Unix time in milliseconds and the reported delay.
+/// Parses a log line into its Unix time in milliseconds and the time by which the message was late.
 fn parse(line: &str) -> Option<(u64, u64)> {
     let (_, told) = line.split_once(": long delay of ")?;
-    let length_ms = told.split_once("ms ")?.0.parse().ok()?;
+    let (actual, rest) = told.split_once("ms (expected ")?;
+    let length_ms = actual.parse::<u64>().ok()?.checked_sub(rest.split_once("ms)")?.0.parse().ok()?)?;
     let at = humantime::parse_rfc3339(line.split_once('|')?.0).ok()?;
     let at = at.duration_since(std::time::UNIX_EPOCH).ok()?;
     Some((u64::try_from(at.as_millis()).ok()?, length_ms))
@@ -47,7 +48,7 @@ mod tests {
     fn a_switch_reports_for_how_long_it_did_not_run() {
         let line = "2026-12-18T04:15:50.122Z|00034|bfd(monitor6)|INFO|at1-3: long delay of 433ms (expected 100ms) sending \
                     BFD control message";
-        assert_eq!(parse(line), Some((1_797_567_350_122, 433)));
+        assert_eq!(parse(line), Some((1_797_567_350_122, 333)));
         assert_eq!(parse("2026-12-18T04:15:50.182Z|00925|bond|INFO|member at2-4: link state down"), None);
     }
 }

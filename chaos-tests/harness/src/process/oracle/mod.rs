@@ -40,6 +40,8 @@ pub(super) struct Evidence<'a> {
     pub calls: Tally,
     /// The end and the length of each scheduling stall of a monitor.
     pub stalls: Vec<(Instant, Duration)>,
+    /// The arrival and the round-trip time of each probe that a switch has delayed.
+    pub late_answers: Vec<(Instant, Duration)>,
     /// Between the first fault and the last healing.
     pub faults_ms: (u64, u64),
 }
@@ -49,7 +51,7 @@ pub(super) struct Evidence<'a> {
 /// # Errors
 /// When a host or a log can't be read.
 pub(super) fn judge(world: &mut World, evidence: &Evidence<'_>) -> Result<Vec<Promise>> {
-    for host in world.lab.hosts().map(|host| host.name()).collect::<Vec<_>>() {
+    for host in world.lab.host_names() {
         world.keep_journal(host)?;
     }
     let fences = fences::judge(&world.journals);

@@ -1,35 +1,24 @@
 //! Gaps, faults, stalls and leaders are observed in different places. This module puts them on one timeline.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use asterism_lab::{OFFICE, Result, probe};
 
-use super::{BFD_STALL_MS, Effect, Fault, Gap, Timeline};
+use super::{Effect, Fault, Gap, Timeline};
 use crate::process::{
     oracle::{Evidence, delays},
     setup::OTHER,
     world::World,
 };
 
-/// The precision of the periods without a leader.
+/// The precision of the periods without a leader, and of a fault's end.
 const STEP_MS: u64 = 50;
 
 /// # Errors
 /// When the log of a switch can't be read.
 pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Result<Timeline> {
     let mut faults = world.record.faults();
-    for delay in delays::read(world)? {
-        let stall = stall(delay.until_ms, delay.length_ms);
-        let is_frozen = faults.iter().any(|fault| {
-            fault.effect == Effect::HostDown(delay.host) && fault.overlaps(stall.from_ms, stall.until_ms)
-        });
-        // Short stalls add up, so only the monitor reports them.
-        if !is_frozen && delay.length_ms >= BFD_STALL_MS {
-            faults.push(stall);
-        }
-    }
-    let of_monitor = |(end, length): &(Instant, Duration)| stall(world.record.ms_at(*end), ms(*length));
-    faults.extend(evidence.stalls.iter().map(of_monitor));
+    faults.extend(stalls(world, evidence, &faults)?);
     faults.extend(without_leader(world, evidence.faults_ms.0));
     faults.sort_by_key(|fault| fault.from_ms);
 
@@ -48,6 +37,36 @@ pub(in crate::process) fn timeline(world: &World, evidence: &Evidence<'_>) -> Re
     gaps.sort_by_key(|gap| gap.from_ms);
     let gateway_pool = world.lab.office().map(|_| world.options.pools);
     Ok(Timeline { hosts_per_pool: world.options.hosts, gateway_pool, faults, gaps })
+}
+
+/// Merges what the monitor, the switches' logs and late probes show. A frozen host is no stall.
+fn stalls(world: &World, evidence: &Evidence<'_>, faults: &[Fault]) -> Result<Vec<Fault>> {
+    let mut stalls = Vec::new();
+    for delay in delays::read(world)? {
+        let stall = stall(delay.until_ms, delay.length_ms);
+        let mut outages = faults.iter().filter(|fault| fault.effect == Effect::HostDown(delay.host));
+        if !outages.any(|outage| outage.overlaps(stall.from_ms, stall.until_ms)) {
+            stalls.push(stall);
+        }
+    }
+    // Only a probe shows that the forwarding thread of a switch has waited.
+    for (end, length) in &evidence.late_answers {
+        let stall = stall(world.record.ms_at(*end), ms(*length));
+        let mut outages = faults.iter().filter(|fault| matches!(fault.effect, Effect::HostDown(_)));
+        if !outages.any(|outage| stall.overlaps(outage.until_ms.saturating_sub(STEP_MS), outage.until_ms)) {
+            stalls.push(stall);
+        }
+    }
+    stalls.extend(evidence.stalls.iter().map(|(end, length)| stall(world.record.ms_at(*end), ms(*length))));
+    stalls.sort_by_key(|stall| stall.from_ms);
+    stalls.dedup_by(|next, last| {
+        let overlaps = next.from_ms < last.until_ms;
+        if overlaps {
+            last.until_ms = last.until_ms.max(next.until_ms);
+        }
+        overlaps
+    });
+    Ok(stalls)
 }
 
 fn without_leader(world: &World, from_ms: u64) -> Vec<Fault> {

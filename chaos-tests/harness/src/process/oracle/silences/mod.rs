@@ -21,8 +21,6 @@ pub use timeline::{Effect, Fault, Gap, Timeline};
 const PRECISION_MS: u64 = 2 * crate::process::PROBE_INTERVAL_MS;
 /// A planned move, or a bond's return to its first uplink.
 const PLANNED_MS: u64 = 250;
-/// BFD notices a failure.
-const DETECTION_MS: u64 = 300;
 /// The switches fail over by themselves.
 const FAILOVER_MS: u64 = 500;
 /// With a gateway, some hosts notice a failed root after 600 ms, and the standby may learn 100 ms late.
@@ -96,7 +94,7 @@ impl<'a> Case<'a> {
             if fault.from_ms > limit.until_ms {
                 break;
             }
-            if fault.effect == Effect::Stall && fault.length_ms() < BFD_STALL_MS {
+            if is_short_stall(fault) {
                 limit.until_ms += fault.until_ms.saturating_sub(fault.from_ms.max(self.gap.from_ms));
             } else if let Some(own) = self.limit_of(fault) {
                 limit = limit.max(own);
@@ -170,8 +168,8 @@ impl<'a> Case<'a> {
     /// When all roles, tunnels and bonds must be in order again.
     fn recovered_at(&self, fault: &Fault) -> u64 {
         match fault.effect {
-            // Probes wait in the queues of a stalled switch. They get lost only when BFD has failed.
-            Effect::Stall => fault.until_ms + DETECTION_MS,
+            // Probes wait in the queues of a stalled switch. They get lost afterwards, while BFD is down.
+            Effect::Stall => fault.until_ms + BFD_RESTART_MS,
             Effect::NoLeader | Effect::Unmanaged(_) | Effect::XapiDown(_) => noticed_at(fault),
             Effect::HostDown(_)
             | Effect::PathCut(..)
@@ -188,7 +186,7 @@ impl<'a> Case<'a> {
         for fault in self.faults.iter().filter(|fault| *fault != cause) {
             let blocks = match fault.effect {
                 Effect::NoLeader | Effect::Unmanaged(_) | Effect::HostDown(_) => true,
-                Effect::Stall => fault.length_ms() >= BFD_STALL_MS,
+                Effect::Stall => !is_short_stall(fault),
                 Effect::XapiDown(pool) => cause.effect.unfit_hosts().iter().any(|host| host.pool == pool),
                 // These wait for their new tunnels.
                 Effect::PathCut(..) => matches!(cause.effect, Effect::Move(_) | Effect::Conversion),
@@ -204,13 +202,19 @@ impl<'a> Case<'a> {
     fn describe(&self, limit: Limit) -> String {
         let Gap { pair, from_ms, until_ms, .. } = self.gap;
         let (length_ms, limit_ms) = (until_ms - from_ms, limit.until_ms - from_ms);
-        let faults: Vec<String> = self.active().map(Fault::to_string).collect();
+        let faults: Vec<String> =
+            self.active().filter(|fault| !is_short_stall(fault)).map(Fault::to_string).collect();
         let faults = if faults.is_empty() { "none".into() } else { faults.join(", ") };
         format!(
             "{pair} silent for {length_ms} ms from {from_ms} ms; promised: {limit_ms} ms ({}); faults: {faults}",
             limit.promise
         )
     }
+}
+
+/// Such a stall only delays the switches.
+fn is_short_stall(fault: &Fault) -> bool {
+    fault.effect == Effect::Stall && fault.length_ms() < BFD_STALL_MS
 }
 
 /// When the leader must have noticed that a fault has ended.

@@ -53,8 +53,8 @@ fn a_later_fault_extends_only_a_gap_that_is_within_its_limit() {
 }
 
 #[test]
-fn a_stall_excuses_only_the_gap_that_it_overlaps() {
-    let stalls = [(5_000, 6_000), (19_700, 20_100), (20_100, 20_150), (20_300, 21_000)];
+fn a_stall_excuses_only_its_own_time_and_a_restart_of_bfd() {
+    let stalls = [(16_000, 17_700), (19_700, 20_100), (20_100, 20_150), (20_300, 21_000)];
     assert_eq!(stalls.map(|(from, until)| limit(&[(Stall, from, until)])), [250, 2_600, 300, 250]);
 }
 

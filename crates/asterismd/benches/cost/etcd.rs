@@ -78,7 +78,9 @@ struct Header {
 impl Cluster {
     pub fn start(dir: &Path, in_clear: bool) -> anyhow::Result<Self> {
         fs::create_dir(dir)?;
-        let (addresses, peers) = (ports::free(3), ports::free(3));
+        // The ports of one call share an IP address, which the certificates name.
+        let mut addresses = ports::free(6);
+        let peers = addresses.split_off(3);
         asterism::certificates(dir, &addresses)?;
         // etcd checks a client's address against its certificate, and only node certificates have addresses.
         let security = if in_clear { Security::Plaintext } else { asterism::security(dir, "node1")? };

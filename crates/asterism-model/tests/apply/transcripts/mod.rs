@@ -33,7 +33,7 @@ fn run(file: &str) -> String {
 }
 
 fn comments(block: &str) -> String {
-    block.split_inclusive('\n').filter(|line| line.starts_with('#')).collect()
+    block.lines().filter(|line| line.starts_with('#')).flat_map(|line| [line, "\n"]).collect()
 }
 
 fn commands(block: &str) -> String {

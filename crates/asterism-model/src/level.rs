@@ -12,8 +12,8 @@
 //! 2. New fields of old types have a default and are left out while they have it
 //!    (`#[serde(default, skip_serializing_if = "is_default")]`), so that what does not use the feature is
 //!    written byte for byte as before.
-//! 3. If `apply` has to treat an operation differently that older versions know, give the line a constant with
-//!    `as NAME`, and compare it with [`NetworkState::level`] there. This includes the text of a
+//! 3. If `apply` has to treat an operation differently that older versions know, give the line a constant
+//!    with `as NAME`, and compare it with [`NetworkState::level`] there. This includes the text of a
 //!    [`crate::Refusal`], since the audit trail is replicated and contains it.
 //!
 //! A test lists the operations of level 1, and fails for a new operation without a gate
@@ -92,8 +92,8 @@ pub struct Feature {
     is_used_by: fn(&Operation) -> bool,
 }
 
-/// Declares [`FEATURES`] and the constants of [`FeatureLevel`] from one list, so that no code can check a gate
-/// that the list lacks.
+/// Declares [`FEATURES`] and the constants of [`FeatureLevel`] from one list, so that no code can check a
+/// gate that the list lacks.
 macro_rules! features {
     ($($level:literal $(as $constant:ident)?, $name:literal, $is_used_by:expr;)*) => {
         /// The gates.

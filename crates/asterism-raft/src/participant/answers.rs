@@ -1,6 +1,7 @@
 //! Answers the peers: checks the sender's data directory, then passes the message to openraft.
 //!
-//! The transport has proved who the sender is. It calls [`Participant::admit`] before each of Raft's messages.
+//! The transport has proved who the sender is. It calls [`Participant::admit`] before each of Raft's
+//! messages.
 
 use std::{fmt::Display, sync::Arc, time::Duration};
 
@@ -91,7 +92,8 @@ impl<T: Transport> Participant<T> {
         self.raft.install_full_snapshot(vote, snapshot).await.map_err(stopped)
     }
 
-    /// Answers even if this node may not take part. Before the cluster is created, the sender is not recorded.
+    /// Answers even if this node may not take part. Before the cluster is created, the sender is not
+    /// recorded.
     pub async fn describe(
         self: &Arc<Self>,
         envelope: &Envelope,

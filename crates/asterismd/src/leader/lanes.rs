@@ -56,7 +56,8 @@ pub struct Lanes {
 }
 
 struct HostLane {
-    /// Dropping the lane aborts them. This must happen before the session ends, or they would report its loss.
+    /// Dropping the lane aborts them. This must happen before the session ends, or they would report its
+    /// loss.
     _tasks: JoinSet<()>,
     /// Kept in order to connect again with other certificates.
     endpoint: OvsdbEndpoint,

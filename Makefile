@@ -61,7 +61,7 @@ test: setup ## run all tests of Asterism itself, including the laboratory
 	.ci/test.sh
 
 test-external: lint ## run lint and the tests that need other systems: Chromium, libvirt, an emulated kernel, ...
-	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(CLIENTS)
+	@.ci/setup.sh $(EMULATION) $(VM_TOOLS) $(CLIENTS) etcd-server
 	.ci/test.sh --external
 
 test-all: test ## run test and test-external, as CI does

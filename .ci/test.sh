@@ -3,7 +3,7 @@
 #
 #   test.sh             all tests that need only the packages of `make demo`
 #   test.sh --quick     the same without the laboratory
-#   test.sh --external  the tests that need other systems
+#   test.sh --external  the tests that need other systems, and a short run of the benchmarks
 #
 # Tests with real timers run in the foreground. The compiler and pure computation run beside them at idle priority.
 set -euo pipefail
@@ -118,6 +118,7 @@ components() {
 
 external() {
     local release seeds=(cargo test --release --package asterism-simulation --test simulation --locked)
+    benchmarks
     # More seeds, and the bugs that are planted to test the simulations themselves.
     tests chaos external_
     tests simulation external_
@@ -134,6 +135,19 @@ external() {
     done
     # The kernel datapath with real IPsec, in an emulated machine.
     check env ASTERISM_BIN_DIR="${CARGO_TARGET_DIR:-target}/debug" chaos-tests/kernel/run.sh short
+}
+
+# Runs the affordable benchmarks for a moment, on an otherwise idle machine. Their figures are not judged.
+benchmarks() {
+    local lab=${CARGO_TARGET_DIR:-target}/debug/asterism-lab name
+    build --bench scale --bench cost --bench waits --bench web
+    tests cost --seconds 1 --clients 1 --kills 1 --out "$logs/cost"
+    for name in scale waits web; do
+        tests $name
+    done
+    check "$lab" scale --pools 2 --hosts 2 --steady 5
+    check "$lab" shapes idle --hosts 6 --rounds 1
+    check "$lab" shapes traffic --rounds 1
 }
 
 # tests PROGRAM ARGUMENT...: runs a test program as cargo does.

@@ -8,9 +8,6 @@ use asterism_lab::{Browser, HostName, Lab, WebServer, sandbox};
 use asterism_model::AccessRole;
 
 const POOLS: u8 = 10;
-const HOSTS: u8 = 20;
-const NETWORKS: u8 = 100;
-const RUNS: usize = 9;
 const VIEWS: [&str; 8] =
     ["/", "/networks", "/networks/n1", "/hosts", "/hosts/p1/h1", "/search?q=h1", "/events", "/audit"];
 
@@ -31,8 +28,11 @@ const FOLLOW_LINK: &str = "
 
 fn main() -> Result<()> {
     sandbox::enter()?;
+    // Only `cargo bench` passes this. Without it, a short run shows that the benchmark works.
+    let is_full = std::env::args().any(|word| word == "--bench");
+    let (hosts, networks, runs) = if is_full { (20, 100, 9) } else { (1, 1, 1) };
     let lab = Lab::builder().pools(0).controllers(3).build()?;
-    populate(&lab)?;
+    populate(&lab, hosts, networks)?;
     let server = WebServer::start(&lab, "alice", AccessRole::Operator, None)?;
     let browser = Browser::start(&lab)?;
     browser.devtools("Page.addScriptToEvaluateOnNewDocument", &serde_json::json!({"source": COMPLETE}))?;
@@ -43,7 +43,7 @@ fn main() -> Result<()> {
 
     let mut starts = Vec::new();
     let mut visits = VIEWS.map(|view| (view, Vec::new()));
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         browser.open("about:blank")?;
         browser.open(&format!("{origin}#/replicas"))?;
         starts.extend(browser.run("return loaded", &[])?.as_f64());
@@ -54,23 +54,23 @@ fn main() -> Result<()> {
     println!("{:<20} {:>10} {:>10}", "page", "median ms", "worst ms");
     for (view, mut times) in [("start of a new tab", starts)].into_iter().chain(visits) {
         times.sort_by(f64::total_cmp);
-        println!("{view:<20} {:>10.0} {:>10.0}", times[RUNS / 2], times[RUNS - 1]);
+        println!("{view:<20} {:>10.0} {:>10.0}", times[runs / 2], times[runs - 1]);
     }
     Ok(())
 }
 
 /// Each network spans two pools.
-fn populate(lab: &Lab) -> Result<()> {
+fn populate(lab: &Lab, hosts: u8, networks: u8) -> Result<()> {
     lab.init_cluster()?;
     let commit =
         |line: String| lab.asterctl_ok(&line.split(' ').chain(["--wait=committed"]).collect::<Vec<_>>());
     for pool in 1..=POOLS {
         commit(format!("pool add p{pool}"))?;
-        for name in (1..=HOSTS).map(|host| HostName { pool, host }) {
+        for name in (1..=hosts).map(|host| HostName { pool, host }) {
             lab.register_host_at(name, &format!("tcp:{}", name.management()))?;
         }
     }
-    for network in 1..=NETWORKS {
+    for network in 1..=networks {
         let [one, other] = [network, network + 1].map(|number| lab.attachment(number % POOLS + 1));
         commit(format!("network create n{network} --pool {one} --pool {other}"))?;
     }

@@ -24,23 +24,22 @@ use asterism_testkit::ovsdb_server::{Server, run};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-const HOSTS: usize = 64;
-const NETWORKS: usize = 1000;
-/// The networks are created in steps, since all servers share this machine. The first step lets the leader
-/// see that the hosts are alive.
-const STEPS: [usize; 6] = [1, 200, 400, 600, 800, NETWORKS];
-const MEASURED: Duration = Duration::from_secs(20);
-
 #[tokio::main]
 async fn main() {
+    // Only `cargo bench` passes this. Without it, a short run shows that the benchmark works.
+    let is_full = std::env::args().any(|word| word == "--bench");
+    let (host_count, network_count, seconds) = if is_full { (64, 1000, 20) } else { (4, 10, 1) };
+    let measured = Duration::from_secs(seconds);
     let health = ports::free(1)[0];
     let mut cluster = Cluster::start(1, &format!("metrics.listen = \"{health}\"")).await;
-    let hosts: Vec<Server> = (0..HOSTS).map(|_| Server::start()).collect();
+    let hosts: Vec<Server> = (0..host_count).map(|_| Server::start()).collect();
     // In place of a switch, confirm all changes in advance.
     hosts.iter().for_each(|host| drop(host.vsctl(&["set", "Open_vSwitch", ".", "cur_cfg=1000000"])));
     let wait = |stage| Wait { stage, timeout: Some(Duration::from_secs(600)), include_unreachable: true };
     let (start, mut all, mut revision) = (Instant::now(), Vec::new(), 0);
-    for networks in STEPS {
+    // The networks are created in steps, since all servers share this machine. The first step lets the leader
+    // see that the hosts are alive.
+    for networks in (0..=5).map(|step| (network_count * step / 5).max(1)) {
         let json = configuration(&hosts, networks).to_string();
         all = goals::of_configuration(&serde_json::from_str::<Configuration>(&json).unwrap(), false);
         let applied =
@@ -51,10 +50,10 @@ async fn main() {
         eprintln!("{networks} networks after {:.0?}", start.elapsed());
     }
     wait(Stage::Verified).until(&mut cluster.client, revision, all.clone(), |_| ()).await.unwrap();
-    report(&hosts[HOSTS - 1], "options", ["key", &NETWORKS.to_string()], "down");
-    sleep(MEASURED);
+    report(&hosts[host_count - 1], "options", ["key", &network_count.to_string()], "down");
+    sleep(measured);
 
-    println!("{NETWORKS} networks over {HOSTS} hosts: delay of Raft's thread, ms");
+    println!("{network_count} networks over {host_count} hosts: delay of Raft's thread, ms");
     println!("{:>8} {:>14} {:>8} {:>8} {:>8}", "clients", "waiting for", "median", "p99", "longest");
     let one = &all[all.len() - 1..];
     for (clients, what, goals) in
@@ -68,7 +67,7 @@ async fn main() {
             );
         }
         sleep(Duration::from_secs(2));
-        let delays = delays(health);
+        let delays = delays(health, measured);
         assert!(waiting.try_join_next().is_none(), "a wait has ended");
         let [median, p99, longest] =
             [50, 99, 100].map(|percent| delays[(delays.len() - 1) * percent / 100].as_secs_f64() * 1e3);
@@ -96,16 +95,17 @@ fn configuration(servers: &[Server], networks: usize) -> Value {
     });
     let networks = (1..=networks).map(|number| {
         // The last host is a leaf of the last network.
-        let pools = json!({"p": {"transport": "lan", "preferred_host": format!("h{}", number % HOSTS + 1)}});
+        let pools =
+            json!({"p": {"transport": "lan", "preferred_host": format!("h{}", number % servers.len() + 1)}});
         json!({"name": format!("n{number}"), "requested_vni": number, "resilience": "single", "pools": pools})
     });
     json!({"pools": [{"name": "p"}], "hosts": Vec::from_iter(hosts), "networks": Vec::from_iter(networks)})
 }
 
 /// Sorted.
-fn delays(health: SocketAddr) -> Vec<Duration> {
+fn delays(health: SocketAddr, measured: Duration) -> Vec<Duration> {
     let (start, mut delays) = (Instant::now(), Vec::new());
-    while start.elapsed() < MEASURED {
+    while start.elapsed() < measured {
         let asked = Instant::now();
         let mut stream = TcpStream::connect(health).unwrap();
         stream.write_all(b"GET /healthz HTTP/1.0\r\n\r\n").unwrap();

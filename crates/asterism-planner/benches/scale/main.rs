@@ -20,6 +20,13 @@ use std::time::{Duration, Instant};
 use asterism_model::Resilience;
 
 fn main() {
+    // Only `cargo bench` passes this. Without it, a short run shows that the benchmark works.
+    if std::env::args().all(|word| word != "--bench") {
+        memory::report();
+        vms::report();
+        leader::report(&[(10, 64)], Resilience::Dual);
+        return plans::report_shapes(10);
+    }
     // Cargo adds options of its own.
     let words: Vec<String> = std::env::args().skip(1).filter(|word| !word.starts_with('-')).collect();
     let is_wanted = |name: &str, all: &[&str]| {
@@ -48,7 +55,7 @@ fn main() {
         }
     }
     if has_table("shapes") {
-        plans::report_shapes();
+        plans::report_shapes(1000);
     }
 }
 

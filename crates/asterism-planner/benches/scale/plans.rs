@@ -34,14 +34,14 @@ pub fn report(hosts: usize, resilience: Resilience) {
 }
 
 /// Compares stars with meshes.
-pub fn report_shapes() {
-    println!("\nfull plan, 1000 networks over 64 hosts (ms)");
+pub fn report_shapes(networks: usize) {
+    println!("\nfull plan, {networks} networks over 64 hosts (ms)");
     println!(
         "{:>8} {:>9} {:>9} {:>9} {:>9} {:>9} {:>9}",
         "shape", "plan", "replan", "budget", "targets", "diffs", "rows"
     );
     for shape in [Shape::Stars, Shape::Mesh] {
-        let (times, rows) = measure(1000, 64, shape, Resilience::Dual);
+        let (times, rows) = measure(networks, 64, shape, Resilience::Dual);
         println!("{shape:>8} {} {rows:>9}", times.map(|time| format!("{:>9}", ms(time))).join(" "));
     }
 }

@@ -26,8 +26,6 @@ use tokio::time::sleep;
 use contender::{Contender, leader};
 use report::{Figures, Rest};
 
-/// Clients at a time.
-const CLIENTS: [usize; 3] = [1, 16, 256];
 /// How long the servers are idle before and during the idle measurement.
 const SETTLING: Duration = Duration::from_secs(3);
 const RESTING: Duration = Duration::from_secs(5);
@@ -38,6 +36,9 @@ struct Arguments {
     /// How long each number of clients writes, and reads
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=60))]
     seconds: u64,
+    /// The numbers of concurrent clients
+    #[arg(long, default_value = "1,16,256", value_delimiter = ',', value_parser = clap::value_parser!(u16).range(1..=1000))]
+    clients: Vec<u16>,
     /// How many leaders are killed
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u16).range(1..=100))]
     kills: u16,
@@ -72,7 +73,7 @@ async fn measure<C: Contender>(mut cluster: C, arguments: &Arguments) -> anyhow:
     let rest =
         Rest { resident_mib: after.resident_mib, cpu_percent: after.cpu_percent_since(&before, RESTING) };
     let (mut writes, mut reads) = (Vec::new(), Vec::new());
-    for clients in CLIENTS {
+    for clients in arguments.clients.iter().copied().map(usize::from) {
         let length = Duration::from_secs(arguments.seconds);
         writes.push(load::run(&mut cluster, load::Kind::Write, clients, length).await?);
         reads.push(load::run(&mut cluster, load::Kind::Read, clients, length).await?);

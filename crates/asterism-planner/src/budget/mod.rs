@@ -20,7 +20,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::{ClusterSettings, Datapath, Detection, HostId, NetworkId, PrivateNetwork};
 
-use crate::participants::Participants;
+use crate::{participants::Participants, timing};
 use census::Tunnels;
 use sentinels::Sentinels;
 
@@ -44,8 +44,6 @@ const IDLE_MS: u32 = 3000;
 /// How many packets in a row must be lost before a tunnel is down (RFC 5880 §6.8.4, Detect Mult; the default
 /// of Open vSwitch).
 const LOST_IN_A_ROW: u32 = 3;
-/// The time from a sentinel's failure until the leader has changed the other bonds.
-const RELAY: Duration = Duration::from_millis(200);
 
 /// The interval in milliseconds that a network asks for. Its hosts use it as long as their budgets allow.
 pub fn wanted_ms(detection: Detection) -> u32 {
@@ -276,7 +274,9 @@ impl Budget {
         let class = self.class(network, ends);
         let without_leader = self.noticed_within(ends, class);
         let with_leader = match class {
-            BfdClass::Normal => without_leader.min(self.noticed_within(ends, BfdClass::Sentinel) + RELAY),
+            BfdClass::Normal => {
+                without_leader.min(self.noticed_within(ends, BfdClass::Sentinel) + timing::SENTINEL_RELAY)
+            }
             BfdClass::Sentinel | BfdClass::Fast | BfdClass::Mesh => without_leader,
         };
         Noticed { without_leader, with_leader }

@@ -4,12 +4,11 @@
 //! report of an XCP-ng pool, and whether the leader itself is cut off. The reconciler's lanes fill it in from
 //! complete pictures. It is neither replicated nor stored.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{BfdState, HostId, NetworkId, Vni};
-use serde::{Deserialize, Serialize};
 
-use crate::{Picture, Tick, scope::Scope};
+use crate::{FlapDamping, HealthTimeouts, Picture, Tick, scope::Scope};
 
 mod view;
 
@@ -94,6 +93,8 @@ pub struct HostEvidence {
     /// Whether its pool reports it as down: shut down, or dead for ten minutes. A host that the pool calls
     /// live may be dead.
     pub is_down_in_pool: bool,
+    /// How often it lost its roles although it answered, for example for lack of CPU time. An election does not
+    /// help such a host, and interrupts others.
     pub flaps: FlapDamping,
     /// Why the host was judged dead, if it has shown no sign of life since. The election that follows removes
     /// the tunnels whose state proved the death, and an OVSDB session outlives its host by seconds.
@@ -140,47 +141,14 @@ impl HostEvidence {
     }
 }
 
-/// How often a host lost its roles although it answered: it was judged dead and its tunnels came back by
-/// themselves, or it had no path to the root. For such a host, for example one with too little CPU time, the
-/// timeout grows each time. An election does not help it and interrupts others.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct FlapDamping {
-    count: u32,
-    last: Tick,
-}
-
-impl FlapDamping {
-    /// After this time without a loss, the counter starts again.
-    const MEMORY: Duration = Duration::from_secs(600);
-    /// The highest count.
-    const MOST: u32 = 5;
-
-    /// Counts a loss that began at this time. The loss counts once, even if the host loses its roles one
-    /// after the other.
-    pub fn add(&mut self, began: Tick, now: Tick) {
-        if self.count == 0 || began > self.last {
-            *self = Self { count: self.remembered(now).saturating_add(1), last: now };
-        }
-    }
-
-    fn remembered(&self, at: Tick) -> u32 {
-        if at < self.last + Self::MEMORY { self.count } else { 0 }
-    }
-
-    /// Doubles the timeout for each earlier flap.
-    pub(crate) fn extend_timeout(&self, grace: Duration, at: Tick) -> Duration {
-        grace.saturating_mul(1 << self.remembered(at).min(Self::MOST))
-    }
-}
-
 /// The OVSDB session to a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SessionEvidence {
     Up {
         since: Tick,
     },
-    /// There has been none since this leadership began or the host was added. The host may still be waiting
-    /// for its turn.
+    /// There has been none since this leadership began or the host was added. The host may not have been tried
+    /// yet.
     Awaited {
         since: Tick,
         why: String,
@@ -202,44 +170,4 @@ pub enum Path {
     /// BFD has not been up since the first tunnel was created. The other end may not exist yet, or the path
     /// does not work.
     Pending { since: Tick },
-}
-
-/// How long a condition must last before it counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HealthTimeouts {
-    /// The session and all tunnels are down. A restarted switch is back within this time.
-    pub death: Duration,
-    /// All tunnels are down, and there was no session yet. A new leader needs this time to reach every host.
-    pub contact: Duration,
-    /// The session is up, but all tunnels are down. Longer, since the host itself is alive. Each of its
-    /// [`FlapDamping`] doubles it.
-    pub fabric: Duration,
-    /// As before, after its IPsec daemon got new settings. Longer than the time after which a connection is
-    /// re-created.
-    pub agreement: Duration,
-    /// No session, and no peer reports on the host. Longer than re-establishing a session takes.
-    pub silence: Duration,
-    /// Both ends answer and have the port, but BFD has never been up. Longer than any switch needs to start.
-    pub come_up: Duration,
-    /// The time between a change of a network's choices and the next planned change. A switch may learn an
-    /// address on the wrong port while a change is in progress. It corrects this within the interval of its
-    /// revalidators, 500 ms (schema: `Open_vSwitch.other_config:max-revalidator`).
-    pub settle: Duration,
-    /// How long a preferred center must be available before it replaces a working one.
-    pub fail_back: Duration,
-}
-
-impl Default for HealthTimeouts {
-    fn default() -> Self {
-        Self {
-            death: Duration::from_millis(500),
-            contact: Duration::from_secs(3),
-            fabric: Duration::from_secs(1),
-            agreement: Duration::from_secs(120),
-            silence: Duration::from_secs(10),
-            come_up: Duration::from_secs(10),
-            settle: Duration::from_millis(700),
-            fail_back: Duration::from_secs(10),
-        }
-    }
 }

@@ -4,20 +4,13 @@
 
 mod faults;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, NetworkState, history::Fault};
 
-use crate::{Evidence, FlapDamping, HealthTimeouts, Tick};
+use crate::{Evidence, FlapDamping, HealthTimeouts, Tick, timing};
 use faults::Faults;
 
-/// A shorter fault is not recorded.
-pub const SHORTEST: Duration = Duration::from_secs(2);
-/// How long a fault must be over. Each recent outage doubles it, so a flapping link has few, long outages.
-pub const STABLE: Duration = Duration::from_secs(3);
 /// While this many outages last, further links are not recorded. A split mesh can have far more.
 const MAX_LINKS: usize = 200;
 
@@ -72,13 +65,19 @@ impl OutageTracker {
         time(&mut self.ending, open.iter().copied().filter(|it| exists(it) && faults.is_over(*it)), now);
 
         let mut changes = Vec::new();
-        for (fault, at) in self.beginning.iter().filter(|(_, at)| **at + SHORTEST <= now) {
+        for (fault, at) in self.beginning.iter().filter(|(_, at)| **at + timing::OUTAGE_SHORTEST <= now) {
             if fault.host().is_some() || open.len() + changes.len() < MAX_LINKS {
                 changes.push((*fault, OutageChange::Began { at: *at, cause: faults.present[fault].clone() }));
             }
         }
         for (fault, at) in &self.ending {
-            if *at + self.flaps.get(fault).map_or(STABLE, |flaps| flaps.extend_timeout(STABLE, now)) <= now {
+            if *at
+                + self
+                    .flaps
+                    .get(fault)
+                    .map_or(timing::OUTAGE_STABLE, |flaps| flaps.extend_timeout(timing::OUTAGE_STABLE, now))
+                <= now
+            {
                 changes.push((*fault, OutageChange::Ended { at: *at }));
             }
         }

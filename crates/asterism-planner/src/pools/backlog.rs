@@ -4,10 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use asterism_model::PoolCall;
 
-/// How long a pool may take to create the next bridge on a host.
-pub const POOL_WORK: Duration = Duration::from_secs(30);
-/// What `tunnel.create` took with xapi 26.1. It applies until a call has been timed.
-const USUAL: Duration = Duration::from_millis(1500);
+use crate::timing;
 
 /// The tunnels that a pool still has to create, plug or destroy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -20,7 +17,7 @@ pub struct Backlog {
 
 impl Backlog {
     pub fn time_left(&self) -> Duration {
-        self.pace.unwrap_or(USUAL) * self.longest_queue
+        self.pace.unwrap_or(timing::XAPI_CALL) * self.longest_queue
     }
 
     pub(super) fn count<'a>(&mut self, calls: impl Iterator<Item = &'a PoolCall>) {
@@ -49,7 +46,7 @@ mod tests {
             [1, 1, 1, 2].map(|host| PoolCall::Plug { host: XapiUuid(host), pif: ObjectRef("p".into()) });
         let mut backlog = Backlog::default();
         backlog.count(calls.iter().chain([&PoolCall::SyncDatabase]));
-        assert_eq!((backlog.calls, backlog.time_left()), (4, USUAL * 3));
+        assert_eq!((backlog.calls, backlog.time_left()), (4, timing::XAPI_CALL * 3));
         for (call, seconds) in [(&calls[0], 2), (&PoolCall::SyncDatabase, 60), (&calls[3], 6)] {
             backlog.time(call, Duration::from_secs(seconds));
         }

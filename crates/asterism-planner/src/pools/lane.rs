@@ -8,7 +8,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use asterism_model::{
@@ -17,22 +16,12 @@ use asterism_model::{
 };
 
 use super::{Backlog, Blocked, Obstacle, PoolDifference};
-use crate::{Tick, reconciler::Settings};
+use crate::{Settings, Tick, timing};
 
-/// How long to wait for a picture that shows a call's effect before retrying.
-const SHOWN_WITHIN: Duration = Duration::from_secs(5);
-/// `asterismd` allows a call up to two minutes, for a plug. This deadline applies only if `asterismd` hangs.
-const ANSWER: Duration = Duration::from_secs(150);
 /// This many consecutive failures count as persistent: their backoffs add up to about ten seconds.
 const LASTING: u32 = 3;
 /// The most concurrent calls that are not bound to a host.
 const TOGETHER: usize = 8;
-
-/// The delay from creating an object to saving the pool's database. Related objects are created in this time.
-const SAVING: Duration = Duration::from_secs(1);
-/// The delay between saves, each of which copies the whole database to every host. Only the loss of our CA's
-/// record can't be repaired automatically.
-const SAVING_AGAIN: Duration = Duration::from_secs(60);
 
 /// The session with a pool's XAPI.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -236,7 +225,7 @@ impl PoolLane {
             self.last_ticket += 1;
             let ticket = self.last_ticket;
             let progress = self.calls.entry(call.clone()).or_default();
-            progress.state = CallState::UnderWay { ticket, deadline: now + ANSWER };
+            progress.state = CallState::UnderWay { ticket, deadline: now + timing::XAPI_ANSWER };
             started.push((ticket, call));
         }
         started
@@ -266,9 +255,9 @@ impl PoolLane {
         let (why, is_silence) = match outcome {
             CallOutcome::Done => {
                 if let CallState::UnderWay { deadline, .. } = progress.state {
-                    self.backlog.time(call, (now + ANSWER).since(deadline));
+                    self.backlog.time(call, (now + timing::XAPI_ANSWER).since(deadline));
                 }
-                progress.state = CallState::Looking { picture, until: now + SHOWN_WITHIN };
+                progress.state = CallState::Looking { picture, until: now + timing::XAPI_EFFECT };
                 (progress.failures, progress.last_error) = (0, None);
                 if call.is_worth_saving() {
                     let is_urgent =
@@ -290,8 +279,8 @@ impl PoolLane {
     }
 
     fn save_by(&mut self, now: Tick, is_urgent: bool) {
-        let spared = self.saved.filter(|_| !is_urgent).map_or(now, |saved| saved + SAVING_AGAIN);
-        let at = (now + SAVING).max(spared);
+        let spared = self.saved.filter(|_| !is_urgent).map_or(now, |saved| saved + timing::POOL_SAVE_AGAIN);
+        let at = (now + timing::POOL_SAVE).max(spared);
         let at = self.save_at.map_or(at, |known| known.min(at));
         self.save_at = Some(at);
         self.look_by(at);

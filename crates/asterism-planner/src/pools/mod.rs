@@ -14,7 +14,6 @@ mod leftovers;
 mod target;
 
 pub use backlog::Backlog;
-pub(crate) use backlog::POOL_WORK;
 pub use blocked::Blocked;
 pub use difference::{Obstacle, PoolDifference, difference, down};
 pub(crate) use extension::extension;

@@ -1,12 +1,14 @@
 //! The reconciler's input and output.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use asterism_model::{
     CallOutcome, Fence, HostDiff, HostId, NetworkState, ObservedHost, ObservedPool, Operation, OvsdbEndpoint,
     PoolCall, PoolId, PoolInventory, Refusal, RowUuid, StateVersion, StoredFence,
 };
 use serde::{Deserialize, Serialize};
+
+use crate::Settings;
 
 /// Something that happened. Events carry complete pictures, never differences, so a late or repeated event
 /// does no harm.
@@ -58,6 +60,17 @@ pub enum ProposalOutcome {
     Refused(Refusal),
     /// No quorum, no leader or no answer: the proposal may have been applied.
     Unknown(String),
+}
+
+impl ProposalOutcome {
+    /// The pause before a pool's report is repeated. A lost quorum may be back at once.
+    pub(crate) fn pause(&self, settings: &Settings) -> Option<Duration> {
+        match self {
+            Self::Applied => None,
+            Self::Refused(_) => Some(settings.longest_pause),
+            Self::Unknown(_) => Some(settings.pause(2)),
+        }
+    }
 }
 
 /// Something to do. `asterismd` does it and reports back with an [`Event`].

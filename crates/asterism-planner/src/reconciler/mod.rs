@@ -39,7 +39,6 @@ mod recall;
 mod release;
 mod removal;
 mod rows;
-mod settings;
 mod status;
 mod steering;
 mod suspects;
@@ -53,10 +52,9 @@ use asterism_model::{ClusterId, Fence, HostId, NetworkState, ObservedHost, Outco
 pub use event::{Action, ClaimOutcome, Event, ProposalOutcome};
 pub use lane::Postponed;
 pub use phase::Phase;
-pub use settings::Settings;
 pub use status::LaneStatus;
 
-use crate::Tick;
+use crate::{Settings, Tick};
 use context::{Context, Leadership};
 use ipsec::Ipsec;
 use lane::{HostAccess, Lane};

@@ -3,10 +3,7 @@
 //! Such a switch misses packets. Its tunnels then fail and return, and each of these false alarms stops
 //! traffic for longer than the switch had paused. A single bad path looks the same, so most peers must agree.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use std::collections::{BTreeMap, VecDeque};
 
 use asterism_model::{BfdState, Host, HostId, NetworkId, NetworkState, Operation};
 
@@ -17,17 +14,12 @@ use super::{
     observers::{Observer, Seen, Task},
     outbox::Outbox,
 };
-use crate::{Picture, Tick};
+use crate::{Picture, Tick, timing};
 
 /// The values of [`Host::min_bfd_ms`]. The first one slows only networks with fast detection.
 const STEPS_MS: [u32; 4] = [100, 300, 1000, 3000];
-/// A tunnel that is down for longer has really failed.
-const BRIEF: Duration = Duration::from_secs(5);
-/// This many false alarms within [`WINDOW`] make a path unstable.
+/// This many false alarms within [`timing::ALARM_WINDOW`] make a path unstable.
 const ALARMS: usize = 4;
-const WINDOW: Duration = Duration::from_secs(60);
-/// After this time, a host tries the next shorter interval.
-const RETRY: Duration = Duration::from_secs(3600);
 
 #[derive(Default)]
 pub(super) struct Overload {
@@ -45,7 +37,7 @@ impl Observer for Overload {
     fn observe(&mut self, _: &Context, lanes: &mut Lanes, Seen { host, before, now, .. }: Seen<'_>) {
         let (Some(before), Some(picture)) = (before, lanes.picture(host)) else { return };
         let down = self.down.entry(host).or_default();
-        down.retain(|_, since| now.since(*since) <= BRIEF);
+        down.retain(|_, since| now.since(*since) <= timing::FALSE_ALARM);
         for (network, peer, _) in picture.tunnels().filter(|(.., state)| *state == BfdState::Down) {
             // A move removes the far end of some tunnels for a moment.
             let has_far_end =
@@ -84,7 +76,14 @@ impl Task for Overload {
         }
         let retry = |host: &Host| {
             let is_same = before.hosts().get(&host.id).is_some_and(|it| it.min_bfd_ms == host.min_bfd_ms);
-            (host.id, self.retries.get(&host.id).copied().filter(|_| is_same).unwrap_or(now + RETRY))
+            (
+                host.id,
+                self.retries
+                    .get(&host.id)
+                    .copied()
+                    .filter(|_| is_same)
+                    .unwrap_or(now + timing::OVERLOAD_RETRY),
+            )
         };
         let retries = state.hosts().values().filter(|host| host.min_bfd_ms > 0).map(retry).collect();
         *self = Self { retries, ..Self::default() };
@@ -93,7 +92,7 @@ impl Task for Overload {
     fn step(&mut self, context: &Context, lanes: &mut Lanes, outbox: &mut Outbox, now: Tick) {
         let mut limits = BTreeMap::new();
         for (host, at) in self.retries.iter_mut().filter(|(_, at)| **at <= now) {
-            *at = now + RETRY;
+            *at = now + timing::OVERLOAD_RETRY;
             let current = context.state.hosts().get(host).map_or(0, |host| host.min_bfd_ms);
             let has_effect = |ms| ms > STEPS_MS[0] || context.budget.host(*host).sessions.fast > 0;
             limits.insert(
@@ -126,7 +125,8 @@ impl Task for Overload {
 impl Overload {
     fn is_overloaded(&self, lanes: &Lanes, host: HostId, now: Tick) -> bool {
         let (Some(alarms), Some(lane)) = (self.alarms.get(&host), lanes.get(host)) else { return false };
-        let unstable = alarms.values().filter(|ends| ends.len() == ALARMS && now.since(ends[0]) <= WINDOW);
+        let unstable =
+            alarms.values().filter(|ends| ends.len() == ALARMS && now.since(ends[0]) <= timing::ALARM_WINDOW);
         unstable.count() * 2 > lane.evidence().paths.keys().filter(|peer| lanes.answers(**peer)).count()
     }
 }
@@ -139,6 +139,8 @@ fn is_up(picture: &Picture, network: NetworkId, peer: HostId) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use asterism_testkit::World;
 
     use super::*;
@@ -181,7 +183,7 @@ mod tests {
             world.settle();
             let (_, tunnel) = world.hosts[&LEAF].tunnel(NetworkId(1), HostId(1)).unwrap();
             assert_eq!(tunnel.bfd.get("min_rx"), Some(interval));
-            world.pass(RETRY);
+            world.pass(timing::OVERLOAD_RETRY);
         }
     }
 

@@ -1,21 +1,13 @@
 //! Decides when a host that was removed, or that its pool no longer lists, is deleted from the state.
 
-use std::time::Duration;
-
 use asterism_model::{BridgeOwner, FeatureLevel, Host, HostId, NetworkState, ObservedHost, PoolId, XapiPool};
 
 use super::{lane::Lane, lanes::Lanes, pools::Pools};
 use crate::{
     SessionEvidence, Tick,
     pools::{PoolSession, leftovers},
+    timing,
 };
-
-/// How long a host that its pool no longer lists must be silent. An ejected host boots with an empty switch
-/// meanwhile. A pool with an outdated database lists the host again by then, or its switch still answers.
-pub(super) const UNLISTED: Duration = Duration::from_secs(60);
-
-/// How long the XAPI of a removed pool must be unreachable before our networks are left in it.
-const ABANDON: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy)]
 pub(super) struct Removal<'a> {
@@ -54,7 +46,7 @@ impl<'a> Removal<'a> {
             self.waiting_for_pool().filter_map(move |host| match self.pools.get(host.pool)?.session {
                 PoolSession::Up { .. } => None,
                 PoolSession::Down { since, .. } => {
-                    Some((host.id, since + ABANDON, "last report of a removed pool"))
+                    Some((host.id, since + timing::REMOVED_POOL, "last report of a removed pool"))
                 }
             });
         unlisted.chain(waiting)
@@ -67,7 +59,7 @@ impl<'a> Removal<'a> {
         unlisted.filter_map(move |host| match self.lanes.get(host.id)?.evidence().session {
             SessionEvidence::Up { .. } => None,
             SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {
-                Some((host.id, since + UNLISTED))
+                Some((host.id, since + timing::UNLISTED_HOST))
             }
         })
     }
@@ -99,7 +91,7 @@ impl<'a> Removal<'a> {
         let Some(lane) = self.removed(pool).and(self.pools.get(pool)) else { return false };
         match (&lane.picture, &lane.session) {
             (Some(picture), _) => leftovers(self.state, pool, picture).next().is_some(),
-            (None, PoolSession::Down { since, .. }) => now < *since + ABANDON,
+            (None, PoolSession::Down { since, .. }) => now < *since + timing::REMOVED_POOL,
             (None, PoolSession::Up { .. }) => true,
         }
     }

@@ -3,15 +3,13 @@
 //! Their lanes would rewrite the database in turns. No value in it can tell, since a cloned database has the
 //! same ones. But a lane then sees a fence that this leader sent to the other host.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{HostId, NetworkState, ObservedHost};
 
 use super::{context::Context, lanes::Lanes};
-use crate::Tick;
+use crate::{Tick, timing};
 
-/// How long a host that shows the rows of another waits after a claim, so that the other one can show it too.
-const PAUSE: Duration = Duration::from_millis(500);
 /// The number of such claims. The first may have the same fence as the other host's.
 const CLAIMS: u8 = 2;
 
@@ -95,7 +93,7 @@ pub(super) fn test(state: &NetworkState, lanes: &mut Lanes, host: HostId, now: T
     let Some(lane) = lanes.get_mut(host) else { return };
     lane.set_twin(Twin::No(claims));
     if is_suspect {
-        lane.unclaim(now + PAUSE);
+        lane.unclaim(now + timing::RECLAIM);
     }
 }
 

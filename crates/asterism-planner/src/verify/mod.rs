@@ -13,7 +13,7 @@ use asterism_model::{
 
 use crate::{
     Conflict, Evidence, Finding, HealthTimeouts, LaneStatus, Phase, Targets, Tick, Verdict, Verdicts,
-    diff::diff_within, judge, links::Fabric, pools::POOL_WORK, scope::Scope,
+    diff::diff_within, judge, links::Fabric, scope::Scope, timing,
 };
 
 pub use pending::pending;
@@ -324,7 +324,7 @@ impl Inspector<'_> {
     /// The severity of a missing bridge that the host's pool has to create; `None` if this is not the case.
     fn pool_delay(&self, host: HostId, network: NetworkId) -> Option<Severity> {
         let since = *self.lane(host)?.awaits_pool.get(&network)?;
-        Some(if since + POOL_WORK > self.view.now { Severity::ComingUp } else { Severity::Broken })
+        Some(if since + timing::POOL_WORK > self.view.now { Severity::ComingUp } else { Severity::Broken })
     }
 
     fn inspect_network(&mut self, network: &PrivateNetwork) {

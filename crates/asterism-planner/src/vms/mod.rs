@@ -18,7 +18,7 @@ use asterism_model::{
 use crate::LaneStatus;
 
 pub use event::{DuplicateMac, VmChange, VmEvent};
-pub use tracker::{MAX_GAP, MAX_MIGRATION, VmTracker};
+pub use tracker::VmTracker;
 
 /// An interface of a VM on a network.
 #[derive(Debug, Clone, Copy)]

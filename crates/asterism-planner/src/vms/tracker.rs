@@ -6,18 +6,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use asterism_model::{HostId, NetworkId, NetworkState, ObservedHost, PoolId, observed::is_local_id};
 
 use super::{DuplicateMac, VmChange, VmEvent, VmPort, bridge_ports};
-use crate::{LaneStatus, Tick};
-
-/// How long a migrating VM may have no port.
-pub const MAX_GAP: Duration = Duration::from_secs(10);
-/// How long a migrating VM may have two ports. With QEMU, both exist while the memory is copied.
-pub const MAX_MIGRATION: Duration = Duration::from_secs(300);
+use crate::{LaneStatus, Tick, timing};
 
 /// Follows the VMs during one leadership. The first picture of a host causes no events.
 #[derive(Debug, Default)]
@@ -205,7 +199,7 @@ impl Interface {
     fn migration_end(&self) -> Option<Tick> {
         let second = self.present().nth(1)?;
         let is_one_vm = self.present().all(|place| place.vm == second.vm);
-        Some(second.since + if is_one_vm { MAX_MIGRATION } else { MAX_GAP })
+        Some(second.since + if is_one_vm { timing::MIGRATION_OVERLAP } else { timing::MIGRATION_GAP })
     }
 
     /// Reports ports that stay missing, and returns when the next is due. VMs of silent hosts may still run.
@@ -217,7 +211,7 @@ impl Interface {
     ) -> Option<Tick> {
         let due = |place: &Place| {
             (place.presence == Presence::Missing && !silent.contains(&place.host))
-                .then_some(place.since + MAX_GAP)
+                .then_some(place.since + timing::MIGRATION_GAP)
         };
         for place in self.places.extract_if(.., |place| due(place).is_some_and(|due| due <= now)) {
             report(VmChange::Disappeared, &place);

@@ -12,7 +12,7 @@
 //!
 //! Times are upper bounds. Those of the data plane are BFD intervals. An election adds the timeouts of the
 //! evidence ([`HealthTimeouts`]), the loss of sessions and of the leader ([`Delays`], [`Kill`]),
-//! `PROGRAMMING` and `BFD_START`.
+//! `timing::PROGRAMMING` and `timing::BFD_START`.
 
 mod reach;
 mod trial;
@@ -21,26 +21,18 @@ use std::{collections::BTreeSet, time::Duration};
 
 use asterism_model::{HostId, NetworkId, NetworkState, PoolId, PrivateNetwork, Resilience, Uplinks};
 
-use crate::{Evidence, HealthTimeouts, Targets, budget::Noticed, links::Fabric, participants::Participants};
+use crate::{
+    Evidence, HealthTimeouts, Targets, budget::Noticed, links::Fabric, participants::Participants, timing,
+};
 use reach::{Damage, Reach, VLAN};
 use trial::Trial;
 
-/// The time from a possible election until all hosts are changed: proposal, commit, and writing to all hosts
-/// at once. Measured in the laboratory: single stars of nine hosts whose center or root fails work again
-/// after 1290 to 1320 ms (6 failures). Of this, BFD takes 200 to 300 ms and [`HealthTimeouts::fabric`] 1000
-/// ms.
-const PROGRAMMING: Duration = Duration::from_millis(200);
-/// The time until BFD is up on a new tunnel. Bonds wait for this, plain ports do not. Each end must send a
-/// packet in turn, and it sends at most one per second until the session is up (RFC 5880 §6.8.3). Measured:
-/// when center and standby of a dual star fail together, it works again after 1330 to 2260 ms (6 failures),
-/// up to 0.9 s longer than a single star.
-const BFD_START: Duration = Duration::from_secs(2);
 /// How many pairs are named as examples.
 const EXAMPLES: usize = 3;
 
 /// The time from the detection of a center's failure until an elected one carries the traffic.
 pub fn election_time(timeouts: &HealthTimeouts) -> Duration {
-    timeouts.fabric + PROGRAMMING
+    timeouts.fabric + timing::PROGRAMMING
 }
 
 /// The failures, all at the same moment.
@@ -214,7 +206,7 @@ impl NetworkFailure<'_> {
             let chosen = trial.elected_within.get(&network.id).copied().unwrap_or_default();
             let waits = |host: &&HostId| waits_for_bfd(fabric, network, self.members, **host, &elected);
             let start = living.iter().filter(waits).map(|host| self.bfd_start(*host, &elected)).max();
-            chosen + PROGRAMMING + start.unwrap_or_default()
+            chosen + timing::PROGRAMMING + start.unwrap_or_default()
         };
         if by_switches > kept {
             let examples = healed.parted(&at_once, &living);
@@ -274,7 +266,7 @@ impl NetworkFailure<'_> {
         let ends = reach.active.get(&host).into_iter().chain([&host]);
         let interval =
             |host: &HostId| self.targets.budget().host(*host).interval(self.network.detection.into());
-        BFD_START.max(2 * Duration::from_millis(ends.map(interval).max().unwrap_or(0).into()))
+        timing::BFD_START.max(2 * Duration::from_millis(ends.map(interval).max().unwrap_or(0).into()))
     }
 
     /// How long the slowest of the hosts that change their uplink takes to notice.

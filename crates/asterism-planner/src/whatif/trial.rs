@@ -17,13 +17,11 @@ use super::{
 };
 use crate::{
     Budget, Evidence, HostEvidence, Path, SessionEvidence, Tick, budget::BfdClass, links::Fabric,
-    participants::Participants, plan,
+    participants::Participants, plan, timing,
 };
 
 /// When the failure happens: every grace since the beginning is over by then.
 const FAILURE: Tick = Tick(3_600_000);
-/// The simulation stops here: a preferred host's grace period is unrelated to the failure.
-const HORIZON: Duration = Duration::from_secs(20);
 /// More than any failure takes.
 const MAX_PLANS: usize = 64;
 
@@ -60,7 +58,7 @@ impl Trial {
             }
         }
         let mut now = FAILURE + kill.leaderless;
-        let end = FAILURE + HORIZON;
+        let end = FAILURE + timing::FORECAST_HORIZON;
         let mut joined = peers(&trial.state);
         let mut moments: BTreeSet<Tick> =
             joined.values().flat_map(BTreeMap::values).map(|noticed| FAILURE + *noticed).collect();

@@ -5,7 +5,8 @@ use std::time::Duration;
 use asterism_model::ObservedGuest;
 use asterism_planner::{
     LaneStatus, SessionEvidence, Tick,
-    vms::{MAX_GAP, MAX_MIGRATION, VmChange, VmChange::*, VmTracker, ports},
+    timing::{MIGRATION_GAP, MIGRATION_OVERLAP},
+    vms::{VmChange, VmChange::*, VmTracker, ports},
 };
 
 use super::*;
@@ -72,11 +73,11 @@ fn a_migration_is_one_event_in_either_order_and_without_a_mac_address() {
     for guest in [web(), ObservedGuest { mac: String::new(), ..web() }] {
         let mut hosts = Hosts::with(guest.clone());
         assert_eq!(hosts.set(B, [("vnet7", guest.clone())]), []);
-        assert_eq!(hosts.pass(MAX_MIGRATION / 2), []);
+        assert_eq!(hosts.pass(MIGRATION_OVERLAP / 2), []);
         assert_eq!(hosts.set(A, []), [(B, Moved { from: A })]);
 
         assert_eq!(hosts.set(B, []), []);
-        assert_eq!(hosts.pass(MAX_GAP / 2), []);
+        assert_eq!(hosts.pass(MIGRATION_GAP / 2), []);
         assert_eq!(hosts.set(A, [("vnet1", guest)]), [(A, Moved { from: B })]);
         assert_eq!(hosts.tracker.deadline(), None);
     }
@@ -88,7 +89,7 @@ fn an_aborted_migration_and_a_reboot_are_no_events() {
     assert_eq!(hosts.set(B, [("vnet0", web())]), []);
     assert_eq!(hosts.set(B, []), []);
     assert_eq!(hosts.set(A, [("vnet1", web())]), []);
-    assert_eq!(hosts.pass(MAX_MIGRATION), []);
+    assert_eq!(hosts.pass(MIGRATION_OVERLAP), []);
 }
 
 #[test]
@@ -96,13 +97,13 @@ fn ports_without_ids_are_unrelated_on_two_hosts() {
     let mut hosts = Hosts::with(ObservedGuest::default());
     assert_eq!(hosts.set(A, []), []);
     assert_eq!(hosts.set(B, [("vnet0", ObservedGuest::default())]), [(B, Appeared)]);
-    assert_eq!(hosts.tracker.deadline(), Some(hosts.now + MAX_GAP));
-    assert_eq!(hosts.pass(MAX_GAP), [(A, Disappeared)]);
+    assert_eq!(hosts.tracker.deadline(), Some(hosts.now + MIGRATION_GAP));
+    assert_eq!(hosts.pass(MIGRATION_GAP), [(A, Disappeared)]);
 }
 
 #[test]
 fn a_mac_address_on_two_hosts_is_reported_once_when_no_migration_explains_it() {
-    for (vm, delay) in [("web", MAX_MIGRATION), ("clone", MAX_GAP)] {
+    for (vm, delay) in [("web", MIGRATION_OVERLAP), ("clone", MIGRATION_GAP)] {
         let mut hosts = Hosts::with(web());
         assert_eq!(hosts.set(B, [("vnet1", ObservedGuest { vm: vm.into(), ..web() })]), []);
         assert_eq!((hosts.tracker.deadline(), hosts.tracker.duplicates()), (Some(hosts.now + delay), vec![]));
@@ -119,12 +120,12 @@ fn a_vm_of_a_silent_host_stays_until_it_starts_elsewhere() {
     let mut hosts = Hosts::with(web());
     for is_connected in [false, true, false] {
         assert_eq!(hosts.connect_a(is_connected), []);
-        assert_eq!(hosts.pass(MAX_MIGRATION), []);
+        assert_eq!(hosts.pass(MIGRATION_OVERLAP), []);
     }
     assert_eq!(hosts.set(B, [("vnet0", web())]), [(B, Moved { from: A })]);
     hosts.set(A, [("vnet0", ObservedGuest { error: Some("No such device".into()), ..web() })]);
     assert_eq!(hosts.connect_a(true), []);
-    assert_eq!(hosts.pass(MAX_MIGRATION), [], "a stale port is no duplicate");
+    assert_eq!(hosts.pass(MIGRATION_OVERLAP), [], "a stale port is no duplicate");
 }
 
 #[test]
@@ -132,7 +133,7 @@ fn the_vms_of_a_removed_host_disappear() {
     let mut hosts = Hosts::with(web());
     hosts.lanes.remove(0);
     assert_eq!(hosts.pass(Duration::ZERO), []);
-    assert_eq!(hosts.pass(MAX_GAP), [(A, Disappeared)]);
+    assert_eq!(hosts.pass(MIGRATION_GAP), [(A, Disappeared)]);
 }
 
 #[test]
@@ -141,7 +142,7 @@ fn the_two_devices_of_an_xcp_ng_interface_count_once() {
     let device = |is_up| ObservedGuest { is_link_up: Some(is_up), ..web() };
     for (has_drivers, used) in [(false, "tap1.0"), (true, "vif1.0")] {
         assert_eq!(hosts.set(A, [("vif1.0", device(has_drivers)), ("tap1.0", device(true))]), []);
-        assert_eq!(hosts.pass(MAX_MIGRATION), []);
+        assert_eq!(hosts.pass(MIGRATION_OVERLAP), []);
         assert_eq!(ports(&hosts.lanes[0]).map(|port| port.port).collect::<Vec<_>>(), [used]);
     }
 }
@@ -154,5 +155,5 @@ fn two_pools_may_each_have_a_vm_100() {
     let far = all.values().find(|host| host.pool != all[&A].pool).unwrap().id;
     assert_eq!(hosts.set(far, [("tap100i0", guest)]), [(far, Appeared)]);
     assert_eq!(hosts.set(A, []), []);
-    assert_eq!(hosts.pass(MAX_GAP), [(A, Disappeared)]);
+    assert_eq!(hosts.pass(MIGRATION_GAP), [(A, Disappeared)]);
 }

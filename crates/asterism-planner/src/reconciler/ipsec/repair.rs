@@ -4,7 +4,7 @@
 //! end refuses the request of the other, and strongSwan then waits for an answer that never comes. Carriers
 //! that are new to both daemons resolve this.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use asterism_model::{
     BfdState, HostId, NetworkId, ObservedHost, ObservedInterface, Tunnel,
@@ -18,21 +18,8 @@ use crate::{
         lanes::{Lanes, Stale},
         observers::{Observer, Seen},
     },
+    timing,
 };
-
-/// Longer than daemons need to connect. In the worst case, two libreswan daemons that ask at the same moment
-/// need 70 s: one request is refused and repeated until it times out.
-const FIRST_TIMEOUT: Duration = Duration::from_secs(90);
-/// The waiting time doubles with each attempt, up to this. An attempt may briefly interrupt other tunnels of
-/// both hosts, and is useless if a daemon is dead.
-const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
-/// How long the carriers are removed the first time; the time doubles with each attempt. A host's monitor
-/// checks for changes only between calls of `ipsec`. If a carrier returns before such a check, the monitor
-/// does not notice that it was gone. On the slowest hosts these calls take more than a minute.
-const PAUSE: Duration = Duration::from_secs(20);
-const LONGEST_PAUSE: Duration = Duration::from_secs(160);
-/// How much earlier one end gets its carrier back, since some daemons fail if both ends ask at once.
-const HEAD_START: Duration = Duration::from_secs(3);
 
 /// A tunnel type between two addresses of two hosts: what one carrier encrypts. Equal from both ends.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,17 +63,18 @@ struct Outage {
 
 impl Outage {
     fn since(now: Tick) -> Self {
-        Self { attempts: 0, gone: 0, next: now + FIRST_TIMEOUT }
+        Self { attempts: 0, gone: 0, next: now + timing::IPSEC_TIMEOUT }
     }
 
     /// One end gets its carrier back.
     fn bring_back(&mut self, now: Tick) {
         self.gone = self.gone.saturating_sub(1);
         if self.gone > 0 {
-            self.next = now + HEAD_START;
+            self.next = now + timing::IPSEC_HEAD_START;
         } else {
             self.attempts = self.attempts.saturating_add(1);
-            self.next = now + FIRST_TIMEOUT.saturating_mul(1 << self.attempts.min(16)).min(LONGEST_TIMEOUT);
+            self.next = now
+                + timing::doubled(timing::IPSEC_TIMEOUT, self.attempts).min(timing::IPSEC_LONGEST_TIMEOUT);
         }
     }
 }
@@ -134,7 +122,8 @@ impl Repairs {
                 outage.bring_back(now);
             } else if can_be_recreated {
                 outage.gone = connection.ends.len();
-                outage.next = now + PAUSE.saturating_mul(1 << outage.attempts.min(16)).min(LONGEST_PAUSE);
+                outage.next = now
+                    + timing::doubled(timing::IPSEC_PAUSE, outage.attempts).min(timing::IPSEC_LONGEST_PAUSE);
             } else {
                 // The next picture from an end that returns, or gets its carrier, reports it again.
                 self.outages.remove(&connection);

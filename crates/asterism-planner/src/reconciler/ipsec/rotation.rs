@@ -6,10 +6,7 @@
 //! negotiation, and a network with standbys has another path meanwhile. strongSwan is an exception: Open
 //! vSwitch's monitor restarts all connections of a host whenever one changes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{
     HostId, IpsecDaemon, Tunnel,
@@ -20,18 +17,8 @@ use super::repair::{Connection, Repairs, carrier_of, have_tunnels};
 use crate::{
     Tick,
     reconciler::lanes::{Lanes, Stale},
+    timing,
 };
-
-/// How long the turn of two hosts lasts if their tunnels are never seen down. Daemons on a slow machine start
-/// late.
-const UNSEEN: Duration = Duration::from_secs(20);
-/// The same for two hosts without tunnels, whose state is unknown and affects no traffic.
-const WITHOUT_TUNNELS: Duration = Duration::from_secs(5);
-/// How long their tunnels must be up again before the turn ends, since tunnels of another type may go down
-/// last.
-const QUIET: Duration = Duration::from_secs(3);
-/// After this time, [`super::repair`] takes care of hosts that have not connected.
-const LONGEST: Duration = Duration::from_secs(60);
 
 /// The pairs of hosts that may get new keys.
 #[derive(Default)]
@@ -59,8 +46,8 @@ impl Turn {
 
     fn ends(&self) -> Tick {
         match self.up_since {
-            Some(up_since) => up_since + QUIET,
-            None if self.was_down => self.since + LONGEST,
+            Some(up_since) => up_since + timing::REKEY_STABLE,
+            None if self.was_down => self.since + timing::REKEY_LONGEST,
             None => self.unseen,
         }
     }
@@ -110,7 +97,12 @@ impl Rotation {
         }
         self.turns = going;
         for pair in &next {
-            let unseen = now + if have_tunnels(lanes, pair) { UNSEEN } else { WITHOUT_TUNNELS };
+            let unseen = now
+                + if have_tunnels(lanes, pair) {
+                    timing::REKEY_UNSEEN
+                } else {
+                    timing::REKEY_WITHOUT_TUNNELS
+                };
             self.turns.insert(*pair, Turn { since: now, unseen, was_down: false, up_since: None });
         }
         next.iter().flatten().for_each(|host| lanes.invalidate(Stale::Carriers(*host)));

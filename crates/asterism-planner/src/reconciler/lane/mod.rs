@@ -16,8 +16,6 @@ use std::{
 
 use asterism_model::{Fence, HostId, NetworkId, ObservedHost, Outcome, StoredFence};
 
-pub(super) use self::access::HostAccess;
-pub use self::postponed::Postponed;
 use super::{
     ClaimOutcome, Phase, Settings,
     context::{Leadership, Superseded},
@@ -31,9 +29,12 @@ use super::{
 use crate::{
     Conflict, HostEvidence, Path, Picture, SessionEvidence, Tick,
     loop_guard::{Layouts, Peers},
-    pools::POOL_WORK,
     scope::Scope,
+    timing,
 };
+
+pub(super) use self::access::HostAccess;
+pub use self::postponed::Postponed;
 
 /// A host in the reconciler.
 #[derive(Debug)]
@@ -436,7 +437,10 @@ impl Lane {
         let mut awaited: BTreeMap<_, _> = awaited.collect();
         // The pool makes one bridge after the other, so each that arrives gives the next ones new time.
         if self.awaits_pool.keys().any(|network| !awaited.contains_key(network)) {
-            awaited.values_mut().filter(|since| now < **since + POOL_WORK).for_each(|since| *since = now);
+            awaited
+                .values_mut()
+                .filter(|since| now < **since + timing::POOL_WORK)
+                .for_each(|since| *since = now);
         }
         self.awaits_pool = awaited;
         let blocked = self

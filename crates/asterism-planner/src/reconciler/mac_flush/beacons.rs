@@ -4,7 +4,7 @@
 //! announcements through the VLAN, knows no idle VM. So the root sends one frame for each VM, with a
 //! [beacon](asterism_model::ObservedPort::has_beacon).
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
 use asterism_model::{HostId, NetworkId, NetworkState, PrivateNetwork, target::tunnel_peer};
 
@@ -13,9 +13,6 @@ use super::{
     chores::{Chore, assign},
 };
 use crate::evidence::View;
-
-/// How long a beacon stays after the switch has applied it. A switch looks for new BFD sessions every 100 ms.
-pub(super) const DURATION: Duration = Duration::from_millis(150);
 
 /// A leaf, the standby and the star-center of its pool, and those of the pool-center.
 const LONGEST_PATH: usize = 5;

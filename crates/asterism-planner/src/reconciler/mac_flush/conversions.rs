@@ -4,15 +4,10 @@
 //! A switch clears its ports when it changes the shape, but can learn an old path again from the packets of
 //! that moment. Normally the return to the network's VNI clears them a second time.
 
-use std::time::Duration;
-
 use asterism_model::{HostId, NetworkState};
 
 use super::{Lanes, schedule};
-use crate::{Tick, evidence::View};
-
-/// Longer than an undisturbed conversion keeps the temporary VNI.
-const DELAY: Duration = Duration::from_secs(1);
+use crate::{Tick, evidence::View, timing};
 
 /// Notes the temporary VNIs that a host's switch uses. A new leader repeats the flush, because it can't know
 /// whether the previous one got that far.
@@ -24,7 +19,7 @@ pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, now: Tick)
         Some((*network, topology.temporary_vni.filter(|vni| view.has_only(&[*vni]))?))
     });
     let converted: Vec<_> = converted.collect();
-    lane.flushes_mut().converted.set(converted.into_iter(), now + DELAY);
+    lane.flushes_mut().converted.set(converted.into_iter(), now + timing::SECOND_FLUSH);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {

@@ -10,16 +10,14 @@ use std::{collections::BTreeMap, time::Duration};
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState};
 
 use super::{
-    COUNTED, Context, Lanes, Observer, Outbox, Seen, Task, beacons,
+    Context, Lanes, Observer, Outbox, Seen, Task, beacons,
     chores::{Chore, assign},
 };
-use crate::{FlapDamping, Tick, evidence::View};
+use crate::{FlapDamping, Tick, evidence::View, timing};
 
 /// The pause before each round of a repair. The second corrects what slow switches have learned or missed
 /// during the first. The last starts the beacons.
-const ROUNDS: [Duration; 3] = [COUNTED, Duration::from_secs(1), COUNTED];
-/// How long the standby's tunnel must work before it leaves its patch. Each recent return doubles this.
-const HOLD: Duration = Duration::from_secs(1);
+const ROUNDS: [Duration; 3] = [timing::RELEARNING, timing::SECOND_FLUSH, timing::RELEARNING];
 
 #[derive(Default)]
 pub(in crate::reconciler) struct Gateways {
@@ -57,11 +55,13 @@ impl Observer for Gateways {
             if view.patch_port().is_none_or(|port| !port.has_beacon) {
                 self.beacons.remove(&(network, host));
             } else if !picture.lags {
-                self.beacons.entry((network, host)).or_insert(now + beacons::DURATION);
+                self.beacons.entry((network, host)).or_insert(now + timing::BEACON);
             }
             if view.can_leave_patch() {
                 let flaps = self.flaps.get(&network).map(|(_, flaps)| *flaps).unwrap_or_default();
-                self.returns.entry((network, host)).or_insert(now + flaps.extend_timeout(HOLD, now));
+                self.returns
+                    .entry((network, host))
+                    .or_insert(now + flaps.extend_timeout(timing::PATCH_HOLD, now));
             } else {
                 self.returns.remove(&(network, host));
             }

@@ -16,7 +16,7 @@ mod timers;
 mod unreported;
 mod vm_moves;
 
-use std::{cell::LazyCell, collections::BTreeMap, time::Duration};
+use std::{cell::LazyCell, collections::BTreeMap};
 
 use asterism_model::{
     BfdState, HostId, NetworkId, NetworkState, ObservedHost, ObservedPort, PortChange, RowUuid, Vni,
@@ -30,20 +30,13 @@ use super::{
     outbox::Outbox,
 };
 use crate::{
-    Picture, Tick, diff::Difference, evidence::View, loop_guard::Peers, scope::Scope, target::Targets,
+    Picture, Tick, diff::Difference, evidence::View, loop_guard::Peers, scope::Scope, target::Targets, timing,
 };
 use chores::Chores;
-pub(super) use gateways::Gateways;
 use switchover::{ActiveUplink, outdated_ports};
 use timers::Timers;
 
-/// How much later than the host below the upper end may notice that their tunnel is down.
-const NOTICE: Duration = Duration::from_secs(5);
-
-/// Longer than switches need to count the packets from before the change (8 to 84 ms, measured on a busy
-/// machine). Addresses that are cleared earlier are learned again. Pairs of silent VMs are disconnected
-/// during this time.
-const COUNTED: Duration = Duration::from_millis(150);
+pub(super) use gateways::Gateways;
 
 /// Its state is in the lanes, since a flush travels with a lane's next transaction.
 pub(super) struct MacFlusher;
@@ -104,7 +97,7 @@ impl MacFlushes {
             if known.is_none_or(|uplink| uplink.by != peer) {
                 let before = known.map(|uplink| uplink.by);
                 self.uplinks.insert(network, ActiveUplink { by: peer, since: now, before });
-                self.switchovers.extend(before.map(|_| (network, now + COUNTED)));
+                self.switchovers.extend(before.map(|_| (network, now + timing::RELEARNING)));
             }
         }
         for (network, peer, _) in picture.tunnels().filter(|(_, _, state)| *state == BfdState::Down) {
@@ -209,7 +202,7 @@ fn outdated_peers(
     if !lower.lives(above) || !lower.lives(active) {
         return None;
     }
-    if switched + NOTICE < since {
+    if switched + timing::BFD_SKEW < since {
         return Some(Vec::new());
     }
     if active != above {

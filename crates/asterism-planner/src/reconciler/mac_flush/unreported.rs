@@ -5,15 +5,10 @@
 //! reconfiguration. It skips the latter if an earlier report is still unanswered. The row then stays without
 //! a state, and planned moves would wait for it for ever. A flush is a harmless reconfiguration.
 
-use std::time::Duration;
-
 use asterism_model::{BfdState, HostId, NetworkId, target::is_carrier_network};
 
 use super::{Lanes, schedule};
-use crate::{Tick, evidence::View};
-
-/// Longer than a switch needs to report a new tunnel.
-const DELAY: Duration = Duration::from_secs(1);
+use crate::{Tick, evidence::View, timing};
 
 /// Notes a host's tunnels without a state. A switch that reports no tunnel has no connection to its database.
 pub fn observe(lanes: &mut Lanes, host: HostId, now: Tick) {
@@ -27,7 +22,7 @@ pub fn observe(lanes: &mut Lanes, host: HostId, now: Tick) {
     let is_reporting = !is_recalled && picture.tunnels().any(|(_, _, state)| state != BfdState::Unreported);
     let tunnels: Vec<_> =
         lane.coming().keys().copied().filter(|tunnel| is_reporting && is_unreported(tunnel)).collect();
-    lane.flushes_mut().unreported.set(tunnels.into_iter(), now + DELAY);
+    lane.flushes_mut().unreported.set(tunnels.into_iter(), now + timing::BFD_REPORT);
 }
 
 pub fn follow(lanes: &mut Lanes, now: Tick) {

@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 use asterism_model::{BfdState, HostId, NetworkId, NetworkState, Topology};
 
-use super::{COUNTED, Lanes, schedule};
-use crate::{Picture, Tick};
+use super::{Lanes, schedule};
+use crate::{Picture, Tick, timing};
 
 /// Compares the VM ports in a host's new picture with those `before`.
 pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, before: &Picture, now: Tick) {
@@ -35,7 +35,7 @@ pub fn observe(lanes: &mut Lanes, state: &NetworkState, host: HostId, before: &P
     for (network, host) in vacated {
         clear_ports_to(lanes, network, host);
         if let Some(lane) = lanes.get_mut(host) {
-            lane.flushes_mut().vacated.insert(network, now + COUNTED);
+            lane.flushes_mut().vacated.insert(network, now + timing::RELEARNING);
         }
     }
 }

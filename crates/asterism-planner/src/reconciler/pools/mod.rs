@@ -5,7 +5,6 @@ mod trust;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use asterism_model::{
@@ -24,32 +23,8 @@ use super::{
 use crate::{
     SessionEvidence, Tick,
     pools::{Obstacle, PoolLane, PoolSession, difference, down, extension, pool_target},
+    timing,
 };
-
-/// How long a host must be silent before it gets our CA again. Longer than a new leader needs to reach all
-/// hosts, and than hosts need to listen after a CA was installed.
-const SILENCE_LIMIT: Duration = Duration::from_secs(10);
-/// The same for a host that joined the pool after our CA was installed, and so most likely lacks it: the time
-/// to establish a session.
-const NEWCOMER: Duration = Duration::from_secs(1);
-/// How long changes of hosts' tunnels are collected before they are written to `tunnel.status`.
-const STATUS_DELAY: Duration = Duration::from_secs(1);
-
-/// How long a switch must lack a bridge before that is written to `tunnel.status`, and its PIF is plugged
-/// although XAPI considers it attached.
-const BRIDGE_DELAY: Duration = Duration::from_secs(5);
-
-/// How long a new leader waits for the first pictures of a pool's hosts before it calls the pool. A call
-/// can't be undone if the pictures show that this cluster has lost changes.
-const FIRST_LOOK: Duration = Duration::from_secs(1);
-
-/// How long a pool that had our CA must show none before it gets ours again. A client that replaces the CA
-/// removes it first. If two are installed at once, the hosts get one and the pool's records the other.
-const REPLACING: Duration = Duration::from_secs(5);
-
-/// How long after the start of a session a disabled host still counts as enabled. A XAPI that starts marks
-/// all hosts as disabled, and enables them one by one within about five seconds.
-const STARTING: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(super) struct Pools {
@@ -122,7 +97,7 @@ impl Pools {
     fn follow_host(&mut self, context: &Context, host: HostId, now: Tick) {
         let pool = context.state.hosts().get(&host).map(|host| host.pool);
         if let Some(lane) = pool.and_then(|pool| self.pools.get_mut(&pool)) {
-            lane.look_by(now + STATUS_DELAY);
+            lane.look_by(now + timing::STATUS_DELAY);
         }
     }
 
@@ -157,8 +132,8 @@ impl Pools {
         let mut inventory = inventory.clone();
         if let Some(before) = &known.inventory {
             if let PoolSession::Up { since } = lane.session {
-                if now < since + STARTING && stay_enabled(&mut inventory, before) {
-                    lane.look_by(since + STARTING);
+                if now < since + timing::XAPI_START && stay_enabled(&mut inventory, before) {
+                    lane.look_by(since + timing::XAPI_START);
                 }
             } else {
                 // The session may have ended while XAPI started.
@@ -193,13 +168,13 @@ impl Pools {
         now: Tick,
     ) {
         if let Some(lane) = self.pools.get_mut(&pool) {
-            lane.reported_until = context.settings.report_pause(outcome).map(|pause| now + pause);
+            lane.reported_until = outcome.pause(&context.settings).map(|pause| now + pause);
             self.due.insert(pool);
         }
     }
 
     fn step_pool(&mut self, context: &Context, outbox: &mut Outbox, lanes: &Lanes, pool: PoolId, now: Tick) {
-        let looked = context.began + FIRST_LOOK;
+        let looked = context.began + timing::FIRST_PICTURES;
         let is_untried = |host: &Host| lanes.get(host.id).is_some_and(Lane::is_untried);
         if now < looked && context.state.hosts_of(pool).any(is_untried) {
             if let Some(lane) = self.pools.get_mut(&pool) {
@@ -212,7 +187,7 @@ impl Pools {
         let awaited =
             context.state.hosts_of(pool).filter_map(|host| lanes.get(host.id)).flat_map(Lane::awaits_pool);
         awaited
-            .map(|(_, since)| *since + BRIDGE_DELAY)
+            .map(|(_, since)| *since + timing::BRIDGE_DELAY)
             .filter(|at| *at > now)
             .for_each(|at| lane.look_by(at));
         let status = |host, network| tunnel_status(lanes, host, network, now);
@@ -225,10 +200,11 @@ impl Pools {
             Some(installed) => silent_hosts(lanes, &context.state, pool, installed),
             None => BTreeMap::new(),
         };
-        if has_had_ours && let Some(since) = lane.no_authority_since.filter(|since| now < *since + REPLACING)
+        if has_had_ours
+            && let Some(since) = lane.no_authority_since.filter(|since| now < *since + timing::CA_REPLACEMENT)
         {
             found.calls.retain(|call| !matches!(call, PoolCall::InstallAuthority { .. }));
-            lane.look_by(since + REPLACING);
+            lane.look_by(since + timing::CA_REPLACEMENT);
         }
         lane.synced.retain(|host| silent.contains_key(host));
         let not_synced = silent.iter().filter(|(host, _)| !lane.synced.contains(host));
@@ -288,9 +264,11 @@ fn silent_hosts(
     let hosts = state.hosts_of(pool).filter(in_service);
     let silence = |host: &Host| match lanes.get(host.id)?.evidence().session {
         SessionEvidence::Up { .. } => None,
-        SessionEvidence::Awaited { since, .. } if since > installed => Some((host.id, since + NEWCOMER)),
+        SessionEvidence::Awaited { since, .. } if since > installed => {
+            Some((host.id, since + timing::CA_NEW_HOST))
+        }
         SessionEvidence::Awaited { since, .. } | SessionEvidence::Down { since, .. } => {
-            Some((host.id, since.max(installed) + SILENCE_LIMIT))
+            Some((host.id, since.max(installed) + timing::CA_SILENCE))
         }
     };
     hosts.filter_map(silence).collect()
@@ -308,7 +286,7 @@ fn tunnel_status(lanes: &Lanes, host: HostId, network: NetworkId, now: Tick) -> 
     }
     if let Some(conflict) = lane.conflicts().iter().find(|conflict| conflict.network() == network) {
         return match lane.awaits_pool().get(&network) {
-            Some(since) if now < *since + BRIDGE_DELAY => None,
+            Some(since) if now < *since + timing::BRIDGE_DELAY => None,
             awaited => not_active(conflict.to_string(), awaited.is_some()),
         };
     }

@@ -43,7 +43,7 @@ impl Pools {
         now: Tick,
     ) {
         let Some(lane) = self.pools.get_mut(&pool) else { return };
-        lane.trust_reported_until = context.settings.report_pause(outcome).map(|pause| now + pause);
+        lane.trust_reported_until = outcome.pause(&context.settings).map(|pause| now + pause);
         if *outcome == ProposalOutcome::Applied && report == PoolReport::RefusesAccount {
             lane.is_refusal_due = false;
         }

@@ -5,17 +5,14 @@
 //! host has no such state until its switch has reconnected and written it. The tunnels keep working
 //! meanwhile; if one fails, its other end reports it.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use asterism_model::{
     BfdState, CompactString, ObservedHost, ObservedInterface, ObservedPort,
     target::{is_carrier_network, tunnel_peer},
 };
 
-use crate::Tick;
-
-/// Longer than a switch needs to reconnect: it tries after 1, 2 and 4 s, then every 8 s.
-const MEMORY: Duration = Duration::from_secs(10);
+use crate::{Tick, timing};
 
 /// The memory for one host.
 #[derive(Debug, Default)]
@@ -39,7 +36,7 @@ impl Recall {
         before: Option<&ObservedHost>,
         now: Tick,
     ) -> Arc<ObservedHost> {
-        let until = self.silence.take().map_or(now + MEMORY, |silence| silence.until);
+        let until = self.silence.take().map_or(now + timing::LAST_STATE, |silence| silence.until);
         if now >= until || !reports_nothing(&picture) {
             return picture;
         }

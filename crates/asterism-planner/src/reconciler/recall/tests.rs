@@ -1,5 +1,7 @@
 //! Tests with a host whose database server has restarted.
 
+use std::time::Duration;
+
 use asterism_model::{HostId, NetworkId};
 use asterism_testkit::World;
 
@@ -36,7 +38,7 @@ fn tunnels_are_as_they_were_until_the_switch_had_time_to_report() {
     let evidence = world.leader().reconciler.evidence();
     assert_eq!(evidence.link(NETWORK, LEAF, CENTER), Some(BfdState::Up));
     assert!(evidence.sends_by(NETWORK, LEAF, CENTER), "which uplink is in use is missing too");
-    world.pass(MEMORY - Duration::from_millis(1));
+    world.pass(timing::LAST_STATE - Duration::from_millis(1));
     world.deliver_all();
     assert!(is_up(&world, LEAF, CENTER) && is_up(&world, LEAF, STANDBY));
     world.pass(Duration::from_millis(1));
@@ -54,7 +56,7 @@ fn a_second_restart_is_waited_for_as_long() {
     for _ in 0..3 {
         world.restart_database(LEAF);
         world.deliver_all();
-        world.pass(MEMORY / 2);
+        world.pass(timing::LAST_STATE / 2);
         world.deliver_all();
     }
     assert!(is_up(&world, LEAF, CENTER));

@@ -20,15 +20,8 @@ use crate::{
     detour::{Detour, WayBack, detour},
     evidence::View,
     links::Fabric,
+    timing,
 };
-
-/// How long a new bond waits for its first uplink before it may use another. BFD needs up to two seconds,
-/// and two of its intervals if these are long.
-const START: Duration = Duration::from_secs(3);
-/// How long a better uplink must work before a bond returns to it. Each recent return doubles this.
-const HOLD: Duration = Duration::from_secs(2);
-/// How long a step may take before its drains are removed and it is tried again.
-const STEP: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Turn {
@@ -107,12 +100,15 @@ impl Situation<'_> {
         };
         let goes_on = running.or(turn.filter(|turn| turn.step == Step::Waiting)).filter(|turn| turn.to == to);
         let Some(turn) = goes_on else {
-            return Some(Turn::new(Step::Waiting, to, now + flaps.extend_timeout(HOLD, now)));
+            return Some(Turn::new(Step::Waiting, to, now + flaps.extend_timeout(timing::BOND_HOLD, now)));
         };
         let is_left = |peer: &HostId| its.link(*peer) != Some(BfdState::Up);
         let has_opened = !its.is_closed() && !its.picture.lags && turn.drained.iter().all(is_left);
         Some(match turn.step == Step::Opening && has_opened {
-            true => Turn { drained: self.others(host, to), ..Turn::new(Step::Draining, to, now + STEP) },
+            true => Turn {
+                drained: self.others(host, to),
+                ..Turn::new(Step::Draining, to, now + timing::BOND_STEP)
+            },
             false => turn.clone(),
         })
     }
@@ -121,7 +117,7 @@ impl Situation<'_> {
     pub fn begin(&self, host: &Host, turn: &Turn) -> Turn {
         let mut drained = self.others(host, turn.to);
         drained.retain(|peer| !self.view(host.id).is_some_and(|its| its.sends_by(*peer)));
-        Turn { drained, ..Turn::new(Step::Opening, turn.to, self.now + STEP) }
+        Turn { drained, ..Turn::new(Step::Opening, turn.to, self.now + timing::BOND_STEP) }
     }
 
     /// The turn of a host that has no working uplink, and is about to get its first one.
@@ -140,8 +136,11 @@ impl Situation<'_> {
             // A tunnel without a reported state may work.
             None if its.link(first).is_some() || has(BfdState::Unreported) => None,
             None => {
-                let starting =
-                    Turn::new(Step::Starting, first, self.now + START + self.interval(host.id, first) * 2);
+                let starting = Turn::new(
+                    Step::Starting,
+                    first,
+                    self.now + timing::BOND_START + self.interval(host.id, first) * 2,
+                );
                 Some(Turn { drained: self.others(host, first), ..starting })
             }
         }

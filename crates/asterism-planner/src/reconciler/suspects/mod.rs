@@ -5,7 +5,7 @@
 //!
 //! The suspicion ends when the sentinel is up again, or when the tunnel's own BFD has had time to decide.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use asterism_model::{
     BfdState, BondMode, HostId, HostTarget, NetworkId, ObservedBridge, ObservedHost, ObservedInterface,
@@ -15,10 +15,7 @@ use asterism_model::{
 };
 
 use super::{context::Context, lanes::Lanes, mac_flush::port_to};
-use crate::{Picture, Tick, budget::BfdClass, diff::Difference, evidence::View, scope::Scope};
-
-/// How long a switch may take to report that BFD is down.
-const REPORT: Duration = Duration::from_secs(1);
+use crate::{Picture, Tick, budget::BfdClass, diff::Difference, evidence::View, scope::Scope, timing};
 
 /// The suspects of one host.
 #[derive(Debug, Default)]
@@ -155,7 +152,7 @@ fn find(
     let mut found = Vec::new();
     for ((sentinel, peer), route) in failed {
         let noticed = |class| context.budget.noticed_within([host, peer], class);
-        let until = now + noticed(BfdClass::Normal).max(noticed(BfdClass::Mesh)) + REPORT;
+        let until = now + noticed(BfdClass::Normal).max(noticed(BfdClass::Mesh)) + timing::BFD_REPORT;
         let all = picture.bridges.values().flat_map(|bridge| tunnels(bridge));
         let beside = all.filter(|((_, other), interface)| *other == peer && has_same_route(route, interface));
         found.extend(beside.map(|(tunnel, _)| (tunnel, Suspicion { sentinel, until })));

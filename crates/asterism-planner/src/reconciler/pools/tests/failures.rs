@@ -58,7 +58,7 @@ fn a_host_that_is_down_keeps_the_others_from_our_ca_and_from_nothing_else() {
     // The same of copies for hosts that may lack it.
     down(&mut fixture, true);
     fixture.settle();
-    fixture.wait(SILENCE_LIMIT);
+    fixture.wait(timing::CA_SILENCE);
     let silent = vec![XapiUuid(1), XapiUuid(2)];
     assert_eq!(fixture.lane().obstacles, [Obstacle::NotCopied { silent, down: vec![XapiUuid(2)] }]);
     assert!(!fixture.pool.done.iter().any(|what| what.starts_with("copy")), "{:?}", fixture.pool.done);
@@ -97,7 +97,7 @@ fn certificates_are_copied_though_the_pool_is_busy_or_refuses_at_first() {
     // Another call is in progress when the hosts turn out to lack our CA.
     fixture.ask("update n mtu=1300");
     fixture.show(None);
-    fixture.wait(SILENCE_LIMIT);
+    fixture.wait(timing::CA_SILENCE);
     assert!(
         matches!(fixture.calls.as_slice(), [(_, PoolCall::ChangeNetwork { .. }), _]),
         "{:?}",

@@ -1,5 +1,7 @@
 //! Tests a reconciler with a scripted log and an in-memory pool. No host answers here.
 
+use std::time::Duration;
+
 use asterism_model::{Command, NetworkState, Reply, XapiUuid};
 use asterism_testkit::{model::script, pool::FakePool};
 
@@ -7,7 +9,6 @@ use super::*;
 use crate::{
     Event, Reconciler, Settings,
     pools::{Blocked, PoolSession},
-    reconciler::removal::UNLISTED,
     testing::state,
 };
 
@@ -162,7 +163,7 @@ fn a_pool_gets_its_objects_and_then_nothing_is_called() {
     assert_eq!(fixture.pool.shows.networks.len(), 1);
     assert!(fixture.pool.shows.networks.values().all(|network| network.tunnels.len() == 2));
     // No host answers here, and may lack our CA.
-    fixture.wait(SILENCE_LIMIT);
+    fixture.wait(timing::CA_SILENCE);
     fixture.settle();
     let calls = fixture.pool.done.len();
     fixture.show(None);
@@ -188,16 +189,16 @@ fn hosts_that_stay_silent_are_given_our_ca_once() {
     let mut fixture = Fixture::of(CARRYING);
     fixture.settle_and_save();
     fixture.pool.done.clear();
-    fixture.wait(SILENCE_LIMIT);
+    fixture.wait(timing::CA_SILENCE);
     fixture.settle();
     assert_eq!(fixture.pool.done, ["copy certificates to all hosts"]);
-    fixture.wait(SILENCE_LIMIT * 2);
+    fixture.wait(timing::CA_SILENCE * 2);
     fixture.settle();
     assert_eq!(fixture.pool.done.len(), 1);
     // A joining host lacks the CA that was installed earlier.
     let more = fixture.listing("a#1@10.0.0.1 b#2@10.0.0.2 c#3@10.0.0.3");
     fixture.show(Some(more));
-    fixture.wait(NEWCOMER);
+    fixture.wait(timing::CA_NEW_HOST);
     fixture.settle();
     assert_eq!(fixture.pool.done.iter().filter(|what| what.starts_with("copy")).count(), 2);
 }
@@ -205,10 +206,10 @@ fn hosts_that_stay_silent_are_given_our_ca_once() {
 #[test]
 fn hosts_have_their_time_to_listen_after_our_ca_was_installed() {
     let mut fixture = Fixture::of(CARRYING);
-    fixture.wait(SILENCE_LIMIT * 2);
+    fixture.wait(timing::CA_SILENCE * 2);
     fixture.settle();
     assert!(!fixture.pool.done.iter().any(|what| what.starts_with("copy")), "{:?}", fixture.pool.done);
-    fixture.wait(SILENCE_LIMIT);
+    fixture.wait(timing::CA_SILENCE);
     fixture.settle();
     assert!(fixture.pool.done.iter().any(|what| what.starts_with("copy")), "{:?}", fixture.pool.done);
 }
@@ -289,19 +290,19 @@ fn hosts_are_not_taken_for_disabled_while_their_xapi_starts() {
         hosts.map(|host| host.xapi.as_ref().unwrap().is_enabled).collect::<Vec<_>>()
     };
     fixture.show(None);
-    fixture.wait(STARTING);
+    fixture.wait(timing::XAPI_START);
     let disabled = fixture.listing("a#1@10.0.0.1,xenbr1=10.1.0.1,disabled b#2@10.0.0.2,xenbr1=10.1.0.2");
     let enabled = fixture.listing("a#1@10.0.0.1,xenbr1=10.1.0.1 b#2@10.0.0.2,xenbr1=10.1.0.2");
     let revision = fixture.state.revision();
     fixture.handle(Event::PoolLost { pool: POOL, why: "restarting".into() });
     fixture.show(Some(disabled.clone()));
-    fixture.wait(STARTING / 2);
+    fixture.wait(timing::XAPI_START / 2);
     fixture.handle(Event::PoolLost { pool: POOL, why: "restarting again".into() });
-    fixture.wait(STARTING);
+    fixture.wait(timing::XAPI_START);
     fixture.show(Some(disabled.clone()));
-    fixture.wait(STARTING / 2);
+    fixture.wait(timing::XAPI_START / 2);
     fixture.show(Some(enabled.clone()));
-    fixture.wait(STARTING);
+    fixture.wait(timing::XAPI_START);
     assert_eq!(fixture.state.revision(), revision);
 
     // An established session shows maintenance at once, and a new session after a delay.
@@ -311,7 +312,7 @@ fn hosts_are_not_taken_for_disabled_while_their_xapi_starts() {
     fixture.handle(Event::PoolLost { pool: POOL, why: "restarting".into() });
     fixture.show(Some(disabled));
     assert_eq!(is_enabled(&fixture), [true, true]);
-    fixture.wait(STARTING);
+    fixture.wait(timing::XAPI_START);
     assert_eq!(is_enabled(&fixture), [false, true]);
 }
 
@@ -322,7 +323,7 @@ fn an_unlisted_host_sets_no_deadline_in_read_only_mode() {
     let fewer = fixture.listing("a#1@10.0.0.1,xenbr1=10.1.0.1");
     fixture.show(Some(fewer));
     fixture.ask("settings mode=read-only");
-    fixture.wait(UNLISTED * 2);
+    fixture.wait(timing::UNLISTED_HOST * 2);
     assert_eq!(fixture.state.hosts().len(), 2);
     assert_eq!(fixture.reconciler.poll_deadline().filter(|(at, _)| *at <= fixture.now), None);
     fixture.ask("settings mode=active");
@@ -335,11 +336,11 @@ fn a_host_that_is_listed_no_longer_is_forgotten_once_it_has_been_silent_for_long
     let fewer = fixture.listing("a#1@10.0.0.1,xenbr1=10.1.0.1");
     fixture.show(Some(fewer));
     assert_eq!(fixture.state.hosts().len(), 2);
-    fixture.wait(UNLISTED / 2);
+    fixture.wait(timing::UNLISTED_HOST / 2);
     assert_eq!(fixture.state.hosts().len(), 2);
     let (at, what) = fixture.reconciler.poll_deadline().unwrap();
-    assert!(at <= Tick(0) + UNLISTED, "{at} {what}");
-    fixture.wait(UNLISTED / 2);
+    assert!(at <= Tick(0) + timing::UNLISTED_HOST, "{at} {what}");
+    fixture.wait(timing::UNLISTED_HOST / 2);
     assert_eq!(fixture.state.hosts().keys().collect::<Vec<_>>(), [&HostId(1)]);
 }
 
@@ -396,7 +397,7 @@ fn in_read_only_mode_nothing_is_called_and_nothing_reported() {
     let mut fixture = Fixture::of(&format!("{CARRYING}\nsettings mode=read-only"));
     let fewer = fixture.listing("a#1@10.0.0.1,xenbr1=10.1.0.1");
     fixture.show(Some(fewer));
-    fixture.wait(UNLISTED * 2);
+    fixture.wait(timing::UNLISTED_HOST * 2);
     assert_eq!((fixture.calls.len(), fixture.state.hosts().len()), (0, 2));
 }
 

@@ -65,7 +65,7 @@ fn a_replaced_ca_is_restored_a_limited_number_of_times() {
         ObservedAuthority::Absent,
         "who took it may be about to install another"
     );
-    next.wait(REPLACING);
+    next.wait(timing::CA_REPLACEMENT);
     next.settle();
     assert_eq!(next.pool.shows.authority, ObservedAuthority::Installed);
 }

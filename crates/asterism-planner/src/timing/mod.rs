@@ -1,0 +1,151 @@
+//! All times of the planner and the reconciler, with their reasons.
+//!
+//! Many values are right only in relation to others. `relations.rs` asserts these relations at compile time.
+//! [`Settings`] has the values that a caller passes in. BFD intervals follow from the [budget](crate::budget).
+
+mod damping;
+mod relations;
+mod settings;
+
+use std::time::Duration;
+
+pub use self::{
+    damping::{FlapDamping, doubled},
+    settings::{HealthTimeouts, Settings},
+};
+
+const fn ms(milliseconds: u64) -> Duration {
+    Duration::from_millis(milliseconds)
+}
+
+const fn secs(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+// Evidence about tunnels.
+
+/// The time until BFD is up on a new tunnel. Each end must answer the other, and sends at most one packet per
+/// second until the session is up (RFC 5880 §6.8.3). Bonds wait for this, plain ports do not.
+pub const BFD_START: Duration = secs(2);
+/// How long a switch may take to write the state of a tunnel to its database.
+pub const BFD_REPORT: Duration = secs(1);
+/// How much later than one end of a tunnel the other may notice a failure.
+pub const BFD_SKEW: Duration = secs(5);
+/// How long tunnels keep their last state after a restart of their host's database server.
+pub const LAST_STATE: Duration = secs(10);
+/// After this time without a flap, [`FlapDamping`] counts from zero.
+pub const FLAP_MEMORY: Duration = secs(600);
+/// The pause before a host is claimed again, while the leader can't tell yet whether its rows must stay.
+pub const RECLAIM: Duration = ms(500);
+
+// Bonds.
+
+/// How long a new bond waits for its first uplink before it may use another. Two BFD intervals are added.
+pub const BOND_START: Duration = secs(3);
+/// How long a better uplink must work before a bond returns to it. Each recent return doubles this.
+pub const BOND_HOLD: Duration = secs(2);
+/// The same for a gateway's standby that sends into the VLAN.
+pub const PATCH_HOLD: Duration = secs(1);
+/// How long a step of a return may take before its drains are removed and it is tried again.
+pub const BOND_STEP: Duration = secs(5);
+
+// Learned addresses.
+
+/// How long a switch can learn an old path again, from packets that it has yet to count. Flushes wait for
+/// this, and pairs of idle VMs are disconnected meanwhile.
+pub const RELEARNING: Duration = ms(150);
+/// The time until a second flush, which corrects what slow switches have learned during the first.
+pub const SECOND_FLUSH: Duration = secs(1);
+/// How long a beacon stays after the switch has applied it.
+pub const BEACON: Duration = ms(150);
+
+// Overloaded switches.
+
+/// A tunnel that is down for longer has really failed.
+pub const FALSE_ALARM: Duration = secs(5);
+/// How long a false alarm counts.
+pub const ALARM_WINDOW: Duration = secs(60);
+/// After this time, a host that was slowed down tries the next shorter BFD interval.
+pub const OVERLOAD_RETRY: Duration = secs(3600);
+
+// IPsec.
+
+/// How long an encrypted connection may be down before its carriers are re-created. Each attempt doubles this,
+/// since it may interrupt other tunnels of both hosts, and is useless if a daemon is dead.
+pub const IPSEC_TIMEOUT: Duration = secs(90);
+pub const IPSEC_LONGEST_TIMEOUT: Duration = secs(3600);
+/// How long the carriers are removed; each attempt doubles this. A host's monitor looks for changes only
+/// between calls of `ipsec`, and misses a carrier that returns earlier. On the slowest hosts these calls take
+/// more than a minute.
+pub const IPSEC_PAUSE: Duration = secs(20);
+pub const IPSEC_LONGEST_PAUSE: Duration = secs(160);
+/// How much earlier one end gets its carrier back, since some daemons fail if both ends ask at once.
+pub const IPSEC_HEAD_START: Duration = secs(3);
+/// How long two hosts get for a new key if their tunnels are never seen down. Slow daemons start late.
+pub const REKEY_UNSEEN: Duration = secs(20);
+/// The same for two hosts without tunnels, whose state is unknown and affects no traffic.
+pub const REKEY_WITHOUT_TUNNELS: Duration = secs(5);
+/// How long their tunnels must be up again, since tunnels of another type may go down last.
+pub const REKEY_STABLE: Duration = secs(3);
+/// After this time, other hosts no longer wait for them.
+pub const REKEY_LONGEST: Duration = secs(60);
+
+// XCP-ng pools.
+
+/// How long a new leader waits for the first pictures of a pool's hosts before it calls the pool. A call
+/// can't be undone if the pictures show that this cluster has lost changes.
+pub const FIRST_PICTURES: Duration = secs(1);
+/// How long after the start of a session a disabled host still counts as enabled. A XAPI that starts marks
+/// all hosts as disabled, and enables them one by one within about five seconds.
+pub const XAPI_START: Duration = secs(10);
+/// `asterismd` allows a call up to two minutes, for a plug. This deadline applies only if `asterismd` hangs.
+pub const XAPI_ANSWER: Duration = secs(150);
+/// How long a pool may take to show a call's effect before the call is repeated.
+pub const XAPI_EFFECT: Duration = secs(5);
+/// What `tunnel.create` took with xapi 26.1. Estimates use it until a call has been timed.
+pub const XAPI_CALL: Duration = ms(1500);
+/// The delay from creating an object to saving the pool's database. Related objects are created in this time.
+pub const POOL_SAVE: Duration = secs(1);
+/// The delay between saves, each of which copies the whole database to every host. Only the loss of our CA's
+/// record can't be repaired automatically.
+pub const POOL_SAVE_AGAIN: Duration = secs(60);
+/// How long a pool may take to create the next bridge on a host.
+pub const POOL_WORK: Duration = secs(30);
+/// How long changes of hosts' tunnels are collected before they are written to `tunnel.status`.
+pub const STATUS_DELAY: Duration = secs(1);
+/// How long a switch must lack a bridge before that is written to `tunnel.status`, and its PIF is plugged
+/// although XAPI considers it attached.
+pub const BRIDGE_DELAY: Duration = secs(5);
+/// How long a host must be silent before it gets our CA again. Hosts need some seconds to listen after that.
+pub const CA_SILENCE: Duration = secs(10);
+/// The same for a host that joined after our CA was installed, and so most likely lacks it.
+pub const CA_NEW_HOST: Duration = secs(1);
+/// How long a pool that had our CA must show none before it gets ours again. A client that replaces the CA
+/// removes it first. If two are installed at once, the hosts get one and the pool's records the other.
+pub const CA_REPLACEMENT: Duration = secs(5);
+/// How long a host that its pool no longer lists must be silent. An ejected host boots with an empty switch
+/// meanwhile. A pool with an outdated database lists the host again by then, or its switch still answers.
+pub const UNLISTED_HOST: Duration = secs(60);
+/// How long the XAPI of a removed pool must be unreachable before our networks are left in it.
+pub const REMOVED_POOL: Duration = secs(10);
+
+// The history.
+
+/// A shorter fault is not recorded.
+pub const OUTAGE_SHORTEST: Duration = secs(2);
+/// How long a fault must be over. Each recent outage doubles it, so a flapping link has few, long outages.
+pub const OUTAGE_STABLE: Duration = secs(3);
+/// How long a migrating VM may have no port.
+pub const MIGRATION_GAP: Duration = secs(10);
+/// How long a migrating VM may have two ports. With QEMU, both exist while the memory is copied.
+pub const MIGRATION_OVERLAP: Duration = secs(300);
+
+// Forecasts.
+
+/// The time from a sentinel's failure until the leader has changed the other bonds.
+pub const SENTINEL_RELAY: Duration = ms(200);
+/// The time from a possible election until all hosts are changed: proposal, commit and one write. In the
+/// laboratory, a single star works again after 1.3 s, of which BFD and [`HealthTimeouts::fabric`] take 1.2 s.
+pub const PROGRAMMING: Duration = ms(200);
+/// `whatif` follows a failure for this time.
+pub const FORECAST_HORIZON: Duration = secs(20);

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod duplicates;
 mod laws;
 mod scenarios;
-mod twins;
 mod verify;

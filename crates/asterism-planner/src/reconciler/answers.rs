@@ -4,7 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use asterism_model::{HostId, Operation, Refusal};
 
-use super::{Action, ProposalOutcome, Reconciler, lanes::Stale, proposals::Report};
+use super::{
+    Reconciler,
+    base::{Action, ProposalOutcome, Report},
+    hosts::Stale,
+};
 use crate::{Tick, scope::Scope};
 
 impl Reconciler {

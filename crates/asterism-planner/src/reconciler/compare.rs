@@ -5,8 +5,12 @@ use std::{cell::LazyCell, sync::Arc};
 use asterism_model::{NetworkState, PrivateNetwork};
 
 use super::{
-    Action, Phase, Postponed, Reconciler, bonds::keep_members, holding::layouts, lanes::Stale,
-    leaving::keep_used, open_bonds, readdressing::keep_addresses, removal::Removal,
+    Reconciler,
+    base::Action,
+    bonds::{keep_members, keep_used, protect},
+    cleanup::Removal,
+    hosts::{Phase, Postponed, Stale, layouts},
+    readdressing::keep_addresses,
 };
 use crate::{Tick, diff::diff_within, scope::Scope};
 
@@ -24,7 +28,7 @@ impl Reconciler {
             let leaving = keep_used(lanes, &targets, &picture, &mut target);
             let mut withheld = withholding.withhold(lanes, host, &mut target);
             let mut steered = steering.steer(&mut target);
-            let open = open_bonds::protect(lanes, &picture, &mut target, &mut steered);
+            let open = protect(lanes, &picture, &mut target, &mut steered);
             lanes.note_open(host, &scope, open);
             withheld.extend(ipsec.add_carriers(lanes, &targets, &picture, &mut scope, &mut target));
 

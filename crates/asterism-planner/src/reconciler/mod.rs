@@ -11,63 +11,45 @@
 //! [`Reconciler`] passes each event to its parts. Each part owns its state, and gets the other parts that it
 //! needs as arguments.
 
-mod address_history;
-mod affected;
 mod answers;
+mod base;
 mod bonds;
+mod cleanup;
 mod compare;
-mod context;
-mod event;
-mod holding;
-mod inheritance;
+mod flush;
+mod hosts;
 mod ipsec;
-mod lane;
-mod lanes;
-mod leaving;
-mod losses;
-mod mac_flush;
+mod loops;
 mod observers;
-mod open_bonds;
-mod outbox;
 mod overload;
-mod phase;
 mod planning;
 mod pools;
-mod proposals;
 mod readdressing;
-mod recall;
-mod release;
-mod removal;
-mod rows;
 mod status;
-mod steering;
-mod suspects;
-mod twins;
-mod withholding;
 
 use std::sync::Arc;
 
 use asterism_model::{ClusterId, Fence, HostId, NetworkState, ObservedHost, Outcome};
 
-pub use event::{Action, ClaimOutcome, Event, ProposalOutcome};
-pub use lane::Postponed;
-pub use phase::Phase;
-pub use status::LaneStatus;
-
+use self::{
+    base::{Context, Leadership, Outbox, Report},
+    bonds::Steering,
+    cleanup::{Releases, Removal},
+    hosts::{
+        HostAccess, Lane, Lanes, Stale, await_inheritance, find_duplicate, forget_duplicates, mark,
+        test_duplicate,
+    },
+    ipsec::Ipsec,
+    loops::Withholding,
+    observers::{Seen, Task},
+    planning::Planning,
+    pools::Pools,
+};
 use crate::{Settings, Tick};
-use context::{Context, Leadership};
-use ipsec::Ipsec;
-use lane::{HostAccess, Lane};
-use lanes::{Lanes, Stale};
-use observers::{Seen, Task};
-use outbox::Outbox;
-use planning::Planning;
-use pools::Pools;
-use proposals::Report;
-use release::Releases;
-use removal::Removal;
-use steering::Steering;
-use withholding::Withholding;
+
+pub use base::{Action, ClaimOutcome, Event, ProposalOutcome};
+pub use hosts::{Phase, Postponed};
+pub use status::LaneStatus;
 
 /// The state machine; see the module's documentation.
 pub struct Reconciler {
@@ -116,7 +98,7 @@ impl Reconciler {
         match event {
             Event::State(state) => self.take_state(state, now),
             Event::Picture { host, picture } => {
-                let blocked = twins::find(&self.context, &mut self.lanes, host, &picture);
+                let blocked = find_duplicate(&self.context, &mut self.lanes, host, &picture);
                 if let Some(twin) = blocked.filter(|twin| *twin != host) {
                     self.take_picture(twin, Arc::clone(&picture), now);
                 }
@@ -263,7 +245,7 @@ impl Reconciler {
     }
 
     fn forget_twins(&mut self, host: HostId, now: Tick) {
-        for twin in twins::forget(&mut self.lanes, host) {
+        for twin in forget_duplicates(&mut self.lanes, host) {
             self.reconnect(twin, "the host with the same Open vSwitch has changed", now);
         }
     }
@@ -277,7 +259,7 @@ impl Reconciler {
 
     fn take_picture(&mut self, host: HostId, picture: Arc<ObservedHost>, now: Tick) {
         let Self { context, lanes, .. } = self;
-        let picture = suspects::mark(context, lanes, host, picture, now);
+        let picture = mark(context, lanes, host, picture, now);
         let Some(lane) = lanes.get_mut(host) else { return };
         let (before, has_connected) = (lane.picture().cloned(), !lane.evidence().answers());
         let has_new_evidence = lane.observe(picture, context.leadership, now);
@@ -322,9 +304,9 @@ impl Reconciler {
 
     /// Updates everything that depends on a host after an event from it.
     fn follow(&mut self, host: HostId, now: Tick) {
-        twins::test(&self.context.state, &mut self.lanes, host, now);
+        test_duplicate(&self.context.state, &mut self.lanes, host, now);
         if let Some(lane) = self.lanes.get_mut(host) {
-            inheritance::hold(&self.context, lane, now);
+            await_inheritance(&self.context, lane, now);
         }
         self.withholding.learn(&mut self.lanes, host, &self.context.state);
         self.lanes.invalidate(Stale::KeptFor(host));

@@ -6,17 +6,16 @@ use asterism_model::{HostId, NetworkState};
 
 use super::{
     Reconciler,
-    context::Context,
-    lanes::Lanes,
-    mac_flush::{Gateways, MacFlusher},
-    outbox::Outbox,
+    base::{Context, Outbox},
+    flush::{Gateways, MacFlusher},
+    hosts::Lanes,
     overload::Overload,
 };
 use crate::{Picture, Tick};
 
 /// A picture that a host's lane has taken.
 #[derive(Clone, Copy)]
-pub(super) struct Seen<'a> {
+pub struct Seen<'a> {
     pub host: HostId,
     /// The previous picture, also of an earlier session.
     pub before: Option<&'a Picture>,
@@ -27,7 +26,7 @@ pub(super) struct Seen<'a> {
 }
 
 /// No observer can read another one, so their order does not matter.
-pub(super) trait Observer {
+pub trait Observer {
     fn observe(&mut self, context: &Context, lanes: &mut Lanes, seen: Seen<'_>);
 
     /// A host no longer answers.
@@ -35,7 +34,7 @@ pub(super) trait Observer {
 }
 
 /// An observer on which no other part depends.
-pub(super) trait Task: Observer + Send {
+pub trait Task: Observer + Send {
     /// The context has a new state.
     fn follow_state(&mut self, _context: &Context, _before: &NetworkState, _now: Tick) {}
 
@@ -51,7 +50,7 @@ pub(super) trait Task: Observer + Send {
     }
 }
 
-pub(super) fn tasks() -> Vec<Box<dyn Task>> {
+pub fn tasks() -> Vec<Box<dyn Task>> {
     vec![Box::new(MacFlusher), Box::<Gateways>::default(), Box::<Overload>::default()]
 }
 

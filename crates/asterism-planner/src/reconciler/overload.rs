@@ -8,11 +8,9 @@ use std::collections::{BTreeMap, VecDeque};
 use asterism_model::{BfdState, Host, HostId, NetworkId, NetworkState, Operation};
 
 use super::{
-    Action,
-    context::Context,
-    lanes::Lanes,
+    base::{Action, Context, Outbox},
+    hosts::Lanes,
     observers::{Observer, Seen, Task},
-    outbox::Outbox,
 };
 use crate::{Picture, Tick, timing};
 
@@ -22,7 +20,7 @@ const STEPS_MS: [u32; 4] = [100, 300, 1000, 3000];
 const ALARMS: usize = 4;
 
 #[derive(Default)]
-pub(super) struct Overload {
+pub struct Overload {
     /// By host: the tunnels that have just failed, and when.
     down: BTreeMap<HostId, BTreeMap<(NetworkId, HostId), Tick>>,
     /// By host and peer: when the last false alarms ended, oldest first.

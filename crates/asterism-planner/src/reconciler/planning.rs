@@ -5,18 +5,14 @@ use std::collections::BTreeMap;
 use asterism_model::{Cause, HostId, NetworkId, NetworkState, Operation};
 
 use super::{
-    Action, Phase, Postponed,
-    context::Context,
-    lane::Lane,
-    lanes::Lanes,
+    base::{Action, Context, Outbox, first_changes},
+    hosts::{Lane, Lanes, Phase, Postponed},
     observers::{Observer, Seen},
-    outbox::Outbox,
-    proposals,
 };
 use crate::{Evidence, Finding, Plan, Tick, plan::plan, scope::Scope};
 
 #[derive(Default)]
-pub(super) struct Planning {
+pub struct Planning {
     /// When the choices of a network last changed during this leadership.
     changed_at: BTreeMap<NetworkId, Tick>,
     /// When to plan next.
@@ -97,7 +93,7 @@ impl Planning {
             outbox.push(Action::Propose(Operation::AdoptTopology {
                 epoch: context.leadership.epoch,
                 based_on: plan.based_on,
-                changes: proposals::first(&plan.changes),
+                changes: first_changes(&plan.changes),
             }));
         }
         self.plan = Some(plan);

@@ -18,7 +18,7 @@ use crate::{diff::same_tunnel, loop_guard::Peers};
 
 /// Removes address changes that must wait from a host's changes. Returns their peers. A tunnel that is
 /// about to be removed keeps its addresses.
-pub(super) fn keep_addresses(
+pub fn keep_addresses(
     state: &NetworkState,
     accepts_changes: impl Fn(HostId) -> bool,
     picture: &ObservedHost,
@@ -61,12 +61,7 @@ pub(super) fn keep_addresses(
 }
 
 /// Whether an address of the tunnel now belongs to another host.
-pub(super) fn leads_elsewhere(
-    state: &NetworkState,
-    host: HostId,
-    peer: HostId,
-    tunnel: &ObservedInterface,
-) -> bool {
+pub fn leads_elsewhere(state: &NetworkState, host: HostId, peer: HostId, tunnel: &ObservedInterface) -> bool {
     let address = |key: &str| tunnel.options.get(key).and_then(|text| text.parse().ok());
     address("local_ip").is_some_and(|address| is_given_away(state, host, address))
         || address("remote_ip").is_some_and(|address| is_given_away(state, peer, address))

@@ -7,7 +7,10 @@ use std::{
 
 use asterism_model::{HostId, NetworkId, ObservedHost, PoolId, StateVersion};
 
-use super::{Phase, Postponed, Reconciler, lane::Lane};
+use super::{
+    Reconciler,
+    hosts::{Lane, Phase, Postponed},
+};
 use crate::{Budget, Drift, Evidence, Finding, HostEvidence, Targets, Tick, drift::drift, pools::PoolLane};
 
 /// The lane of one host, for `host list`, progress and `doctor`.

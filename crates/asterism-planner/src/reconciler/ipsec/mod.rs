@@ -10,13 +10,13 @@ use asterism_model::{
     target::{SECRET_OPTION, is_carrier_network},
 };
 
-pub(super) use repair::is_connection_in_use;
+use super::hosts::Lanes;
+use crate::{Targets, loop_guard::Peers, scope::Scope};
 
-use super::lanes::Lanes;
-use crate::{loop_guard::Peers, scope::Scope, target::Targets};
+pub use repair::is_connection_in_use;
 
 #[derive(Default)]
-pub(super) struct Ipsec {
+pub struct Ipsec {
     pub repairs: repair::Repairs,
     pub rotation: rotation::Rotation,
 }

@@ -14,8 +14,8 @@ use asterism_model::{
 use crate::{
     Tick,
     reconciler::{
-        context::Context,
-        lanes::{Lanes, Stale},
+        base::Context,
+        hosts::{Lanes, Stale},
         observers::{Observer, Seen},
     },
     timing,
@@ -23,7 +23,7 @@ use crate::{
 
 /// A tunnel type between two addresses of two hosts: what one carrier encrypts. Equal from both ends.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Connection {
+pub struct Connection {
     kind: String,
     ends: [(HostId, String); 2],
 }
@@ -166,7 +166,7 @@ fn invalidate_ends(lanes: &mut Lanes, connection: &Connection) {
 }
 
 /// The carrier of a host that answers.
-pub(super) fn carrier_of<'a>(
+pub fn carrier_of<'a>(
     lanes: &'a Lanes,
     host: HostId,
     connection: &Connection,
@@ -178,7 +178,7 @@ pub(super) fn carrier_of<'a>(
 }
 
 /// Whether two hosts have tunnels of encrypted networks between them.
-pub(super) fn have_tunnels(lanes: &Lanes, pair: &[HostId; 2]) -> bool {
+pub fn have_tunnels(lanes: &Lanes, pair: &[HostId; 2]) -> bool {
     let picture = lanes.picture(pair[0]);
     picture.is_some_and(|picture| {
         connections_of(pair[0], picture).keys().any(|connection| connection.joins(pair))

@@ -16,7 +16,7 @@ use asterism_model::{
 use super::repair::{Connection, Repairs, carrier_of, have_tunnels};
 use crate::{
     Tick,
-    reconciler::lanes::{Lanes, Stale},
+    reconciler::hosts::{Lanes, Stale},
     timing,
 };
 

@@ -13,21 +13,18 @@ use asterism_model::{
 };
 
 use super::{
-    Action, ProposalOutcome, Settings,
-    context::Context,
-    lane::Lane,
-    lanes::Lanes,
+    base::{Action, Context, Outbox, ProposalOutcome},
+    hosts::{Lane, Lanes},
     observers::{Observer, Seen},
-    outbox::Outbox,
 };
 use crate::{
-    SessionEvidence, Tick,
+    SessionEvidence, Settings, Tick,
     pools::{Obstacle, PoolLane, PoolSession, difference, down, extension, pool_target},
     timing,
 };
 
 #[derive(Default)]
-pub(super) struct Pools {
+pub struct Pools {
     pools: BTreeMap<PoolId, PoolLane>,
     /// Pools to compare.
     due: BTreeSet<PoolId>,

@@ -4,10 +4,11 @@ use asterism_model::{
     FeatureLevel, NetworkState, ObservedAuthority, Operation, PoolId, PoolReport, XapiPool,
 };
 
-use super::{Action, Context, Outbox, Pools, ProposalOutcome};
+use super::Pools;
 use crate::{
     Tick,
     pools::{PoolLane, PoolSession},
+    reconciler::base::{Action, Context, Outbox, ProposalOutcome},
 };
 
 impl Pools {

@@ -1,0 +1,155 @@
+//! Which hosts' targets may differ between two states, and in which networks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::{HostId, NetworkId, NetworkState, PoolId};
+
+use crate::{Budget, links::Fabric, participants::Participants, scope::Scope};
+
+/// Never too few. A host that changed itself, or whose BFD interval changed, is compared as a whole.
+pub fn affected(
+    (before, budget_before): (&NetworkState, &Budget),
+    (after, budget_after): (&NetworkState, &Budget),
+) -> BTreeMap<HostId, Scope> {
+    let (before, after) = (Participants::of(before), Participants::of(after));
+    let mut found = Affected::default();
+    let ids = |members: &Participants<'_>| {
+        members.state().networks().keys().copied().collect::<BTreeSet<NetworkId>>()
+    };
+    for network in ids(&before).union(&ids(&after)) {
+        found.compare_network(*network, &before, &after);
+    }
+    found.compare_hosts(&before, &after);
+    let paced = budget_after.changed(budget_before).chain(budget_before.changed(budget_after));
+    found.scopes.extend(paced.map(|host| (host, Scope::All)));
+    budget_after.changed_sentinels(budget_before).for_each(|(host, network)| found.add(host, network));
+    if before.state().level() != after.state().level() {
+        // A new feature may concern all rows.
+        found.scopes.extend(after.state().hosts().keys().map(|host| (*host, Scope::All)));
+    }
+    found.scopes
+}
+
+#[derive(Default)]
+struct Affected {
+    scopes: BTreeMap<HostId, Scope>,
+}
+
+impl Affected {
+    fn add(&mut self, host: HostId, network: NetworkId) {
+        self.scopes.entry(host).or_insert_with(Scope::none).add(network);
+    }
+
+    fn compare_network(&mut self, id: NetworkId, before: &Participants<'_>, after: &Participants<'_>) {
+        let network_of =
+            |members: &Participants<'_>| members.state().networks().get(&id).map(|network| network.revision);
+        let topology_of = |members: &Participants<'_>| {
+            members.state().topologies().get(&id).map(|topology| topology.revision)
+        };
+        let wiring_of = |members: &Participants<'_>| {
+            members
+                .state()
+                .topologies()
+                .get(&id)
+                .map_or_else(Default::default, |it| (it.wiring, it.temporary_vni, it.directed))
+        };
+        if network_of(before) != network_of(after) || wiring_of(before) != wiring_of(after) {
+            for members in [before, after] {
+                let network = members.state().networks().get(&id);
+                for host in network.into_iter().flat_map(|network| members.of_network(network)) {
+                    self.add(host.id, id);
+                }
+            }
+        } else if topology_of(before) != topology_of(after) {
+            // With a gateway, these roles decide about patches and BFD intervals.
+            let topologies = [before, after].map(|members| members.state().topologies().get(&id));
+            for topology in topologies.into_iter().flatten().filter(|it| it.directed.is_some()) {
+                let standbys = topology.stars.values().filter_map(|star| star.standby);
+                standbys.chain(topology.root()).for_each(|host| self.add(host, id));
+            }
+            let pools = changed_stars(before.state(), after.state(), id);
+            let [before, after] = [before, after].map(|members| ends(members, id, pools.as_deref()));
+            let hosts: BTreeSet<HostId> = before.keys().chain(after.keys()).copied().collect();
+            for host in hosts.into_iter().filter(|host| before.get(host) != after.get(host)) {
+                self.add(host, id);
+            }
+        }
+    }
+
+    /// A host that joins, leaves or is removed is the other end of its peers' tunnels.
+    fn compare_hosts(&mut self, before: &Participants<'_>, after: &Participants<'_>) {
+        let hosts: BTreeSet<HostId> =
+            before.state().hosts().keys().chain(after.state().hosts().keys()).copied().collect();
+        for id in hosts {
+            let revision =
+                |members: &Participants<'_>| members.state().hosts().get(&id).map(|host| host.revision);
+            if revision(before) == revision(after) {
+                continue;
+            }
+            self.scopes.insert(id, Scope::All);
+            for members in [before, after] {
+                let Some(host) = members.get(id) else { continue };
+                for network in members.state().networks().values().filter(|network| network.spans(host)) {
+                    if network.is_encrypted {
+                        // Every other host of the network has a carrier to it.
+                        members.of_network(network).for_each(|peer| self.add(peer.id, network.id));
+                        continue;
+                    }
+                    let Some(fabric) = Fabric::of(members, network) else { continue };
+                    for peer in fabric.peers(host) {
+                        self.add(peer, network.id);
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// What a host's target contains about one of its peers in a network.
+#[derive(PartialEq, Eq)]
+enum End {
+    /// With its position in the order of preference, and whether the bond is open.
+    Uplink {
+        place: usize,
+        is_open: bool,
+    },
+    Downlink {
+        is_drained: bool,
+        is_open: bool,
+    },
+}
+
+/// The pools whose hosts may have other uplinks. `None`: all, since the hosts that connect the pools changed.
+fn changed_stars(before: &NetworkState, after: &NetworkState, network: NetworkId) -> Option<Vec<PoolId>> {
+    let (before, after) = (before.topologies().get(&network)?, after.topologies().get(&network)?);
+    let differs = |pool: &PoolId| before.stars.get(pool) != after.stars.get(pool);
+    let is_local = before.pool_center == after.pool_center
+        && before.next_pool.or(after.next_pool).is_none()
+        && before.stars.keys().eq(after.stars.keys())
+        && !differs(&after.pool_center.as_ref()?.holder);
+    is_local.then(|| after.stars.keys().copied().filter(differs).collect())
+}
+
+/// Both ends of the uplinks of the hosts in these pools, by host and peer.
+fn ends(
+    members: &Participants<'_>,
+    network: NetworkId,
+    pools: Option<&[PoolId]>,
+) -> BTreeMap<HostId, BTreeMap<HostId, End>> {
+    let mut ends: BTreeMap<HostId, BTreeMap<HostId, End>> = BTreeMap::new();
+    let Some(network) = members.state().networks().get(&network) else { return ends };
+    let Some(fabric) = Fabric::of(members, network) else { return ends };
+    let pools = network.pools.keys().filter(|pool| pools.is_none_or(|pools| pools.contains(pool)));
+    for host in pools.flat_map(|pool| members.of_star(network, *pool)) {
+        let (host, uplinks, is_open) = (host.id, fabric.uplinks(host), fabric.is_open(host));
+        for (place, uplink) in uplinks.into_iter().enumerate() {
+            let is_drained = members.get(uplink).is_some_and(|above| fabric.is_drained(above, host));
+            ends.entry(host).or_default().insert(uplink, End::Uplink { place, is_open });
+            ends.entry(uplink).or_default().insert(host, End::Downlink { is_drained, is_open });
+        }
+    }
+    ends
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,85 @@
+//! What all parts of the reconciler read: the settings, the leadership and the replicated state.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use asterism_model::{ClusterId, Fence, HostId, Mode, NetworkState, StateVersion, StoredFence};
+
+use super::{affected::affected, losses::Losses};
+use crate::{Budget, Settings, Targets, Tick, participants::Participants, scope::Scope};
+
+pub struct Context {
+    pub settings: Settings,
+    pub leadership: Leadership,
+    /// When the leadership began.
+    pub began: Tick,
+    pub state: Arc<NetworkState>,
+    /// The version of `state`.
+    pub version: Option<StateVersion>,
+    /// The BFD budget of `state`.
+    pub budget: Arc<Budget>,
+    /// Changes that hosts have and `state` lacks.
+    pub losses: Losses,
+}
+
+impl Context {
+    /// Starts with the empty state.
+    pub fn new(settings: Settings, leadership: Leadership, began: Tick) -> Self {
+        Self {
+            settings,
+            leadership,
+            began,
+            state: Arc::default(),
+            version: None,
+            budget: Arc::default(),
+            losses: Losses::default(),
+        }
+    }
+
+    /// Replaces the state. If the intent, the inventory or the choices have changed, returns the hosts whose
+    /// targets may differ, with the networks concerned.
+    pub fn update(&mut self, state: Arc<NetworkState>) -> Option<BTreeMap<HostId, Scope>> {
+        let before = std::mem::replace(&mut self.state, state);
+        self.version = self.state.version();
+        self.losses.forget_gone(&self.state);
+        if before.revision() == self.state.revision() && before.level() == self.state.level() {
+            return None;
+        }
+        let budget = Arc::new(Budget::of(&Participants::of(&self.state)));
+        let budget_before = std::mem::replace(&mut self.budget, budget);
+        Some(affected((&before, &budget_before), (&self.state, &self.budget)))
+    }
+
+    /// Whether nothing may be claimed, written or proposed. Differences are still reported.
+    pub fn is_held(&self) -> bool {
+        self.state.settings().mode == Mode::ReadOnly || !self.losses.is_empty()
+    }
+
+    pub fn targets(&self) -> Targets<'_> {
+        Targets::with(&self.state, Arc::clone(&self.budget))
+    }
+}
+
+/// The part of a fence that all writes of one leadership share.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Leadership {
+    pub cluster: ClusterId,
+    pub epoch: u64,
+}
+
+impl Leadership {
+    /// The stored fence, if this leadership wrote it.
+    pub fn wrote(self, stored: &StoredFence) -> Option<Fence> {
+        match stored {
+            StoredFence::Present(fence) if fence.cluster == self.cluster && fence.epoch == self.epoch => {
+                Some(*fence)
+            }
+            StoredFence::Present(_) | StoredFence::Absent | StoredFence::Malformed(_) => None,
+        }
+    }
+}
+
+/// A host stores the fence of a later leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Superseded {
+    pub epoch: u64,
+}

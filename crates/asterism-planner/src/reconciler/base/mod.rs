@@ -1,0 +1,15 @@
+//! What all parts share: the reconciler's input and output, and the replicated state.
+
+mod affected;
+mod context;
+mod event;
+mod losses;
+mod outbox;
+mod proposals;
+
+pub use self::{
+    context::{Context, Leadership, Superseded},
+    event::{Action, ClaimOutcome, Event, ProposalOutcome},
+    outbox::Outbox,
+    proposals::{Report, first_changes},
+};

@@ -1,0 +1,238 @@
+//! Proposals without an answer yet: one topology at a time, each report of a host once, and the question
+//! whether we still lead.
+//!
+//! A failed proposal is not repeated at once, since without a quorum every proposal fails quickly.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::{HostId, NetworkId, TopologyPlan, stored::stored_size};
+
+use crate::{Settings, Tick};
+
+/// The largest size of the choices in one proposal. The log accepts commands of up to 1 MiB. The remaining
+/// choices are planned again when these are adopted.
+const MOST_BYTES: usize = 1000 << 10;
+/// The size of what surrounds each network's choices: its id and punctuation.
+const AROUND: usize = 16;
+
+/// The first changes of a plan, as many as one proposal can hold. One network needs much less.
+pub fn first_changes(changes: &BTreeMap<NetworkId, TopologyPlan>) -> BTreeMap<NetworkId, TopologyPlan> {
+    let mut left = MOST_BYTES;
+    let mut first = BTreeMap::new();
+    for (network, plan) in changes {
+        let Some(rest) = left.checked_sub(stored_size(plan) + AROUND) else { break };
+        left = rest;
+        first.insert(*network, plan.clone());
+    }
+    first
+}
+
+#[derive(Debug, Default)]
+pub struct Proposals {
+    topology: Option<Topology>,
+    reports: BTreeMap<(HostId, Report), Reported>,
+    question: Option<Question>,
+    /// Hosts that wait for the answer to the next question, because the current one was asked before they
+    /// were seen.
+    waiting: BTreeSet<HostId>,
+}
+
+/// The question whether we still lead, and the hosts that need the answer.
+#[derive(Debug)]
+struct Question {
+    hosts: BTreeSet<HostId>,
+    /// After this time the answer is unknown.
+    deadline: Tick,
+}
+
+/// A proposed topology.
+#[derive(Debug, Clone, Copy)]
+struct Topology {
+    /// The revision that the plan is based on.
+    based_on: u64,
+    /// After this time the outcome is unknown.
+    deadline: Tick,
+    /// There was an answer, and it refers to a state that has not arrived yet.
+    is_ahead: bool,
+}
+
+/// What is reported to the log about a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Report {
+    /// It has left, and has no row of ours.
+    End,
+    /// How many uplinks it can have.
+    Uplinks,
+    /// Whether it has protected ports.
+    ProtectedPorts,
+    /// Whether its IPsec guard is active.
+    Guard,
+}
+
+/// The progress of a report.
+#[derive(Debug, Clone, Copy)]
+enum Reported {
+    /// Proposed; the outcome is unknown after the deadline.
+    Proposed { deadline: Tick },
+    /// Refused, lost or unknown: not repeated before this time.
+    Pausing { until: Tick },
+}
+
+impl Proposals {
+    pub fn awaits_topology(&self) -> bool {
+        self.topology.is_some()
+    }
+
+    pub fn propose_topology(&mut self, based_on: u64, settings: &Settings, now: Tick) {
+        self.topology = Some(Topology { based_on, deadline: now + settings.answer, is_ahead: false });
+    }
+
+    /// The proposal failed.
+    pub fn drop_topology(&mut self) {
+        self.topology = None;
+    }
+
+    /// The proposal was applied or came too late. In both cases a later state will arrive, or is already
+    /// there.
+    pub fn await_state(&mut self, revision: u64) {
+        if let Some(topology) = &mut self.topology {
+            topology.is_ahead = true;
+        }
+        self.see_state(revision);
+    }
+
+    /// A state of this revision has arrived.
+    pub fn see_state(&mut self, revision: u64) {
+        self.topology.take_if(|topology| topology.is_ahead && revision > topology.based_on);
+    }
+
+    /// Whether the report may be proposed. If so, it is recorded as proposed.
+    pub fn try_report(&mut self, host: HostId, report: Report, settings: &Settings, now: Tick) -> bool {
+        let is_new = !self.reports.contains_key(&(host, report));
+        let deadline = now + settings.answer;
+        self.reports.entry((host, report)).or_insert(Reported::Proposed { deadline });
+        is_new
+    }
+
+    /// Whether the report is proposed, or must not be repeated yet.
+    pub fn has_report(&self, host: HostId, report: Report) -> bool {
+        self.reports.contains_key(&(host, report))
+    }
+
+    /// The state contains the reported value.
+    pub fn reported(&mut self, host: HostId, report: Report) {
+        self.reports.remove(&(host, report));
+    }
+
+    /// The state no longer contains the host.
+    pub fn drop_reports(&mut self, host: HostId) {
+        self.reports.retain(|(of, _), _| *of != host);
+    }
+
+    pub fn pause_report(&mut self, host: HostId, report: Report, settings: &Settings, now: Tick) {
+        self.reports.insert((host, report), Reported::Pausing { until: now + settings.pause(2) });
+    }
+
+    /// Adds a host that needs the answer to whether we still lead. A question from before this moment is too
+    /// old for it.
+    pub fn wait_for_answer(&mut self, host: HostId) {
+        if let Some(question) = &mut self.question {
+            question.hosts.remove(&host);
+        }
+        self.waiting.insert(host);
+    }
+
+    /// Whether the question must be asked now. If so, it is recorded as asked.
+    pub fn ask(&mut self, settings: &Settings, now: Tick) -> bool {
+        if self.question.is_some() || self.waiting.is_empty() {
+            return false;
+        }
+        let hosts = std::mem::take(&mut self.waiting);
+        self.question = Some(Question { hosts, deadline: now + settings.answer });
+        true
+    }
+
+    /// The question was answered. Returns the hosts for which it was asked.
+    pub fn take_question(&mut self) -> BTreeSet<HostId> {
+        self.question.take().map(|question| question.hosts).unwrap_or_default()
+    }
+
+    /// Ends everything that has waited too long.
+    pub fn expire(&mut self, now: Tick) -> Expired {
+        let topology = self.topology.take_if(|topology| topology.deadline <= now).is_some();
+        let due = |reported: &Reported| match reported {
+            Reported::Proposed { deadline: at } | Reported::Pausing { until: at } => *at <= now,
+        };
+        let reports: Vec<(HostId, Report)> =
+            self.reports.iter().filter(|(_, reported)| due(reported)).map(|(report, _)| *report).collect();
+        for report in &reports {
+            self.reports.remove(report);
+        }
+        let question = self.question.take_if(|question| question.deadline <= now);
+        Expired { topology, reports, unanswered: question.map(|it| it.hosts).unwrap_or_default() }
+    }
+
+    pub fn deadlines(&self) -> impl Iterator<Item = (Tick, &'static str)> {
+        let topology = self.topology.map(|topology| (topology.deadline, "answer to a proposed topology"));
+        let reports = self.reports.values().map(|reported| match reported {
+            Reported::Proposed { deadline } => (*deadline, "answer to a report of a host"),
+            Reported::Pausing { until } => (*until, "pause before a proposal"),
+        });
+        let question = self.question.as_ref().map(|it| (it.deadline, "leadership confirmation"));
+        topology.into_iter().chain(reports).chain(question)
+    }
+}
+
+/// Proposals that have waited too long.
+pub struct Expired {
+    /// The topology must be planned again.
+    pub topology: bool,
+    /// Reports that may be repeated.
+    pub reports: Vec<(HostId, Report)>,
+    /// Hosts for which the question was asked.
+    pub unanswered: BTreeSet<HostId>,
+}
+
+#[cfg(test)]
+mod tests {
+    use asterism_model::{
+        Cause, Drain, DrainExtent, NextCenter, NextPool, PoolId, StarPlan, Vni, topology::MAX_EVIDENCE,
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_proposal_of_the_largest_plan_stays_below_what_the_log_takes() {
+        let next = NextCenter { host: HostId(u32::MAX), cause: Cause::Preferred };
+        let star = StarPlan {
+            evidence: Some("x".repeat(MAX_EVIDENCE)),
+            standby: Some(HostId(u32::MAX)),
+            next: Some(next),
+            drained: Some(Drain { host: HostId(u32::MAX), extent: DrainExtent::Standby }),
+            ..StarPlan::around(HostId(u32::MAX), Cause::Preferred)
+        };
+        let stars: BTreeMap<PoolId, StarPlan> =
+            (0..256).map(|pool| (PoolId(u32::MAX - pool), star.clone())).collect();
+        let pool_center = Some((PoolId(u32::MAX), Cause::Preferred));
+        let plan = TopologyPlan {
+            vni: Vni::MAX,
+            wiring: asterism_model::Wiring::Probing,
+            temporary_vni: Some(Vni::MAX),
+            stars,
+            pool_center,
+            next_pool: Some(NextPool {
+                pool: PoolId(u32::MAX),
+                cause: Cause::Preferred,
+                is_announced: true,
+                is_drained: true,
+            }),
+            directed: None,
+        };
+        let changes: BTreeMap<_, _> =
+            (0..4096).map(|network| (NetworkId(u32::MAX - network), plan.clone())).collect();
+        let first = first_changes(&changes);
+        assert!(first.keys().eq(changes.keys().take(first.len())));
+        let size = serde_json::to_vec(&first).unwrap().len();
+        assert!((900 << 10..(1 << 20) - 1024).contains(&size), "{size} bytes of {} networks", first.len());
+    }
+}

@@ -1,0 +1,75 @@
+//! Removes a tunnel only after it is no longer used.
+//!
+//! A host whose role changes, for example from standby to leaf, may still send over an uplink that it should
+//! no longer have. If both ends removed the tunnel at once, frames in transit would be lost, as would frames
+//! that others send there until they have learned the new path. So both ends keep the tunnel while the host
+//! has another wanted uplink that is up. The steps are: the host's bond is opened, the upper end announces
+//! that the tunnel must not be used, the bond changes to another uplink, and once the host shows this, the
+//! tunnel is removed. Nothing waits for a host that does not answer or has no other path, or for a
+//! tunnel that a conversion interrupts anyway.
+
+use asterism_model::{HostId, HostTarget, NetworkId, ObservedInterface, PortRole, TargetPort};
+
+use crate::{
+    Picture, Targets,
+    evidence::View,
+    links::UplinkPeers,
+    loop_guard::Peers,
+    reconciler::{hosts::Lanes, readdressing::leads_elsewhere},
+};
+
+/// Puts tunnels that are still used back into a host's target. Returns their peers.
+pub fn keep_used(lanes: &Lanes, targets: &Targets<'_>, picture: &Picture, target: &mut HostTarget) -> Peers {
+    let (host, mut kept) = (target.host, Peers::new());
+    for bridge in target.bridges.values_mut() {
+        let network = bridge.network;
+        let mut wanted: Vec<HostId> =
+            bridge.ports.values().flat_map(|port| &port.tunnels).map(|it| it.peer).collect();
+        wanted.sort_unstable();
+        let unwanted: Vec<HostId> =
+            View { picture, network }.peers().filter(|peer| wanted.binary_search(peer).is_err()).collect();
+        for peer in unwanted {
+            let is_above = is_to_be_left(lanes, targets, network, host, peer);
+            // If both ends use it as their uplink, it leads to no root, and neither end would drain it.
+            if is_above == is_to_be_left(lanes, targets, network, peer, host) {
+                continue;
+            }
+            // A host that changes before its bond is open would drop frames that still arrive over the
+            // old path.
+            let is_drained = !is_above && !lanes.view(network, peer).is_some_and(View::is_closed);
+            let Some(tunnel) = targets.end(host, network, peer, is_above, is_drained) else { continue };
+            let is_useless = |shown: &ObservedInterface| {
+                !shown.has_key(tunnel.key) || leads_elsewhere(targets.members().state(), host, peer, shown)
+            };
+            if (View { picture, network }).tunnel(peer).is_some_and(is_useless) {
+                continue;
+            }
+            if is_above {
+                let uplink = bridge.ports.values_mut().find(|port| port.role == PortRole::Uplink);
+                let Some(uplink) = uplink else { continue };
+                uplink.tunnels.push(tunnel);
+                uplink.is_open = true;
+            } else {
+                bridge.ports.insert(tunnel.name.clone(), TargetPort::plain(PortRole::Downlink, tunnel));
+            }
+            kept.entry(network).or_default().insert(peer);
+        }
+    }
+    kept
+}
+
+/// Whether a host sends over its tunnel to another one above it, should not, and has another wanted path.
+fn is_to_be_left(
+    lanes: &Lanes,
+    targets: &Targets<'_>,
+    network: NetworkId,
+    below: HostId,
+    above: HostId,
+) -> bool {
+    let views = lanes.view(network, below).zip(lanes.view(network, above));
+    views.is_some_and(|(its, others)| {
+        let is_in_use = its.sends_by(above) && its.lives(above) && others.lives(below);
+        let wanted = if is_in_use { targets.uplinks(below, network) } else { UplinkPeers::default() };
+        !wanted.contains(&above) && its.alternatives(above).any(|other| wanted.contains(&other))
+    })
+}

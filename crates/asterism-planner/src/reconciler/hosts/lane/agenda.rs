@@ -1,0 +1,44 @@
+//! Which networks a lane has to compare again.
+
+use std::collections::BTreeSet;
+
+use asterism_model::{HostId, NetworkId};
+
+use super::{Lane, postponed::Postponed};
+use crate::{loop_guard::Peers, scope::Scope};
+
+impl Lane {
+    pub fn schedule(&mut self, scope: Scope) {
+        self.agenda.extend(scope);
+    }
+
+    /// Schedules the selected networks in which it has withheld a tunnel.
+    pub fn schedule_withheld(&mut self, is_selected: impl Fn(NetworkId) -> bool) {
+        let withheld = self.postponed.withheld.keys();
+        withheld.filter(|it| is_selected(**it)).for_each(|network| self.agenda.add(*network));
+    }
+
+    /// Schedules networks where it has kept an old tunnel or address, or steered a bond, for such peers.
+    pub fn schedule_kept(&mut self, is_selected: impl Fn(&BTreeSet<HostId>) -> bool) {
+        let Postponed { leaving, readdressing, steered, .. } = &self.postponed;
+        let kept = leaving.iter().chain(readdressing).chain(steered);
+        kept.filter(|(_, peers)| is_selected(peers)).for_each(|(network, _)| self.agenda.add(*network));
+    }
+
+    /// The networks to compare now, if it is ready and there are any.
+    pub fn take_agenda(&mut self) -> Option<Scope> {
+        (self.is_ready() && !self.agenda.is_empty()).then(|| self.agenda.take())
+    }
+
+    /// Sets what a comparison has left to do.
+    pub fn set_agenda(&mut self, scope: Scope) {
+        self.agenda = scope;
+    }
+
+    /// Replaces the uplinks of its open bonds within a scope, and returns the earlier ones.
+    pub fn replace_open(&mut self, scope: &Scope, open: Peers) -> Peers {
+        let before = self.open.extract_if(.., |network, _| scope.contains(*network)).collect();
+        self.open.extend(open);
+        before
+    }
+}

@@ -1,0 +1,464 @@
+//! The lane of one host: its session, its picture, and what was sent to it. A lane never waits for another
+//! host.
+//!
+//! Its cycle is: claim the fence, read, compare, write, read. If a write has no answer, its outcome is
+//! unknown. The lane then claims the host with a greater fence, which excludes the write, and reads again.
+
+mod access;
+mod accessors;
+mod agenda;
+mod postponed;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use asterism_model::{Fence, HostId, NetworkId, ObservedHost, Outcome, StoredFence};
+
+use super::{duplicates::Twin, holding::Holding, phase::Phase, recall::Recall, rows, sentinels::Suspects};
+use crate::{
+    Conflict, HostEvidence, Path, Picture, SessionEvidence, Settings, Tick,
+    loop_guard::{Layouts, Peers},
+    reconciler::{
+        base::{ClaimOutcome, Leadership, Superseded},
+        flush::MacFlushes,
+    },
+    scope::Scope,
+    timing,
+};
+
+pub use self::access::HostAccess;
+pub use self::postponed::Postponed;
+
+/// A host in the reconciler.
+#[derive(Debug)]
+pub struct Lane {
+    access: HostAccess,
+    phase: Phase,
+    evidence: HostEvidence,
+    /// When it was judged dead although it answered, if none of its tunnels has been up since.
+    given_up_alive: Option<Tick>,
+    /// The latest picture. Kept when the session is lost, as the last known content of the host.
+    picture: Option<Arc<Picture>>,
+    recall: Recall,
+    suspects: Suspects,
+    /// Tunnels whose BFD has never been up at this end, by network and peer, since they were first seen.
+    coming: BTreeMap<(NetworkId, HostId), Tick>,
+    /// Since when the switch has not applied the rows.
+    lags_since: Option<Tick>,
+    /// Whether the log has confirmed our leadership since the host was first seen without a fence.
+    is_confirmed: bool,
+    /// The greatest revision of any fence that was sent.
+    sent_revision: u64,
+    holding: Holding,
+    /// The networks to compare when the lane is ready.
+    agenda: Scope,
+    postponed: Postponed,
+    /// The uplinks of its bonds that are open or should be, while the leader can close them.
+    open: Peers,
+    twin: Twin,
+    flushes: MacFlushes,
+    /// Conflicts with foreign rows.
+    conflicts: BTreeSet<Conflict>,
+    /// Networks whose bridge the pool still has to create on this host, and since when.
+    awaits_pool: BTreeMap<NetworkId, Tick>,
+    /// The number of consecutive refusals.
+    refusals: u32,
+    last_error: Option<String>,
+}
+
+impl Lane {
+    pub fn new(access: HostAccess, now: Tick) -> Self {
+        let session = SessionEvidence::Awaited { since: now, why: "not connected yet".into() };
+        Self {
+            access,
+            phase: Phase::Disconnected,
+            evidence: HostEvidence::new(session),
+            given_up_alive: None,
+            picture: None,
+            recall: Recall::default(),
+            suspects: Suspects::default(),
+            coming: BTreeMap::new(),
+            lags_since: None,
+            is_confirmed: false,
+            sent_revision: 0,
+            holding: Holding::default(),
+            agenda: Scope::All,
+            postponed: Postponed::default(),
+            open: Peers::new(),
+            twin: Twin::default(),
+            flushes: MacFlushes::default(),
+            conflicts: BTreeSet::new(),
+            awaits_pool: BTreeMap::new(),
+            refusals: 0,
+            last_error: None,
+        }
+    }
+
+    pub fn is_ready(&self) -> bool {
+        matches!(self.phase, Phase::Ready { .. })
+    }
+
+    /// Whether the lane is ready and the last comparison found nothing to do, except waiting for ports of
+    /// other hosts.
+    pub fn is_settled(&self) -> bool {
+        let Postponed { leaving, steered, .. } = &self.postponed;
+        self.is_ready() && self.agenda.is_empty() && leaving.is_empty() && steered.is_empty()
+    }
+
+    /// Whether there was neither a picture nor a failure yet.
+    pub fn is_untried(&self) -> bool {
+        self.picture.is_none() && self.last_error.is_none()
+    }
+
+    fn stored_fence(&self) -> StoredFence {
+        self.picture.as_ref().map(|picture| picture.fence.clone()).unwrap_or_default()
+    }
+
+    /// Takes over a picture. Returns whether the evidence has changed.
+    pub fn observe(&mut self, picture: Arc<ObservedHost>, leadership: Leadership, now: Tick) -> bool {
+        let (picture, before) = (self.twin.own_rows(picture), self.picture.as_deref());
+        let picture = self.recall.complete(picture, before.map(|before| &**before), now);
+        let picture = Picture::after(before, picture);
+        let before = self.picture.is_some().then_some(&self.evidence.paths);
+        let paths = rows::paths(&picture, before, now);
+        let session = match self.evidence.session {
+            SessionEvidence::Up { since } => SessionEvidence::Up { since },
+            SessionEvidence::Awaited { .. } | SessionEvidence::Down { .. } => {
+                SessionEvidence::Up { since: now }
+            }
+        };
+        // A leader that sees carriers for the first time does not know their age.
+        let carriers_before = self.picture.as_deref().map(rows::carriers_of).unwrap_or_default();
+        let has_new_carriers = rows::carriers_of(&picture) != carriers_before;
+        let agreeing_since = if has_new_carriers { Some(now) } else { self.evidence.agreeing_since };
+        // A host with a new picture is alive.
+        let evidence =
+            HostEvidence { session, paths, agreeing_since, given_up: None, ..self.evidence.clone() };
+        let has_other_vlans = self.picture.as_ref().is_some_and(|it| it.site_bridges != picture.site_bridges);
+        let is_news = evidence != self.evidence || has_other_vlans;
+        self.coming = rows::coming(&picture, &self.coming, now);
+        self.lags_since = picture.lags.then(|| self.lags_since.unwrap_or(now));
+        self.flushes.note(&picture, now);
+        self.evidence = evidence;
+        let changed = match &self.picture {
+            Some(before) => rows::changed(before, &picture),
+            None => Scope::All,
+        };
+        let lagged = self.picture.as_ref().is_some_and(|before| before.lags);
+        if !changed.is_empty() || lagged != picture.lags {
+            self.holding.show(picture.layouts(), picture.lags);
+        }
+        self.agenda.extend(changed);
+        if lagged && !picture.lags {
+            self.agenda.extend(Scope::Networks(picture.unfinished().collect()));
+        }
+        let is_same_fence = self.stored_fence() == picture.fence;
+        if !is_same_fence {
+            self.is_confirmed = false;
+            self.retry_claim(now);
+        }
+        self.picture = Some(Arc::new(picture));
+        self.follow_fence(is_same_fence, leadership, now);
+        is_news
+    }
+
+    pub fn set_twin(&mut self, twin: Twin) {
+        self.twin = twin;
+    }
+
+    /// Records the verdict of a plan: why the host is dead, if it is.
+    pub fn judged(&mut self, dead: Option<&String>, now: Tick) {
+        if let Some(why) = dead {
+            self.evidence.given_up.get_or_insert_with(|| why.clone());
+            let is_alive = self.evidence.answers();
+            self.given_up_alive = self.given_up_alive.or(Some(now)).filter(|_| is_alive);
+        } else if self.evidence.paths.keys().any(|peer| self.is_up(*peer))
+            && let Some(began) = self.given_up_alive.take()
+        {
+            self.evidence.flaps.add(began, now);
+        }
+    }
+
+    /// It is replaced although it is alive, since it has no path to the root.
+    pub fn cut_off(&mut self, now: Tick) {
+        let lost = self.evidence.paths.values().filter_map(|path| match path {
+            Path::Down { since } => Some(*since),
+            Path::Up { .. } | Path::Pending { .. } => None,
+        });
+        if let Some(began) = lost.max() {
+            self.evidence.flaps.add(began, now);
+        }
+    }
+
+    fn follow_fence(&mut self, is_same: bool, leadership: Leadership, now: Tick) {
+        if let Some(why) = self.twin.why() {
+            self.holding.mark_known();
+            return self.bar(why.to_owned());
+        }
+        let stored = self.stored_fence();
+        if leadership.wrote(&stored).is_none() {
+            self.holding.mark_unknown();
+        }
+        match (&self.phase, stored) {
+            // The obstacle is still there.
+            (Phase::Blocked { .. }, _) if is_same => {}
+            (Phase::Looking { fence, .. } | Phase::Ready { fence }, StoredFence::Present(shown))
+                if shown == *fence =>
+            {
+                self.mark_known(shown);
+            }
+            (Phase::BackingOff { fence, .. }, StoredFence::Present(shown)) if shown == *fence => {}
+            // Older than the last write, or about to change: wait for the answer or the next picture.
+            (Phase::Looking { fence, .. }, StoredFence::Present(shown)) if shown < *fence => {}
+            (Phase::Claiming { .. } | Phase::InFlight { .. } | Phase::Unclaimed { .. }, _) => {}
+            // A new session, or a fence that we did not leave: an emptied or restored database, a late write
+            // of ours, or a newer leader. The claim shows which.
+            (
+                Phase::Disconnected
+                | Phase::Blocked { .. }
+                | Phase::Ready { .. }
+                | Phase::Looking { .. }
+                | Phase::BackingOff { .. },
+                _,
+            ) => self.unclaim(now),
+        }
+    }
+
+    /// The picture shows our last write, so nothing else can be in progress.
+    fn mark_known(&mut self, fence: Fence) {
+        self.phase = Phase::Ready { fence };
+        self.holding.mark_known();
+    }
+
+    /// Something is unknown: claim the host (again), then compare everything.
+    pub fn unclaim(&mut self, not_before: Tick) {
+        self.phase = Phase::Unclaimed { not_before };
+        self.agenda = Scope::All;
+        self.flushes.take_back();
+    }
+
+    /// The session is lost. Returns whether this is new.
+    pub fn lose_session(&mut self, why: String, now: Tick) -> bool {
+        self.given_up_alive = None;
+        self.recall.end();
+        self.suspects.end();
+        self.open.clear();
+        self.phase = Phase::Disconnected;
+        self.is_confirmed = false;
+        self.last_error = Some(why.clone());
+        match &mut self.evidence.session {
+            SessionEvidence::Awaited { why: known, .. } | SessionEvidence::Down { why: known, .. } => {
+                *known = why;
+                false
+            }
+            SessionEvidence::Up { .. } => {
+                self.evidence.session = SessionEvidence::Down { since: now, why };
+                true
+            }
+        }
+    }
+
+    /// Whether the host must not be claimed before the log has confirmed our leadership. A stored fence
+    /// excludes a replaced leader. A host without a fence may have had the fence of a later leader and been
+    /// emptied.
+    pub fn wants_confirmation(&self) -> bool {
+        self.stored_fence() == StoredFence::Absent && !self.is_confirmed
+    }
+
+    /// The log confirms that we led after the host was seen in this state.
+    pub fn confirm(&mut self, now: Tick) {
+        self.is_confirmed = matches!(self.phase, Phase::Unclaimed { .. });
+        self.retry_claim(now);
+    }
+
+    /// Sets when the postponed claim is due.
+    pub fn retry_claim(&mut self, at: Tick) {
+        if let Phase::Unclaimed { not_before } = &mut self.phase {
+            *not_before = at;
+        }
+    }
+
+    /// The next claim. Its fence is above the stored one and all that we sent. No two writes share a fence,
+    /// so a picture shows which writes it contains.
+    pub fn claim(&mut self, leadership: Leadership, revision: u64, deadline: Tick) -> Fence {
+        let fence = self.next_fence(leadership, revision);
+        self.phase = Phase::Claiming { fence, deadline };
+        fence
+    }
+
+    fn next_fence(&mut self, leadership: Leadership, revision: u64) -> Fence {
+        let stored = leadership.wrote(&self.stored_fence()).map_or(0, |fence| fence.revision);
+        let last = stored.max(self.sent_revision);
+        self.sent_revision = revision.max(last.saturating_add(1));
+        Fence { cluster: leadership.cluster, epoch: leadership.epoch, revision: self.sent_revision }
+    }
+
+    /// # Errors
+    /// The host knows a later leader.
+    pub fn take_claim(
+        &mut self,
+        answered: Fence,
+        outcome: ClaimOutcome,
+        settings: &Settings,
+        now: Tick,
+    ) -> Result<(), Superseded> {
+        if !matches!(self.phase, Phase::Claiming { fence, .. } if fence == answered) {
+            return Ok(());
+        }
+        match outcome {
+            ClaimOutcome::Claimed => {
+                self.evidence.blocked = None;
+                self.look(answered, now + settings.look);
+            }
+            ClaimOutcome::Refused(StoredFence::Present(stored)) if stored.cluster == answered.cluster => {
+                if stored.epoch > answered.epoch {
+                    return Err(Superseded { epoch: stored.epoch });
+                }
+                // Our own late write arrived first: raise the fence above it.
+                self.sent_revision = self.sent_revision.max(stored.revision);
+                self.unclaim(now + settings.shortest_pause);
+            }
+            ClaimOutcome::Refused(stored) => self.bar(match stored {
+                StoredFence::Present(fence) => format!("claimed by another cluster, {}", fence.cluster),
+                StoredFence::Malformed(text) => format!("its fence is invalid: `{text}`"),
+                StoredFence::Absent => "it refused the claim".into(),
+            }),
+            ClaimOutcome::Unknown(why) => {
+                self.last_error = Some(why);
+                self.unclaim(now + settings.shortest_pause);
+            }
+        }
+        Ok(())
+    }
+
+    fn bar(&mut self, why: String) {
+        self.open.clear();
+        self.last_error = Some(why.clone());
+        self.evidence.blocked = Some(why.clone());
+        self.phase = Phase::Blocked { why };
+    }
+
+    /// Waits for the picture with this fence, which may have arrived before the answer.
+    fn look(&mut self, fence: Fence, deadline: Tick) {
+        if self.stored_fence() == StoredFence::Present(fence) {
+            self.mark_known(fence);
+        } else {
+            self.phase = Phase::Looking { fence, deadline };
+        }
+    }
+
+    /// Records that a transaction was sent for the target of this revision, and which ports it may create.
+    /// Returns the fence to write.
+    pub fn send(&mut self, leadership: Leadership, revision: u64, layouts: Layouts, deadline: Tick) -> Fence {
+        self.holding.send(layouts);
+        let fence = self.next_fence(leadership, revision);
+        self.phase = Phase::InFlight { fence, deadline };
+        fence
+    }
+
+    pub fn take_outcome(
+        &mut self,
+        answered: Fence,
+        outcome: Outcome,
+        leadership: Leadership,
+        settings: &Settings,
+        now: Tick,
+    ) {
+        if !matches!(self.phase, Phase::InFlight { fence, .. } if fence == answered) {
+            return;
+        }
+        match outcome {
+            Outcome::Applied => {
+                self.refusals = 0;
+                self.last_error = None;
+                self.flushes.end();
+                self.look(answered, now + settings.look);
+            }
+            Outcome::Fenced => self.unclaim(now),
+            Outcome::Rejected(why) => {
+                self.last_error = Some(why);
+                let until = now + settings.pause(self.refusals);
+                self.refusals = self.refusals.saturating_add(1);
+                // Nothing was changed.
+                self.holding.take_back();
+                self.flushes.take_back();
+                match leadership.wrote(&self.stored_fence()) {
+                    Some(stored) => self.phase = Phase::BackingOff { fence: stored, until },
+                    None => self.unclaim(until),
+                }
+            }
+            Outcome::Unknown(why) => {
+                self.last_error = Some(why);
+                self.unclaim(now + settings.shortest_pause);
+            }
+        }
+    }
+
+    /// The pause after a refusal is over.
+    pub fn resume(&mut self, fence: Fence) {
+        self.phase = Phase::Ready { fence };
+        self.agenda = Scope::All;
+    }
+
+    /// Whether a write in this network still has no known outcome.
+    pub fn awaits_outcome(&self, network: NetworkId) -> bool {
+        self.phase.is_under_way() && self.holding.sent().contains_key(&network)
+    }
+
+    /// Records the conflicts that a comparison within `scope` found. Returns whether the evidence has
+    /// changed.
+    pub fn note(
+        &mut self,
+        scope: &Scope,
+        postponed: Postponed,
+        conflicts: BTreeSet<Conflict>,
+        now: Tick,
+    ) -> bool {
+        self.postponed.update(scope, postponed);
+        self.conflicts.retain(|conflict| !scope.contains(conflict.network()));
+        self.conflicts.extend(conflicts);
+        let awaited = self.conflicts.iter().filter_map(|conflict| match conflict {
+            Conflict::BridgeAwaited { network, .. } => {
+                Some((*network, self.awaits_pool.get(network).copied().unwrap_or(now)))
+            }
+            Conflict::BridgeNameTaken { .. }
+            | Conflict::NoProtectedPorts { .. }
+            | Conflict::InterfaceNameTaken { .. }
+            | Conflict::BridgeInUse { .. }
+            | Conflict::EncryptedByOther { .. } => None,
+        });
+        let mut awaited: BTreeMap<_, _> = awaited.collect();
+        // The pool makes one bridge after the other, so each that arrives gives the next ones new time.
+        if self.awaits_pool.keys().any(|network| !awaited.contains_key(network)) {
+            awaited
+                .values_mut()
+                .filter(|since| now < **since + timing::POOL_WORK)
+                .for_each(|since| *since = now);
+        }
+        self.awaits_pool = awaited;
+        let blocked = self
+            .conflicts
+            .iter()
+            .filter_map(|conflict| match conflict {
+                Conflict::BridgeNameTaken { network, .. }
+                | Conflict::BridgeAwaited { network, .. }
+                | Conflict::NoProtectedPorts { network, .. } => Some((*network, conflict.to_string())),
+                Conflict::InterfaceNameTaken { .. }
+                | Conflict::BridgeInUse { .. }
+                | Conflict::EncryptedByOther { .. } => None,
+            })
+            .collect();
+        let before = std::mem::replace(&mut self.evidence.blocked_networks, blocked);
+        before != self.evidence.blocked_networks
+    }
+
+    /// The peers with a tunnel that is up.
+    pub fn is_up(&self, peer: HostId) -> bool {
+        matches!(self.evidence.paths.get(&peer), Some(Path::Up { .. }))
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,152 @@
+//! The lanes of all hosts, and the list of what is to be compared again.
+//!
+//! Each lane's `agenda` names the networks in which its last comparison may be outdated. A lane adds to it
+//! when its own rows change or become unknown. Every other cause is a [`Stale`] passed to
+//! [`Lanes::invalidate`].
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::{
+    Encapsulation, HostId, NetworkId,
+    target::{carrier_network, is_carrier_network},
+};
+
+use super::{lane::Lane, phase::Phase};
+use crate::{Picture, evidence::View, loop_guard::Peers, scope::Scope};
+
+#[derive(Default)]
+pub struct Lanes(BTreeMap<HostId, Lane>);
+
+/// Comparisons whose result may have changed.
+pub enum Stale<'a> {
+    /// Those of a host in these networks.
+    Networks(HostId, Scope),
+    /// That of a host's carriers.
+    Carriers(HostId),
+    /// Those that withheld a tunnel in these networks.
+    Withheld(&'a Scope),
+    /// Those that withheld a tunnel at this host, or a carrier at any host.
+    WithheldAt(HostId),
+    /// Those that kept an old tunnel or address, or steered a bond, at this host or for it.
+    KeptFor(HostId),
+}
+
+impl Lanes {
+    /// Schedules comparisons.
+    pub fn invalidate(&mut self, stale: Stale<'_>) {
+        match stale {
+            Stale::Networks(host, scope) => {
+                if let Some(lane) = self.0.get_mut(&host) {
+                    lane.schedule(scope);
+                }
+            }
+            Stale::Carriers(host) => {
+                // Any comparison includes all carriers.
+                let any = carrier_network(Encapsulation::default(), 0);
+                self.invalidate(Stale::Networks(host, Scope::of(any)));
+            }
+            Stale::Withheld(scope) => {
+                for lane in self.0.values_mut() {
+                    lane.schedule_withheld(|network| scope.contains(network));
+                }
+            }
+            Stale::WithheldAt(host) => {
+                for (holder, lane) in &mut self.0 {
+                    lane.schedule_withheld(|network| *holder == host || is_carrier_network(network));
+                }
+            }
+            Stale::KeptFor(host) => {
+                for (blocker, lane) in &mut self.0 {
+                    lane.schedule_kept(|peers| *blocker == host || peers.contains(&host));
+                }
+            }
+        }
+    }
+
+    /// Records the uplinks of a host's open bonds within a scope, and schedules those for which this is new.
+    pub fn note_open(&mut self, host: HostId, scope: &Scope, open: Peers) {
+        let Some(lane) = self.0.get_mut(&host) else { return };
+        let before = lane.replace_open(scope, open.clone());
+        let differing = before.iter().chain(&open).filter(|(it, _)| before.get(it) != open.get(it));
+        for (network, uplinks) in differing {
+            uplinks.iter().for_each(|uplink| self.invalidate(Stale::Networks(*uplink, Scope::of(*network))));
+        }
+    }
+
+    /// The first host that can be compared now and needs it, with its agenda.
+    pub fn take_due(&mut self) -> Option<(HostId, Scope)> {
+        self.0.iter_mut().find_map(|(host, lane)| Some((*host, lane.take_agenda()?)))
+    }
+
+    pub fn insert(&mut self, host: HostId, lane: Lane) {
+        self.0.insert(host, lane);
+    }
+
+    pub fn remove(&mut self, host: HostId) {
+        self.0.remove(&host);
+    }
+
+    pub fn get(&self, host: HostId) -> Option<&Lane> {
+        self.0.get(&host)
+    }
+
+    pub fn get_mut(&mut self, host: HostId) -> Option<&mut Lane> {
+        self.0.get_mut(&host)
+    }
+
+    pub fn hosts(&self) -> Vec<HostId> {
+        self.0.keys().copied().collect()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&HostId, &Lane)> + Clone {
+        self.0.iter()
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&HostId, &mut Lane)> {
+        self.0.iter_mut()
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &Lane> {
+        self.0.values()
+    }
+
+    pub fn answers(&self, host: HostId) -> bool {
+        self.get(host).is_some_and(|lane| lane.evidence().answers())
+    }
+
+    /// Whether other hosts may wait for this one. It answers, and its switch has not lagged ever since the
+    /// claim; such a switch may be stopped.
+    pub fn responds(&self, host: HostId) -> bool {
+        self.get(host).is_some_and(|lane| lane.evidence().answers() && !lane.holding().lags_since_claim())
+    }
+
+    /// Whether a host accepts changes now, or has already applied them.
+    pub fn accepts_changes(&self, host: HostId) -> bool {
+        self.get(host).is_some_and(|lane| match *lane.phase() {
+            Phase::Ready { .. } | Phase::InFlight { .. } | Phase::Looking { .. } => true,
+            Phase::Disconnected
+            | Phase::Unclaimed { .. }
+            | Phase::Claiming { .. }
+            | Phase::Blocked { .. }
+            | Phase::BackingOff { .. } => false,
+        })
+    }
+
+    /// The networks in which a lane waits for a host that responds.
+    pub fn waits<'a>(&'a self, lane: &'a Lane) -> impl Iterator<Item = NetworkId> {
+        let any_responds = |peers: &BTreeSet<HostId>| peers.iter().any(|peer| self.responds(*peer));
+        let waits = lane.postponed().withheld.iter().chain(&lane.postponed().readdressing);
+        waits.filter(move |(_, peers)| any_responds(peers)).map(|(network, _)| *network)
+    }
+
+    /// The latest picture, also of a host that no longer answers.
+    pub fn picture(&self, host: HostId) -> Option<&Picture> {
+        self.get(host)?.picture().map(AsRef::as_ref)
+    }
+
+    /// What a host that answers shows of a network.
+    pub fn view(&self, network: NetworkId, host: HostId) -> Option<View<'_>> {
+        let lane = self.get(host).filter(|lane| lane.evidence().answers())?;
+        lane.picture().map(AsRef::as_ref).map(|picture| View { picture, network })
+    }
+}

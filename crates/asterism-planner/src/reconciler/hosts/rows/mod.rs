@@ -1,0 +1,183 @@
+//! What the reconciler derives from a picture: the state of the tunnels, and the networks that changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use asterism_model::{
+    BfdState, BridgeOwner, Encapsulation, HostId, NetworkId, ObservedBridge, ObservedHost, ObservedPort,
+    Shared, TextMap,
+    target::{bridge_name, carrier_network},
+};
+
+use crate::{Path, Picture, Tick, scope::Scope};
+
+/// The tunnels to a host's peers, given those of the previous picture. `None`: this leader's first picture.
+pub fn paths(
+    picture: &Picture,
+    before: Option<&BTreeMap<HostId, Path>>,
+    now: Tick,
+) -> BTreeMap<HostId, Path> {
+    let mut best: BTreeMap<HostId, BfdState> = BTreeMap::new();
+    for (_, peer, state) in picture.tunnels() {
+        best.entry(peer).and_modify(|known| *known = (*known).max(state)).or_insert(state);
+    }
+    best.into_iter()
+        .map(|(peer, state)| {
+            let known = before.map(|before| before.get(&peer));
+            let path = match (state, known) {
+                (BfdState::Up | BfdState::Drained, Some(Some(Path::Up { since }))) => {
+                    Path::Up { since: *since }
+                }
+                // A peer that drains its traffic is alive.
+                (BfdState::Up | BfdState::Drained, _) => Path::Up { since: now },
+                // This says nothing about the peer; the peer's own report counts.
+                (BfdState::Unreported, Some(Some(Path::Pending { since }))) => {
+                    Path::Pending { since: *since }
+                }
+                (BfdState::Unreported, _) => Path::Pending { since: now },
+                (BfdState::Down | BfdState::Unknown, Some(Some(Path::Down { since }))) => {
+                    Path::Down { since: *since }
+                }
+                // A switch that restarts has no memory of its earlier state.
+                (BfdState::Down | BfdState::Unknown, Some(Some(Path::Up { .. }))) => {
+                    Path::Down { since: now }
+                }
+                (BfdState::Down | BfdState::Unknown, Some(Some(Path::Pending { since }))) => {
+                    Path::Pending { since: *since }
+                }
+                // A tunnel from before our first picture was created by an earlier leader, and worked.
+                (BfdState::Down, None) => Path::Down { since: now },
+                (BfdState::Unknown, None) | (BfdState::Down | BfdState::Unknown, Some(None)) => {
+                    Path::Pending { since: now }
+                }
+            };
+            (peer, path)
+        })
+        .collect()
+}
+
+/// Tunnels whose BFD has never been up at this end, since they were first seen.
+pub fn coming(
+    picture: &Picture,
+    before: &BTreeMap<(NetworkId, HostId), Tick>,
+    now: Tick,
+) -> BTreeMap<(NetworkId, HostId), Tick> {
+    let is_new = |state| matches!(state, BfdState::Unreported | BfdState::Unknown);
+    let never_up = picture.tunnels().filter(|(_, _, state)| is_new(*state));
+    never_up
+        .map(|(network, peer, _)| {
+            let tunnel = (network, peer);
+            (tunnel, before.get(&tunnel).copied().unwrap_or(now))
+        })
+        .collect()
+}
+
+/// What a host's IPsec daemon gets: the names and options of its carriers.
+pub fn carriers_of(picture: &Picture) -> BTreeSet<(&str, &TextMap)> {
+    let interfaces = picture.carriers().flat_map(|port| port.interfaces.values());
+    interfaces.map(|interface| (interface.name.as_str(), &interface.options)).collect()
+}
+
+/// The networks whose rows differ in a way that matters for a comparison. Pictures also change when BFD
+/// states or errors of the switch do.
+pub fn changed(before: &ObservedHost, after: &ObservedHost) -> Scope {
+    // VMs come and go; only names that we may need matter.
+    let mut names = before.foreign_names.symmetric_difference(&after.foreign_names);
+    if names.any(|name| is_spelt_like_ours(name)) {
+        return Scope::All;
+    }
+    if before.lacks_protected_ports != after.lacks_protected_ports
+        || before.site_bridges != after.site_bridges
+    {
+        return Scope::All;
+    }
+    // Any of them may belong to an adopted network.
+    if before.pool_bridges != after.pool_bridges {
+        return Scope::All;
+    }
+    let mut changed: Vec<&Shared<ObservedBridge>> = Vec::new();
+    let mut earlier = before.bridges.iter().peekable();
+    for (uuid, bridge) in &after.bridges {
+        // Both are sorted, so an earlier one is gone.
+        while let Some((_, gone)) = earlier.next_if(|(it, _)| *it < uuid) {
+            changed.push(gone);
+        }
+        let known = earlier.next_if(|(it, _)| *it == uuid).map(|(_, known)| known);
+        if !known.is_some_and(|known| known.is_one_with(bridge) || same_bridge(known, bridge)) {
+            changed.extend(known.into_iter().chain([bridge]));
+        }
+    }
+    changed.extend(earlier.map(|(_, gone)| gone));
+    // A bridge with another network's name, or with none, may prevent others.
+    let its_own = |bridge: &&Shared<ObservedBridge>| {
+        let is_adopted = bridge.owner == BridgeOwner::Adopted;
+        bridge.network.filter(|network| is_adopted || bridge.name == bridge_name(*network))
+    };
+    let is_carried_otherwise = before.encrypted_by_others != after.encrypted_by_others;
+    match changed.iter().map(its_own).collect::<Option<BTreeSet<NetworkId>>>() {
+        Some(mut networks) => {
+            let gateways = before.vlan_ports.keys().chain(after.vlan_ports.keys());
+            networks.extend(gateways.filter(|id| before.vlan_ports.get(id) != after.vlan_ports.get(id)));
+            networks.extend(is_carried_otherwise.then(|| carrier_network(Encapsulation::default(), 0)));
+            Scope::Networks(networks)
+        }
+        None => Scope::All,
+    }
+}
+
+/// See the names in [`asterism_model::target`] and [`asterism_model::gateway`].
+fn is_spelt_like_ours(name: &str) -> bool {
+    ["ast", "at", "au", "ag", "av", "an"].iter().any(|prefix| name.starts_with(prefix))
+}
+
+fn same_bridge(one: &ObservedBridge, other: &ObservedBridge) -> bool {
+    let ObservedBridge {
+        name,
+        network,
+        owner,
+        datapath_type,
+        is_secure,
+        settings,
+        own_interface,
+        ports,
+        plugin_ports,
+        foreign_ports,
+        guests: _,
+    } = one;
+    *name == other.name
+        && *network == other.network
+        && *owner == other.owner
+        && *datapath_type == other.datapath_type
+        && *is_secure == other.is_secure
+        && settings.forwards_bpdus == other.settings.forwards_bpdus
+        && settings.runs_spanning_tree == other.settings.runs_spanning_tree
+        && *own_interface == other.own_interface
+        && *plugin_ports == other.plugin_ports
+        && *foreign_ports == other.foreign_ports
+        && ports.len() == other.ports.len()
+        && ports.iter().zip(&other.ports).all(|(one, other)| one.0 == other.0 && same_port(one.1, other.1))
+}
+
+fn same_port(one: &ObservedPort, other: &ObservedPort) -> bool {
+    one.name == other.name
+        && one.network == other.network
+        && one.is_protected == other.is_protected
+        && one.is_blocked == other.is_blocked
+        && one.needs_reset == other.needs_reset
+        && one.mode == other.mode
+        && (one.patch, one.announcer, one.has_beacon) == (other.patch, other.announcer, other.has_beacon)
+        && (one.interfaces.is_one_with(&other.interfaces) || same_interfaces(one, other))
+}
+
+fn same_interfaces(one: &ObservedPort, other: &ObservedPort) -> bool {
+    one.interfaces.len() == other.interfaces.len()
+        && one.interfaces.iter().zip(other.interfaces.iter()).all(|((uuid, one), (other_uuid, other))| {
+            uuid == other_uuid
+                && one.name == other.name
+                && one.kind == other.kind
+                && one.options == other.options
+                && one.bfd == other.bfd
+        })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,294 @@
+//! Identifies the other end of tunnels to an address that their peer no longer has.
+//!
+//! A host that was removed and added again has a new id and the same addresses. A host that could not be
+//! reached meanwhile still has its tunnel to the old id. This tunnel leads to the new host and works there,
+//! so the loop guard must treat it as a tunnel to the new host. The same applies when a host gets a new
+//! address and another host gets its old one.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+use asterism_model::{Host, HostId, NetworkId, NetworkState};
+
+use crate::{
+    Picture,
+    loop_guard::{Layout, Layouts},
+};
+
+/// Former addresses of hosts, as far as this leader has seen them.
+#[derive(Debug, Default)]
+pub struct AddressHistory {
+    /// The addresses of removed hosts.
+    addresses: BTreeMap<HostId, BTreeSet<IpAddr>>,
+    /// Former addresses, keyed by the host that has, or may have, a tunnel to them.
+    left: BTreeMap<HostId, Left>,
+    /// The last owner of each address. Its tunnels may continue to use the address until another host gets
+    /// it.
+    last: BTreeMap<IpAddr, HostId>,
+}
+
+/// Former addresses of hosts.
+type Left = BTreeMap<HostId, BTreeSet<IpAddr>>;
+
+/// The hosts that tunnels may lead to, by the peer that they are named after.
+type Ends = BTreeMap<HostId, Vec<HostId>>;
+
+impl AddressHistory {
+    /// The host was removed from the state.
+    pub fn leaves(&mut self, host: &Host) {
+        self.addresses.entry(host.id).or_default().extend(addresses(host));
+    }
+
+    /// A host has new addresses, and `holder` may still have tunnels to the old ones.
+    pub fn moves(&mut self, before: &Host, after: &Host, holder: HostId) {
+        let now: BTreeSet<IpAddr> = addresses(after).collect();
+        let left: Vec<IpAddr> = addresses(before).filter(|address| !now.contains(address)).collect();
+        self.last.extend(left.iter().map(|address| (*address, before.id)));
+        self.left.entry(holder).or_default().entry(before.id).or_default().extend(left);
+    }
+
+    /// A picture may show tunnels to hosts that were removed before this leadership began.
+    pub fn look(&mut self, picture: &Picture, state: &NetworkState) {
+        for (peer, address) in picture.ends().iter().filter(|(peer, _)| !state.hosts().contains_key(peer)) {
+            self.addresses.entry(*peer).or_default().insert(*address);
+        }
+    }
+
+    /// Records where a host's tunnels lead. `is_all`: it can have no others.
+    pub fn follow(&mut self, holder: HostId, picture: &Picture, is_all: bool, state: &NetworkState) {
+        let mut left = Left::new();
+        for (peer, address) in picture.ends() {
+            let Some(host) = state.hosts().get(peer) else { continue };
+            if !addresses(host).any(|its| its == *address) {
+                left.entry(*peer).or_default().insert(*address);
+            }
+        }
+        if is_all {
+            self.left.remove(&holder);
+        }
+        if !left.is_empty() {
+            let known = self.left.entry(holder).or_default();
+            for (peer, addresses) in left {
+                known.entry(peer).or_default().extend(addresses);
+            }
+        }
+    }
+
+    /// The host has no known tunnels any more.
+    pub fn forget(&mut self, holder: HostId) {
+        self.left.remove(&holder);
+    }
+
+    /// Whether no former address is known.
+    pub fn is_empty(&self) -> bool {
+        self.addresses.is_empty() && self.left.is_empty()
+    }
+
+    /// What a host's layouts mean. If a tunnel may lead to several hosts, or several tunnels to one, there
+    /// are two readings: one with all possible links, and one with only the certain ones.
+    pub fn readings<'a>(
+        &self,
+        holder: HostId,
+        layouts: &'a Layouts,
+        state: &NetworkState,
+    ) -> Vec<Cow<'a, Layouts>> {
+        let moved = self.left.get(&holder).into_iter().flat_map(Left::keys);
+        let is_peer = |host: &HostId| layouts.values().any(|layout| layout.contains(*host));
+        let peers = self.addresses.keys().chain(moved).copied().filter(is_peer);
+        let ends = peers.map(|peer| (peer, self.possible_ends(holder, peer, state)));
+        let ends: Ends = ends.filter(|(peer, ends)| *ends != [*peer]).collect();
+        if ends.is_empty() {
+            return vec![Cow::Borrowed(layouts)];
+        }
+        let read = |(network, layout): (&NetworkId, &Layout)| {
+            let [possible, certain] = read(layout, &ends);
+            ((*network, possible), (*network, certain))
+        };
+        let (possible, certain): (Layouts, Layouts) = layouts.iter().map(read).unzip();
+        let mut readings = vec![Cow::Owned(possible), Cow::Owned(certain)];
+        readings.dedup();
+        readings
+    }
+
+    /// The hosts that the holder's tunnel to `peer` may lead to, at least one.
+    fn possible_ends(&self, holder: HostId, peer: HostId, state: &NetworkState) -> Vec<HostId> {
+        let others = |addresses: Option<&BTreeSet<IpAddr>>| -> BTreeSet<HostId> {
+            let owners = addresses.into_iter().flatten().flat_map(|address| self.owners(*address, state));
+            owners.filter(|owner| ![holder, peer].contains(owner)).collect()
+        };
+        let mut ends = others(self.addresses.get(&peer).filter(|_| !state.hosts().contains_key(&peer)));
+        if ends.is_empty() {
+            ends.insert(peer);
+        }
+        let by_former_address = others(self.left.get(&holder).and_then(|left| left.get(&peer)));
+        ends.iter().chain(by_former_address.difference(&ends)).copied().collect()
+    }
+
+    /// The hosts that have an address now, or else the one that had it last.
+    fn owners(&self, address: IpAddr, state: &NetworkState) -> Vec<HostId> {
+        let have_it = state.hosts().values().filter(|host| addresses(host).any(|its| its == address));
+        let mut owners: Vec<HostId> = have_it.map(|host| host.id).collect();
+        if owners.is_empty() {
+            owners.extend(self.last.get(&address).filter(|host| state.hosts().contains_key(host)));
+        }
+        owners
+    }
+}
+
+/// The possible and the certain links of a layout. A host that may be behind either of two ports gets a port
+/// of its own, since frames may pass between it and each of them.
+fn read(layout: &Layout, ends: &Ends) -> [Layout; 2] {
+    let mut ports_to: BTreeMap<HostId, BTreeSet<HostId>> = BTreeMap::new();
+    let mut certain = BTreeSet::new();
+    for (peer, port) in layout.entries() {
+        let its = ends.get(&peer).map_or(std::slice::from_ref(&peer), Vec::as_slice);
+        its.iter().for_each(|end| ports_to.entry(*end).or_default().extend([port]));
+        certain.extend(its.first().filter(|_| its.len() == 1).copied());
+    }
+    let mut shared: BTreeMap<HostId, Vec<HostId>> = BTreeMap::new();
+    let mut alone = Vec::new();
+    for (end, ports) in ports_to {
+        match ports.first().filter(|_| ports.len() == 1) {
+            Some(port) => shared.entry(*port).or_default().push(end),
+            None => alone.push(vec![end]),
+        }
+    }
+    let is_certain = |end: &HostId| certain.contains(end);
+    let certain = shared.values().map(|ends| ends.iter().copied().filter(is_certain)).collect();
+    [shared.into_values().chain(alone).collect(), certain]
+}
+
+fn addresses(host: &Host) -> impl Iterator<Item = IpAddr> {
+    host.transports.values().map(|transport| transport.reached_at())
+}
+
+#[cfg(test)]
+mod tests {
+    use asterism_testkit::World;
+
+    use super::*;
+    use crate::testing::state;
+
+    /// Found by the simulation: a center that lost power keeps its tunnels, one of them to a host that is
+    /// removed and added again meanwhile. When it is back, that tunnel must find no other end, or it closes a
+    /// loop.
+    #[test]
+    fn a_host_that_is_added_again_gets_no_tunnel_that_closes_a_loop_through_a_dead_one() {
+        let mut world = World::of(
+            "pool p1
+             host p1/a 10.0.0.1
+             host p1/b 10.0.0.2
+             host p1/c 10.0.0.3
+             network n p1 resilience=dual",
+        );
+        world.elect();
+        world.settle();
+        let network = *world.state().networks().keys().next().unwrap();
+        let (dead, center, old) = (HostId(1), HostId(2), HostId(3));
+        assert_eq!(world.hosts[&dead].peers(network), [center, old].into());
+        world.set_alive(dead, false);
+        world.settle();
+        world.operate("remove p1/c");
+        world.settle();
+        assert!(!world.state().hosts().contains_key(&old));
+        world.operate("host p1/c 10.0.0.3");
+        world.settle();
+        let new = HostId(4);
+        assert_eq!(world.hosts[&new].peers(network), [center].into(), "{}", world.describe());
+        world.set_alive(dead, true);
+        world.settle();
+        world.check_healed();
+        assert!(world.hosts[&dead].peers(network).contains(&new), "{}", world.describe());
+    }
+
+    /// An unreachable host keeps sending to an address that now belongs to another host.
+    #[test]
+    fn a_tunnel_to_an_address_that_changed_hands_may_lead_to_either_host() {
+        let mut world = World::of(
+            "level 3
+             pool p1
+             host p1/a 10.0.0.1
+             host p1/b 10.0.0.2
+             host p1/c 10.0.0.3
+             host p1/d 10.0.0.4
+             network n p1",
+        );
+        world.elect();
+        world.settle();
+        let network = *world.state().networks().keys().next().unwrap();
+        let center = HostId(2);
+        let picture = Picture::from(world.hosts[&center].rows.clone());
+        let held = picture.layouts();
+        let readings = |world: &World| -> Vec<String> {
+            let mut history = AddressHistory::default();
+            history.follow(center, &picture, true, world.state());
+            history.readings(center, &held, world.state()).iter().map(|it| it[&network].to_string()).collect()
+        };
+        assert_eq!(readings(&world), ["h1 h3 h4"]);
+        world.operate("change-host p1/a 10.0.0.9");
+        assert_eq!(readings(&world), ["h1 h3 h4"], "nobody else is there");
+        world.operate("change-host p1/c 10.0.0.1");
+        assert_eq!(readings(&world), ["h1 h3 h4", "h4"]);
+    }
+
+    /// A removed host had its address from another host, which keeps using it.
+    #[test]
+    fn a_forgotten_hosts_address_leads_to_the_one_that_had_it_last() {
+        let script = |lines: &str| state(&format!("level 3\npool p1\nhost p1/a 10.0.0.1\n{lines}"));
+        let before = script("host p1/b 10.0.0.2\nhost p1/gone 10.0.0.3");
+        let (holder, moved, gone) = (HostId(1), HostId(2), HostId(3));
+        let held = Layouts::from([(NetworkId(1), [[gone]].into_iter().collect())]);
+        let mut history = AddressHistory::default();
+        history.leaves(&before.hosts()[&gone]);
+        let took_over = script("host p1/b 10.0.0.3");
+        history.moves(&before.hosts()[&moved], &took_over.hosts()[&moved], holder);
+        let moved_on = script("host p1/b 10.0.0.4");
+        history.moves(&took_over.hosts()[&moved], &moved_on.hosts()[&moved], holder);
+        assert_eq!(history.readings(holder, &held, &moved_on)[0][&NetworkId(1)].to_string(), "h2");
+    }
+
+    /// Found by the simulation: a loop through a dead host, whose tunnel counted for only one of the two.
+    #[test]
+    fn a_removed_hosts_two_addresses_may_lead_to_two_hosts() {
+        let script = |lines: &str| state(&format!("level 3\npool p1\nhost p1/a 10.0.0.1\n{lines}"));
+        let (holder, gone) = (HostId(1), HostId(2));
+        let (before, moved) = (script("host p1/b 10.0.0.2"), script("host p1/b 10.0.0.9"));
+        let mut history = AddressHistory::default();
+        history.moves(&before.hosts()[&gone], &moved.hosts()[&gone], holder);
+        history.leaves(&moved.hosts()[&gone]);
+        let mut world = World::of("level 3\npool p1\nhost p1/a 10.0.0.1\nhost p1/b 10.0.0.9");
+        world.elect();
+        world.settle();
+        for line in ["remove p1/b", "host p1/c 10.0.0.9", "host p1/d 10.0.0.2"] {
+            world.operate(line);
+            world.settle();
+        }
+        let held = Layouts::from([(NetworkId(1), [[gone]].into_iter().collect())]);
+        let readings = history.readings(holder, &held, world.state());
+        let peers: Vec<String> = readings.iter().map(|it| it[&NetworkId(1)].to_string()).collect();
+        assert_eq!(peers, ["h3+h4", ""]);
+    }
+
+    /// Found by the simulation: a dead host's tunnel to the new owner of an address was overlooked, also in
+    /// networks that never had the former owner.
+    #[test]
+    fn a_host_that_gets_a_removed_hosts_address_keeps_its_own_tunnels() {
+        let script = |lines: &str| state(&format!("level 3\npool p1\nhost p1/a 10.0.0.1\n{lines}"));
+        let (holder, heir, other, gone) = (HostId(1), HostId(2), HostId(3), HostId(4));
+        let before = script("host p1/b 10.0.0.2\nhost p1/c 10.0.0.3\nhost p1/gone 10.0.0.4");
+        let mut history = AddressHistory::default();
+        history.leaves(&before.hosts()[&gone]);
+        let after = script("host p1/b 10.0.0.4\nhost p1/c 10.0.0.3");
+        let held = Layouts::from([
+            (NetworkId(1), [[heir], [other]].into_iter().collect()),
+            (NetworkId(2), [vec![heir], vec![other, gone]].into_iter().collect()),
+        ]);
+        let readings = history.readings(holder, &held, &after);
+        let of = |id| readings.iter().map(|it| it[&NetworkId(id)].to_string()).collect::<Vec<_>>();
+        assert_eq!(of(1), ["h2 h3", "h2 h3"]);
+        assert_eq!(of(2), ["h2 h3", "h3"]);
+    }
+}
